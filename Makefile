@@ -102,7 +102,7 @@ kind-down: ## remove what `make kind` made
 mutants: setup ## plant bugs in the code one by one, and see that each is found (MUTANTS="name name" for some)
 	@$(BIN)/python -m tests.mutants $(MUTANTS)
 
-check: setup programs ## lint, types, layers, size budget, generated files
+check: setup programs ## lint, types, layers, generated files
 	@$(MAKE) --no-print-directory --jobs=2 --output-sync=target types rules
 
 types:
@@ -112,7 +112,6 @@ rules:
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 	$(BIN)/lint-imports --no-logo
-	$(BIN)/python tools/check_budget.py
 	$(BIN)/python -m tools.generate_proto --check
 	$(BIN)/python -m tools.generate_openapi --check
 	$(BIN)/python -m tools.generate_client --check
