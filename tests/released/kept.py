@@ -11,7 +11,8 @@ from kvorum.mvcc.format_level import BEGIN_LEVEL, FIRST_LEVEL, USERS_LEVEL
 
 HERE = Path(__file__).parent
 V_0_1, V_0_3, V_0_4 = HERE / "b8f27a7", HERE / "ca64036", HERE / "6bec421e"
-COMMITS = (V_0_1, V_0_3, V_0_4)
+V_0_5 = HERE / "c0d5370"
+COMMITS = (V_0_1, V_0_3, V_0_4, V_0_5)
 """The oldest first."""
 
 
@@ -22,9 +23,12 @@ class Released(NamedTuple):
     level: int
 
 
-LEVELS = dict(
-    zip([commit.name for commit in COMMITS], (FIRST_LEVEL, USERS_LEVEL, BEGIN_LEVEL), strict=True)
-)
+LEVELS = {
+    V_0_1.name: FIRST_LEVEL,
+    V_0_3.name: USERS_LEVEL,
+    V_0_4.name: BEGIN_LEVEL,
+    V_0_5.name: BEGIN_LEVEL,
+}
 
 
 def unpack(archive: Path, directory: Path) -> Path:
