@@ -35,7 +35,7 @@ from kvorum.rest.direct.dispatcher import Direct
 from kvorum.rest.http.options import RestOptions
 from kvorum.rest.http.unread_answers import UnreadAnswers
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
-from kvorum.telemetry.traces.spans import Admission
+from kvorum.telemetry.spans import Admission
 from kvorum.testing.sim_cluster import NODE_OPTIONS
 from kvorum.transport.messages.encoding import encode_batch
 from tests.support.memory_snapshots import MemorySnapshots, done

@@ -8,7 +8,7 @@ from prometheus_client import CollectorRegistry
 from kvorum.errors import Compacted
 from kvorum.mvcc.record import Event, Record
 from kvorum.node.watches.hub import WatchHub
-from kvorum.telemetry.metrics.watch_metrics import WatchMetrics
+from kvorum.telemetry.metrics.store import WatchMetrics
 
 
 class FakeHistory:

@@ -28,7 +28,7 @@ from kvorum.raft.membership import NOBODY, Membership
 from kvorum.raft.messages import Message
 from kvorum.raft.types import ORIGIN, Entry, EntryId, HardState, Index, NodeId
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
-from kvorum.telemetry.traces.spans import Spans, TraceNote
+from kvorum.telemetry.spans import Spans, TraceNote
 from kvorum.testing.sim_cluster import NODE_OPTIONS
 from tests.support.memory_snapshots import MemorySnapshots, done
 

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
-from kvorum.telemetry.traces.spans import Admission, Attributes, Headers, Kind, Span, SpanContext
+from kvorum.telemetry.spans import Admission, Attributes, Headers, Kind, Span, SpanContext
 
 TRACE = 0xABC
 

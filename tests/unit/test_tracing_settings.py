@@ -9,7 +9,7 @@ from prometheus_client import CollectorRegistry
 from kvorum.app.tracing import open_tracing, tracing_options
 from kvorum.errors import ConfigurationError
 from kvorum.settings import Settings, load_settings
-from kvorum.telemetry.metrics.span_metrics import SpanMetrics
+from kvorum.telemetry.metrics.process import SpanMetrics
 
 
 def load(**environ: str) -> Settings:

@@ -20,7 +20,7 @@ from kvorum.node.users.sign_in import Caller
 from kvorum.node.watches.beginning import reach_present
 from kvorum.node.watches.watch import Watch
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
-from kvorum.telemetry.traces.spans import Spans
+from kvorum.telemetry.spans import Spans
 from kvorum.transport.connections import Wire
 from kvorum.transport.options import TransportOptions
 from kvorum.transport.peers.admission import Admission

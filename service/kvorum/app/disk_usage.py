@@ -7,7 +7,7 @@ from kvorum.storage.directory.data_directory import DataDirectory
 from kvorum.storage.log.wal import Wal
 from kvorum.storage.snapshots.kept_files import snapshot_path
 from kvorum.storage.snapshots.store import Snapshots
-from kvorum.telemetry.metrics.disk_metrics import DiskSample
+from kvorum.telemetry.metrics.store import DiskSample
 
 
 class DiskWatch:

@@ -23,8 +23,8 @@ from kvorum.http2.server import Server
 from kvorum.rest.http.asgi import ASGIApp, HTTPScope
 from kvorum.settings import Settings
 from kvorum.storage.directory.data_directory import Identity
-from kvorum.telemetry.metrics.client_metrics import ClientSample
 from kvorum.telemetry.metrics.distribution import Distribution
+from kvorum.telemetry.metrics.requests import ClientSample
 from kvorum.tls.gate import Gate
 
 _STOPPED = "etcdserver: server stopped"

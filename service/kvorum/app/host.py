@@ -5,7 +5,7 @@ from pathlib import Path
 
 from kvorum.app.disk_usage import DiskWatch
 from kvorum.node.ports import HostSample
-from kvorum.telemetry.metrics.disk_metrics import DiskMetrics
+from kvorum.telemetry.metrics.store import DiskMetrics
 
 _STATM = Path("/proc/self/statm")
 

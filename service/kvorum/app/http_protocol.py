@@ -24,7 +24,7 @@ from kvorum.rest.http.asgi import ASGIApp
 from kvorum.rest.http.callers import ORIGIN
 from kvorum.rest.http.unread_answers import UNREAD, UnreadAnswers
 from kvorum.rest.traced_app import ADMISSION
-from kvorum.telemetry.traces.spans import Admission
+from kvorum.telemetry.spans import Admission
 from kvorum.tls.peer_certificate import EXTRA, certificate_of
 
 HEAD_BYTES_MAX = 128 << 10

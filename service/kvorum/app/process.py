@@ -48,11 +48,11 @@ from kvorum.storage.files.file_system import OsFileSystem
 from kvorum.storage.files.unfinished import Unfinished
 from kvorum.storage.files.worker import ThreadWorker
 from kvorum.storage.open_storage import Storage, open_storage
-from kvorum.telemetry.audit.log import AuditLog
+from kvorum.telemetry.audit import AuditLog
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
 
 if TYPE_CHECKING:
-    from kvorum.telemetry.traces.otel import Tracing
+    from kvorum.telemetry.otel import Tracing
 
 _log = logging.getLogger("kvorum.node")
 

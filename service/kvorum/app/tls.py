@@ -12,7 +12,7 @@ from kvorum.addresses import split_address
 from kvorum.app.refusals import refusal
 from kvorum.errors import StartError
 from kvorum.settings import Settings
-from kvorum.telemetry.metrics.tls_metrics import CertificateSample, TlsMetrics
+from kvorum.telemetry.metrics.process import CertificateSample, TlsMetrics
 from kvorum.tls.certificates import Certificates
 from kvorum.tls.files import Files
 from kvorum.tls.gate import Gate, Rules

@@ -4,11 +4,11 @@ import logging
 from typing import TYPE_CHECKING
 
 from kvorum.settings import Settings
-from kvorum.telemetry.metrics.span_metrics import SpanMetrics
-from kvorum.telemetry.traces.options import TracingOptions
+from kvorum.telemetry.metrics.process import SpanMetrics
+from kvorum.telemetry.spans import TracingOptions
 
 if TYPE_CHECKING:
-    from kvorum.telemetry.traces.otel import Tracing
+    from kvorum.telemetry.otel import Tracing
 
 _log = logging.getLogger("kvorum.node")
 
@@ -33,7 +33,7 @@ def open_tracing(settings: Settings, version: str, metrics: SpanMetrics) -> "Tra
     if not settings.otel_exporter_otlp_endpoint:
         return None
 
-    from kvorum.telemetry.traces.otel import TraceIds, Tracing  # noqa: PLC0415 - only if it is on
+    from kvorum.telemetry.otel import TraceIds, Tracing  # noqa: PLC0415 - only if it is on
 
     try:
         tracing = Tracing(tracing_options(settings, version))

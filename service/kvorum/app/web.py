@@ -16,7 +16,7 @@ from kvorum.app.room import Room
 from kvorum.errors import StartError
 from kvorum.rest.direct.dispatcher import Direct
 from kvorum.rest.http.asgi import ASGIApp
-from kvorum.telemetry.metrics.client_metrics import ClientSample
+from kvorum.telemetry.metrics.requests import ClientSample
 from kvorum.tls.gate import Gate
 
 _BACKLOG = 2048

@@ -41,7 +41,7 @@ from kvorum.node.users.views import NewToken
 from kvorum.node.users.visitors import Visitors
 from kvorum.security.permissions import MergedRoles
 from kvorum.security.tokens import token_text
-from kvorum.telemetry.metrics.user_metrics import UserMetrics
+from kvorum.telemetry.metrics.requests import UserMetrics
 from kvorum.tls.peer_certificate import PeerCertificate
 
 SERVICES_MAX: Final = 4096

@@ -8,8 +8,8 @@ from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.member import Member
 from kvorum.node.monitoring.followers import active_voters, quorum_margin, replication_sample
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
-from kvorum.telemetry.metrics.node_metrics import NodeSample
-from kvorum.telemetry.metrics.store_metrics import BackupSample, StoreSample
+from kvorum.telemetry.metrics.raft import NodeSample
+from kvorum.telemetry.metrics.store import BackupSample, StoreSample
 
 BACKUP_KEY = b"_backups/last"
 """An ordinary key, where whoever makes backups notes the last one."""

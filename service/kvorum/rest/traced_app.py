@@ -11,7 +11,7 @@ from urllib.parse import urlsplit
 from kvorum.rest.http.asgi import ASGIApp, HTTPScope, Message, Receive, Scope, Send, is_http
 from kvorum.rest.http.route_labels import OTHER, method_label
 from kvorum.rest.http.route_rules import route_label
-from kvorum.telemetry.traces.spans import Admission, Attributes, RequestSpans, Span
+from kvorum.telemetry.spans import Admission, Attributes, RequestSpans, Span
 
 ADMISSION = "kvorum.admission"
 """Extension of an ASGI scope: the direct path has decided already that it is sampled."""

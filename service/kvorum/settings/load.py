@@ -1,14 +1,141 @@
 """Joins the sources of settings, and checks the variables against each other."""
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from difflib import get_close_matches
+from io import StringIO
 from itertools import chain
 from pathlib import Path
+from typing import NamedTuple
+
+from dotenv.parser import Binding, parse_stream
+from pydantic import ValidationError
+from pydantic_core import ErrorDetails
 
 from kvorum.addresses import collide
-from kvorum.settings.env_file import read_env_file
+from kvorum.errors import ConfigurationError
+from kvorum.saved_text import decoded
 from kvorum.settings.model import FIELDS, Settings
-from kvorum.settings.problems import Problem, configuration_error, hint_for, problems_in
 from kvorum.settings.tracing import ENDPOINT, take_tracing
+
+# --- problems:
+# What is wrong with a configuration, in words for the person who wrote it.
+
+_WORDING = {
+    "missing": "is missing",
+    "int_parsing": "{input!r} is not a whole number",
+    "int_from_float": "{input!r} is not a whole number",
+    "float_parsing": "{input!r} is not a number",
+    "finite_number": "{input!r} is not a number",
+    "greater_than_equal": "{input} is less than {ge}",
+    "less_than_equal": "{input} is greater than {le}",
+    "string_too_short": "is empty",
+    "literal_error": "{input!r} is not one of {expected}",
+    "value_error": "{error}",
+}
+_NOT_OF_THEIR_OWN = "default_factory_not_called"  # the variable it derives from is at fault
+
+
+class Problem(NamedTuple):
+    """``variable`` is "" for what concerns the file as a whole."""
+
+    variable: str
+    what: str
+    hint: str
+
+
+def problems_in(values: Mapping[str, str]) -> list[Problem]:
+    """What is wrong with each variable by itself."""
+    try:
+        Settings.model_validate(values)
+    except ValidationError as error:
+        details = error.errors()
+        return [_problem(each) for each in details if each["type"] != _NOT_OF_THEIR_OWN]
+    return []
+
+
+def _problem(details: ErrorDetails) -> Problem:
+    variable = str(details["loc"][0])
+    template = _WORDING.get(details["type"])
+    values = {"input": details["input"], **details.get("ctx", {})}
+    return Problem(
+        variable, template.format(**values) if template else details["msg"], hint_for(variable)
+    )
+
+
+def hint_for(variable: str) -> str:
+    """What the variable means, and an example if it has one."""
+    field = FIELDS[variable]
+    example = f" Example: {variable}={field.examples[0]}" if field.examples else ""
+    return f"{field.description}{example}"
+
+
+def configuration_error(source: str, problems: Sequence[Problem]) -> ConfigurationError:
+    """One error for all problems, in the order of their discovery."""
+    count = "1 problem" if len(problems) == 1 else f"{len(problems)} problems"
+    lines = [f"{source}: {count} in the configuration"]
+    for problem in problems:
+        lines.append(
+            f"  {problem.variable} {problem.what}" if problem.variable else f"  {problem.what}"
+        )
+        lines.append(f"      {problem.hint}")
+    return ConfigurationError("\n".join(lines))
+
+
+# --- env_file:
+# Reading an env file: ``NAME=value`` lines, comments, quotes; nothing is interpolated.
+
+_SYNTAX_HINT = "A line is NAME=value, or a comment that starts with #."
+
+
+def read_env_file(path: Path) -> tuple[dict[str, str], list[Problem]]:
+    """The known variables of the file, and what is wrong with its lines.
+
+    Raises ConfigurationError if the file cannot be read at all.
+    """
+    values: dict[str, str] = {}
+    problems: list[Problem] = []
+    for binding in parse_stream(StringIO(_text(path))):
+        if binding.error or binding.key is not None:
+            problems.extend(_faults(binding, values))
+        if binding.key in FIELDS and binding.value is not None:
+            values.setdefault(binding.key, binding.value)
+    return values, problems
+
+
+def _faults(binding: Binding, seen: dict[str, str]) -> Iterator[Problem]:
+    text = binding.original.string
+    blank = text[: len(text) - len(text.lstrip())]  # lines that the parser counts to what follows
+    line = binding.original.line + blank.count("\n")
+    name = binding.key or ""
+    if binding.error or binding.value is None:
+        shown = text.strip().partition("\n")[0]
+        yield Problem("", f"line {line} cannot be read: {shown}", _SYNTAX_HINT)
+    elif name in seen:
+        yield Problem(name, f"is set a second time in line {line}", "Keep one of the two lines.")
+    elif name not in FIELDS:
+        yield Problem(name, f"in line {line} is unknown", _nearest(name))
+
+
+def _nearest(name: str) -> str:
+    near = get_close_matches(name.upper(), FIELDS, n=1)
+    if near:
+        return f"Did you mean {near[0]}? {FIELDS[near[0]].description}"
+    return "`kvorum variables` lists what there is."
+
+
+def _text(path: Path) -> str:
+    try:
+        return decoded(path.read_bytes())
+    except FileNotFoundError:
+        what, hint = "the file does not exist", "Name an existing one: --env-file 1.env"
+    except UnicodeDecodeError as error:
+        what, hint = f"byte {error.start} is not UTF-8", "Save the file as UTF-8."
+    except OSError as error:
+        what, hint = f"cannot be read: {error.strerror}", "Check the path and its permissions."
+    raise configuration_error(str(path), [Problem("", what, hint)])
+
+
+# --- load
 
 _HEEDED_EMPTY = frozenset(
     {

@@ -20,7 +20,7 @@ from pydantic_settings import (
 
 from kvorum.addresses import base_url, canonical_address, canonical_origin, host_name, peer_address
 from kvorum.settings.tracing import otlp_endpoint, resource_attributes
-from kvorum.telemetry.traces.options import SamplerName
+from kvorum.telemetry.spans import SamplerName
 
 _NODE_ID = re.compile(r"[A-Za-z0-9._-]{1,64}")
 MIB = 1 << 20

@@ -10,7 +10,7 @@ from kvorum.http2.calls import StreamHandler
 from kvorum.node.cluster.own_facts import OwnFacts
 from kvorum.raft.messages import Message
 from kvorum.raft.types import Index, NodeId
-from kvorum.telemetry.traces.spans import FrameTraces
+from kvorum.telemetry.spans import FrameTraces
 from kvorum.transport.client_watches.service import OpenWatch, WatchService
 from kvorum.transport.connections import Wire
 from kvorum.transport.grpcio_relay import Relays

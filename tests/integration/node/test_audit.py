@@ -19,7 +19,7 @@ from kvorum.node.users.administration import NewUser
 from kvorum.node.users.sign_in import Caller
 from kvorum.raft.membership import AddLearner
 from kvorum.raft.types import NodeId
-from kvorum.telemetry.audit.event import Event, Kind
+from kvorum.telemetry.audit import Event, Kind
 from tests.integration.node.users_bench import ANN, JOBS, ROOT, bench_of
 from tests.support.node_cluster import cluster_of
 from tests.support.virtual_time import in_virtual_time

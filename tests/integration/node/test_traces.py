@@ -13,8 +13,8 @@ from kvorum.node.audit.telling import Audit
 from kvorum.node.tracing.span_limits import AGE_NS_MAX
 from kvorum.raft.messages import AppendResponse, Message, ProposeResponse, ReadIndex
 from kvorum.raft.types import NodeId
-from kvorum.telemetry.audit.event import Event
-from kvorum.telemetry.traces.spans import SpanContext
+from kvorum.telemetry.audit import Event
+from kvorum.telemetry.spans import SpanContext
 from tests.support.node_cluster import NodeCluster, cluster_of
 from tests.support.recorded_spans import TRACE, Recorded, RecordedSpans
 from tests.support.virtual_time import in_virtual_time

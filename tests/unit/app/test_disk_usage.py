@@ -14,7 +14,7 @@ from kvorum.raft.types import EntryId, Index, NodeId, Term
 from kvorum.storage.directory.data_directory import DataDirectory
 from kvorum.storage.files.file_system import OsFileSystem
 from kvorum.storage.open_storage import Storage, open_storage
-from kvorum.telemetry.metrics.disk_metrics import DiskSample
+from kvorum.telemetry.metrics.store import DiskSample
 from tests.unit.storage.inline_worker import InlineWorker
 
 SEGMENT_BYTES = 8192

@@ -14,7 +14,7 @@ from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed
 from kvorum.http2.client import connect
 from kvorum.settings.load import load_settings
-from kvorum.telemetry.metrics.grpc_metrics import GrpcMetrics
+from kvorum.telemetry.metrics.requests import GrpcMetrics
 from tests.support.wait import soon
 from tests.unit.app.test_options import IDENTITY
 from tests.unit.rest.fake_guard import guarding

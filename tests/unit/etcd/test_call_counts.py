@@ -7,7 +7,7 @@ from prometheus_client import CollectorRegistry
 
 from kvorum.etcd.call_counts import CallCounts
 from kvorum.http2.calls import CallFailed, Handlers, Status, StreamCall, UnaryCall
-from kvorum.telemetry.metrics.grpc_metrics import GrpcMetrics
+from kvorum.telemetry.metrics.requests import GrpcMetrics
 from tests.unit.etcd.fake_calls import FakeStreamCall, FakeUnaryCall
 
 UNARY, STREAM = "/p.S/Ask", "/p.S/Watch"

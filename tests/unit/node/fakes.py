@@ -24,7 +24,7 @@ from kvorum.node.reads.round_pause import RoundPause
 from kvorum.node.writes.proposals import Proposals
 from kvorum.raft.messages import Message
 from kvorum.raft.types import Entry, EntryId, EntryKind, HardState, Index, NodeId, Term
-from kvorum.telemetry.metrics.raft_metrics import RaftMetrics
+from kvorum.telemetry.metrics.raft import RaftMetrics
 from kvorum.testing.sim_cluster import NODE_OPTIONS
 from tests.support.memory_snapshots import done
 

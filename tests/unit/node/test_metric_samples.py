@@ -7,7 +7,7 @@ import pytest
 from kvorum.mvcc.command import Delete, Put, encode_batch, encode_command
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.metric_samples import BACKUP_KEY, last_backup
-from kvorum.telemetry.metrics.store_metrics import BackupSample
+from kvorum.telemetry.metrics.store import BackupSample
 from tests.support.node_cluster import cluster_of
 from tests.support.virtual_time import in_virtual_time
 from tests.unit.node.fakes import STAMP

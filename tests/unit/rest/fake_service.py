@@ -39,7 +39,7 @@ from kvorum.node.writes.write_service import WriteService
 from kvorum.raft.core import Core
 from kvorum.raft.membership import Change, ChangeRefused, Membership, address_of, begin, leave_joint
 from kvorum.raft.types import Index, NodeId
-from kvorum.telemetry.metrics.watch_metrics import WatchMetrics
+from kvorum.telemetry.metrics.store import WatchMetrics
 from tests.unit.node.fakes import FakeClock, options
 
 INTERNAL_KEY = b"_executed"

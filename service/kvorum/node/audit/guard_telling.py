@@ -7,7 +7,7 @@ from kvorum.node.audit.telling import Audit, ending, range_text, with_change
 from kvorum.node.rights import Rights
 from kvorum.node.users.sign_in import Claimed
 from kvorum.security.names import NAME_CHARACTERS_MAX
-from kvorum.telemetry.audit.event import Event, Kind
+from kvorum.telemetry.audit import Event, Kind
 
 
 class GuardTelling:

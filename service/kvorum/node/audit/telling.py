@@ -30,7 +30,7 @@ from kvorum.node.audit.change_words import name_of, words_of
 from kvorum.node.rights import Rights
 from kvorum.node.users.needs import needs_of
 from kvorum.node.waiter import Waiter
-from kvorum.telemetry.audit.event import Event, Kind
+from kvorum.telemetry.audit import Event, Kind
 
 KEYS_MAX: Final = 16
 TOLD_KEY_BYTES_MAX: Final = 4096

@@ -11,7 +11,7 @@ from typing import Final
 
 from kvorum.node.options import NodeOptions
 from kvorum.node.ports import Clock
-from kvorum.telemetry.metrics.state_metrics import StateMetrics
+from kvorum.telemetry.metrics.store import StateMetrics
 
 HUNG_S: Final = 5.0
 """Slow disks take parts of a second for large writes, all at the same time: that is no reason to

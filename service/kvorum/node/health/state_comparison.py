@@ -21,7 +21,7 @@ from kvorum.raft.core import Core
 from kvorum.raft.messages import StateHash
 from kvorum.raft.quorum import majority
 from kvorum.raft.types import Index, NodeId
-from kvorum.telemetry.metrics.state_metrics import StateMetrics
+from kvorum.telemetry.metrics.store import StateMetrics
 
 _log = logging.getLogger("kvorum.node")
 

@@ -6,7 +6,7 @@ from kvorum.raft.membership import address_of
 from kvorum.raft.progress import Progress, ProgressState
 from kvorum.raft.state import State
 from kvorum.raft.types import NodeId, Role
-from kvorum.telemetry.metrics.replication_metrics import Follower, ReplicationSample
+from kvorum.telemetry.metrics.raft import Follower, ReplicationSample
 
 
 def active_voters(state: State) -> int | None:

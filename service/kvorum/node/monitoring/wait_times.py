@@ -11,7 +11,7 @@ from kvorum.raft.messages import AppendEntries, AppendResponse, Message
 from kvorum.raft.state import State
 from kvorum.raft.types import Index, NodeId, Role, Term
 from kvorum.telemetry.metrics.distribution import Distribution
-from kvorum.telemetry.metrics.replication_metrics import ReplicationMetrics
+from kvorum.telemetry.metrics.raft import ReplicationMetrics
 
 
 class WaitTimes:

@@ -20,7 +20,7 @@ from kvorum.node.reads.round_pause import RoundPause
 from kvorum.node.waiter import Waiter
 from kvorum.raft.ready import ReadState
 from kvorum.raft.types import Index, Ticket
-from kvorum.telemetry.metrics.raft_metrics import RaftMetrics
+from kvorum.telemetry.metrics.raft import RaftMetrics
 
 SERVED_WEIGHT_MAX = 2048
 """Reads served in one turn: 2048 of one key, or one or two long pages."""

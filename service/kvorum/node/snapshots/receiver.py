@@ -15,7 +15,7 @@ from kvorum.node.snapshots.loader import load_state
 from kvorum.raft.core import Core
 from kvorum.raft.messages import InstallSnapshot, InstallSnapshotResponse
 from kvorum.raft.snapshot import Snapshot
-from kvorum.telemetry.metrics.state_metrics import StateMetrics
+from kvorum.telemetry.metrics.store import StateMetrics
 
 _log = logging.getLogger("kvorum.node")
 

@@ -15,7 +15,7 @@ from kvorum.raft.messages import InstallSnapshot
 from kvorum.raft.ready import ChunkWanted
 from kvorum.raft.snapshot import Snapshot
 from kvorum.raft.types import Index, NodeId
-from kvorum.telemetry.metrics.state_metrics import StateMetrics
+from kvorum.telemetry.metrics.store import StateMetrics
 
 _log = logging.getLogger("kvorum.node")
 

@@ -22,7 +22,7 @@ from kvorum.node.tracing.span_limits import (
 )
 from kvorum.raft.messages import AppendEntries, AppendResponse
 from kvorum.raft.types import Entry, EntryId, Index, Term
-from kvorum.telemetry.traces.spans import Attributes, Kind, Span, SpanContext, Spans
+from kvorum.telemetry.spans import Attributes, Kind, Span, SpanContext, Spans
 
 
 class TracedEntry(Struct, eq=False):

@@ -22,7 +22,7 @@ from kvorum.raft.messages import (
 from kvorum.raft.ready import Ready, Receipt
 from kvorum.raft.state import State
 from kvorum.raft.types import Entry, EntryId, Index, NodeId, Role, Term, Ticket
-from kvorum.telemetry.traces.spans import LINKS_MAX, SpanContext, Spans, Subject, TraceNote
+from kvorum.telemetry.spans import LINKS_MAX, SpanContext, Spans, Subject, TraceNote
 
 
 class _Proposed(Struct, eq=False):
@@ -36,7 +36,7 @@ _Proposals = dict[tuple[NodeId, Ticket], _Proposed]
 
 
 class NodeTracing:
-    """Implements :class:`~kvorum.telemetry.traces.spans.FrameTraces`. On the event loop only."""
+    """Implements :class:`~kvorum.telemetry.spans.FrameTraces`. On the event loop only."""
 
     def __init__(self, spans: Spans, name_of: Callable[[str], str]) -> None:
         self.spans = spans

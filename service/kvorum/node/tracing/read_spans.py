@@ -11,7 +11,7 @@ from msgspec import Struct
 
 from kvorum.node.tracing.span_limits import OPEN_MAX, TIMEOUT, failure_of, overdue
 from kvorum.raft.types import Index, NodeId, Ticket
-from kvorum.telemetry.traces.spans import LINKS_MAX, Kind, Span, SpanContext, Spans
+from kvorum.telemetry.spans import LINKS_MAX, Kind, Span, SpanContext, Spans
 
 
 class TracedRead:

@@ -8,7 +8,7 @@ from msgspec import Struct
 from kvorum.node.tracing.span_limits import AGE_NS_MAX, OPEN_MAX, TIMEOUT
 from kvorum.raft.messages import AppendResponse
 from kvorum.raft.types import EntryId, NodeId
-from kvorum.telemetry.traces.spans import Kind, Span, SpanContext, Spans
+from kvorum.telemetry.spans import Kind, Span, SpanContext, Spans
 
 
 class _Sent(Struct, eq=False):

@@ -9,7 +9,7 @@ from msgspec import Struct
 
 from kvorum.node.tracing.span_limits import OPEN_MAX, failure_of, overdue
 from kvorum.raft.types import EntryId, Ticket
-from kvorum.telemetry.traces.spans import LINKS_MAX, Span, SpanContext, Spans
+from kvorum.telemetry.spans import LINKS_MAX, Span, SpanContext, Spans
 
 
 class TakenBatch(Struct, eq=False):

@@ -19,7 +19,7 @@ from kvorum.node.watches.feed import Link, Portion, Selector
 from kvorum.node.watches.past_changes import History, PastChanges
 from kvorum.node.watches.user_watches import UserWatches
 from kvorum.node.watches.watch import EndReason, Watch
-from kvorum.telemetry.metrics.watch_metrics import WatchMetrics
+from kvorum.telemetry.metrics.store import WatchMetrics
 
 WAKES_PER_TURN = 32
 READS_PER_TURN = 8

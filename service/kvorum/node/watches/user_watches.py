@@ -6,7 +6,7 @@ from kvorum.errors import UserLimited
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.user_changes import Mode
 from kvorum.node.rights import Rights
-from kvorum.telemetry.metrics.user_metrics import UserMetrics
+from kvorum.telemetry.metrics.requests import UserMetrics
 
 
 class UserWatches:

@@ -24,7 +24,7 @@ from kvorum.node.waiter import Futures, Waiter
 from kvorum.node.writes.waiting_clients import NEVER_S, PendingWrites, Write
 from kvorum.raft.ready import Receipt
 from kvorum.raft.types import Entry, EntryId, Index, Term, Ticket
-from kvorum.telemetry.metrics.raft_metrics import RaftMetrics
+from kvorum.telemetry.metrics.raft import RaftMetrics
 
 BATCH_WEIGHT_MAX = 1024
 BATCH_BYTES_MAX = 1 << 20

@@ -13,7 +13,7 @@ from kvorum.node.options import NodeOptions
 from kvorum.node.ports import Clock
 from kvorum.node.rights import NODE, Rights
 from kvorum.node.waiter import Waiter
-from kvorum.telemetry.metrics.raft_metrics import RaftMetrics
+from kvorum.telemetry.metrics.raft import RaftMetrics
 
 _EXPIRED = Status.EXPIRED  # looked up once: a member of an enum costs more than a name
 

@@ -35,7 +35,7 @@ from kvorum.rest.http.route_labels import (
     RestObserver,
 )
 from kvorum.rest.http.unread_answers import LONG_BYTES
-from kvorum.telemetry.traces.spans import RequestSpans
+from kvorum.telemetry.spans import RequestSpans
 
 _logger = logging.getLogger("kvorum.rest")
 

@@ -15,7 +15,7 @@ from kvorum.rest.http.answer import Answer
 from kvorum.rest.http.paths import shown_path
 from kvorum.rest.http.problems import Context
 from kvorum.rest.http.unread_answers import UnreadAnswers
-from kvorum.telemetry.traces.spans import Admission
+from kvorum.telemetry.spans import Admission
 
 _Result = TypeVar("_Result")
 

@@ -10,24 +10,18 @@ costs nothing in between. Whatever is counted is counted on the event loop, with
 
 from prometheus_client import CollectorRegistry
 
-from kvorum.telemetry.metrics.audit_metrics import AuditMetrics
-from kvorum.telemetry.metrics.client_metrics import ClientMetrics
-from kvorum.telemetry.metrics.disk_metrics import DiskMetrics
-from kvorum.telemetry.metrics.grpc_metrics import GrpcMetrics
-from kvorum.telemetry.metrics.loop_lag import LoopLag
 from kvorum.telemetry.metrics.meters import Topic
-from kvorum.telemetry.metrics.node_metrics import NodeMetrics
-from kvorum.telemetry.metrics.peer_metrics import PeerMetrics
-from kvorum.telemetry.metrics.process_metrics import GcPauses, ProcessMetrics
-from kvorum.telemetry.metrics.raft_metrics import RaftMetrics
-from kvorum.telemetry.metrics.replication_metrics import ReplicationMetrics
-from kvorum.telemetry.metrics.rest_metrics import RestMetrics
-from kvorum.telemetry.metrics.span_metrics import SpanMetrics
-from kvorum.telemetry.metrics.state_metrics import StateMetrics
-from kvorum.telemetry.metrics.store_metrics import StoreMetrics
-from kvorum.telemetry.metrics.tls_metrics import TlsMetrics
-from kvorum.telemetry.metrics.user_metrics import UserMetrics
-from kvorum.telemetry.metrics.watch_metrics import WatchMetrics
+from kvorum.telemetry.metrics.process import (
+    AuditMetrics,
+    GcPauses,
+    LoopLag,
+    ProcessMetrics,
+    SpanMetrics,
+    TlsMetrics,
+)
+from kvorum.telemetry.metrics.raft import NodeMetrics, PeerMetrics, RaftMetrics, ReplicationMetrics
+from kvorum.telemetry.metrics.requests import ClientMetrics, GrpcMetrics, RestMetrics, UserMetrics
+from kvorum.telemetry.metrics.store import DiskMetrics, StateMetrics, StoreMetrics, WatchMetrics
 
 
 class MemberMetrics:

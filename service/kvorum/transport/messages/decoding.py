@@ -28,7 +28,7 @@ from kvorum.raft.messages import (
 )
 from kvorum.raft.snapshot import Snapshot
 from kvorum.raft.types import ORIGIN, Entry, EntryId, EntryKind, Index, NodeId, Term, Ticket
-from kvorum.telemetry.traces.spans import FrameTraces, Subject, TraceNote, parse_traceparent
+from kvorum.telemetry.spans import FrameTraces, Subject, TraceNote, parse_traceparent
 from kvorum.transport.messages.parsing import (
     NUMBER_MAX,
     REASON_CHARACTERS_MAX,

@@ -21,7 +21,7 @@ from kvorum.raft.messages import (
     TransferLeadership,
     VoteResponse,
 )
-from kvorum.telemetry.traces.spans import TraceNote
+from kvorum.telemetry.spans import TraceNote
 from kvorum.transport.pb import raft_pb2 as pb
 
 _ENTRY_OVERHEAD_BYTES = 24  # term, kind, tags and lengths of one entry on the wire

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from kvorum.raft.messages import AppendEntries, Message
-from kvorum.telemetry.traces.spans import TraceNote
+from kvorum.telemetry.spans import TraceNote
 from kvorum.transport.messages.encoding import encode_batch
 
 

@@ -11,7 +11,7 @@ from kvorum.http2.calls import CallFailed, Status
 from kvorum.raft.membership import address_of
 from kvorum.raft.messages import Message
 from kvorum.raft.types import NodeId
-from kvorum.telemetry.traces.spans import FrameTraces
+from kvorum.telemetry.spans import FrameTraces
 from kvorum.tls.peer_certificate import PeerCertificate
 from kvorum.transport.handshake.handshake import Handshake
 from kvorum.transport.handshake.hello import Hello, Refusal, RefusalKind

@@ -13,7 +13,7 @@ from kvorum.http2.client_calls import ClientCall
 from kvorum.raft.membership import address_of
 from kvorum.raft.messages import Message
 from kvorum.raft.types import NodeId
-from kvorum.telemetry.traces.spans import FrameTraces
+from kvorum.telemetry.spans import FrameTraces
 from kvorum.transport.connections import SCHEME, Wire
 from kvorum.transport.handshake.handshake import Handshake
 from kvorum.transport.handshake.hello import Refusal, RefusalKind

@@ -3,7 +3,7 @@
 from prometheus_client import CollectorRegistry
 
 from kvorum.node.health.stall_detector import StallDetector
-from kvorum.telemetry.metrics.state_metrics import StateMetrics
+from kvorum.telemetry.metrics.store import StateMetrics
 from tests.unit.node.fakes import OPTIONS, FakeClock
 
 TIMEOUT_S = OPTIONS.election_timeout_s_max

@@ -15,7 +15,7 @@ from kvorum.raft.core import Core
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import StateHash
 from kvorum.raft.types import HardState, Index, NodeId, Term
-from kvorum.telemetry.metrics.state_metrics import StateMetrics
+from kvorum.telemetry.metrics.store import StateMetrics
 from tests.support.node_cluster import MemoryMark
 from tests.unit.node.fakes import OTHER, SELF, THIRD, RecordingPeers, settle
 

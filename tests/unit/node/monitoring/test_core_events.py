@@ -8,7 +8,7 @@ from prometheus_client import CollectorRegistry
 from kvorum.node.monitoring.core_events import NodeObserver
 from kvorum.raft.ready import Event, EventKind
 from kvorum.raft.types import Term
-from kvorum.telemetry.metrics.raft_metrics import RaftMetrics
+from kvorum.telemetry.metrics.raft import RaftMetrics
 from tests.unit.node.fakes import OTHER
 
 

@@ -8,7 +8,7 @@ from kvorum.raft.membership import Membership
 from kvorum.raft.messages import AppendEntries, AppendResponse
 from kvorum.raft.types import EntryId, Index, NodeId, Role, Term
 from kvorum.telemetry.metrics.distribution import Distribution
-from kvorum.telemetry.metrics.replication_metrics import ReplicationMetrics
+from kvorum.telemetry.metrics.raft import ReplicationMetrics
 from tests.unit.node.fakes import OTHER, SELF, THIRD, FakeClock, entry
 from tests.unit.node.loop.driver_bench import DriverBench, append_from
 

@@ -22,7 +22,7 @@ from kvorum.raft.messages import AppendEntries, InstallSnapshot, InstallSnapshot
 from kvorum.raft.snapshot import Snapshot
 from kvorum.raft.types import EntryId, HardState, Index, Term
 from kvorum.storage.open_storage import Storage, open_storage
-from kvorum.telemetry.metrics.state_metrics import StateMetrics
+from kvorum.telemetry.metrics.store import StateMetrics
 from kvorum.testing.memory_fs import MemoryFileSystem, no_fault
 from tests.support.memory_snapshots import done
 from tests.unit.node.fakes import OPTIONS, OTHER, SELF, THIRD, FakeClock, RecordingPeers

@@ -13,7 +13,7 @@ from kvorum.node.tracing.span_limits import AGE_NS_MAX, NOTES_MAX, OPEN_MAX
 from kvorum.node.tracing.write_spans import WriteTraces
 from kvorum.raft.messages import AppendEntries, AppendResponse, Propose
 from kvorum.raft.types import Entry, EntryId, EntryKind, Index, NodeId, Term, Ticket
-from kvorum.telemetry.traces.spans import LINKS_MAX, Subject, TraceNote
+from kvorum.telemetry.spans import LINKS_MAX, Subject, TraceNote
 from tests.support.recorded_spans import Recorded, RecordedSpans
 
 SELF, PEER, OTHER = NodeId("a:1"), NodeId("b:1"), NodeId("c:1")

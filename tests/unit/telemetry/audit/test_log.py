@@ -10,9 +10,8 @@ from typing import Any
 import pytest
 from prometheus_client import CollectorRegistry
 
-from kvorum.telemetry.audit.event import TEXT_CHARACTERS_MAX, Event, Kind
-from kvorum.telemetry.audit.log import AuditLog
-from kvorum.telemetry.metrics.audit_metrics import AuditMetrics
+from kvorum.telemetry.audit import TEXT_CHARACTERS_MAX, AuditLog, Event, Kind
+from kvorum.telemetry.metrics.process import AuditMetrics
 from tests.support.wait import eventually
 
 

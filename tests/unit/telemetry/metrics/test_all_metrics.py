@@ -14,18 +14,24 @@ from kvorum.raft.ready import Event, EventKind
 from kvorum.raft.types import NodeId, Term
 from kvorum.rest.http.route_labels import OTHER, RestObserver, method_label
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
-from kvorum.telemetry.metrics.disk_metrics import DiskMetrics, DiskSample
-from kvorum.telemetry.metrics.grpc_metrics import GrpcMetrics
-from kvorum.telemetry.metrics.node_metrics import NodeMetrics, NodeSample
-from kvorum.telemetry.metrics.peer_metrics import PeerMetrics
-from kvorum.telemetry.metrics.raft_metrics import FailureReason, RaftMetrics
-from kvorum.telemetry.metrics.replication_metrics import (
+from kvorum.telemetry.metrics.raft import (
+    FailureReason,
     Follower,
+    NodeMetrics,
+    NodeSample,
+    PeerMetrics,
+    RaftMetrics,
     ReplicationMetrics,
     ReplicationSample,
 )
-from kvorum.telemetry.metrics.rest_metrics import RestMetrics
-from kvorum.telemetry.metrics.store_metrics import BackupSample, StoreMetrics, StoreSample
+from kvorum.telemetry.metrics.requests import GrpcMetrics, RestMetrics
+from kvorum.telemetry.metrics.store import (
+    BackupSample,
+    DiskMetrics,
+    DiskSample,
+    StoreMetrics,
+    StoreSample,
+)
 from kvorum.transport.handshake.hello import RefusalKind
 from kvorum.transport.observer import CallObserver, DropReason, TransportObserver
 from kvorum.transport.peers.incoming_streams import MALFORMED

@@ -6,7 +6,7 @@ from collections.abc import Callable
 import pytest
 from prometheus_client import CollectorRegistry
 
-from kvorum.telemetry.metrics.loop_lag import LoopLag
+from kvorum.telemetry.metrics.process import LoopLag
 
 
 class Steps:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 import pytest
 from prometheus_client import CollectorRegistry
 
-from kvorum.telemetry.metrics.process_metrics import GcPauses, ProcessMetrics
+from kvorum.telemetry.metrics.process import GcPauses, ProcessMetrics
 
 
 @pytest.fixture

@@ -6,7 +6,7 @@ import pytest
 from opentelemetry.sdk.trace import ReadableSpan, TracerProvider
 from opentelemetry.sdk.trace.export import SpanExportResult
 
-from kvorum.telemetry.traces.exporter import Exporter, ExportFailed, _reasons
+from kvorum.telemetry.otel import Exporter, ExportFailed, _reasons
 from tests.support.dead_endpoint import dead_endpoint
 from tests.support.otlp_receiver import otlp_receiver
 

@@ -14,7 +14,7 @@ from opentelemetry.trace import (
 )
 
 from kvorum.telemetry.logs import configure_logs
-from kvorum.telemetry.traces.otel import TraceIds
+from kvorum.telemetry.otel import TraceIds
 
 TRACE, SPAN = "4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7"
 CURRENT = NonRecordingSpan(

@@ -11,9 +11,8 @@ from opentelemetry.sdk.trace import ReadableSpan
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 from opentelemetry.trace import SpanKind, StatusCode
 
-from kvorum.telemetry.traces.options import SamplerName, TracingOptions
-from kvorum.telemetry.traces.otel import Tracing
-from kvorum.telemetry.traces.spans import Kind, SpanContext, parse_traceparent
+from kvorum.telemetry.otel import Tracing
+from kvorum.telemetry.spans import Kind, SamplerName, SpanContext, TracingOptions, parse_traceparent
 from tests.support.wait import eventually
 
 OPTIONS = TracingOptions(

@@ -10,7 +10,7 @@ import pytest
 from opentelemetry.sdk.trace import ReadableSpan
 from opentelemetry.sdk.trace.export import SpanExporter, SpanExportResult
 
-from kvorum.telemetry.traces.span_queue import (
+from kvorum.telemetry.otel import (
     BATCH_MAX,
     COMPLAINT_INTERVAL_S,
     SpanQueue,

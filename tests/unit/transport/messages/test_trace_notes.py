@@ -6,7 +6,7 @@ import pytest
 
 from kvorum.raft.messages import Message, TimeoutNow
 from kvorum.raft.types import NodeId, Term
-from kvorum.telemetry.traces.spans import SpanContext, Subject, TraceNote
+from kvorum.telemetry.spans import SpanContext, Subject, TraceNote
 from kvorum.transport.messages.decoding import decode_batch
 from kvorum.transport.messages.encoding import encode_batch
 from kvorum.transport.messages.frame_encoder import FrameEncoder

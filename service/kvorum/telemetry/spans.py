@@ -1,7 +1,7 @@
 """What the parts of a node say about traces, without OpenTelemetry.
 
 Only sampled requests become a :class:`Span`; the other parts see none for all others.
-:mod:`kvorum.telemetry.traces.otel` implements this, and is loaded only if tracing is on. Spans must
+:mod:`kvorum.telemetry.otel` implements this, and is loaded only if tracing is on. Spans must
 not contain keys or values.
 """
 
@@ -9,12 +9,14 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from enum import Enum, IntEnum
-from typing import Protocol
+from typing import Literal, Protocol
 
 from msgspec import Struct
 
 from kvorum.raft.messages import Message
 from kvorum.raft.types import NodeId
+
+# --- spans
 
 Attributes = Mapping[str, str | int]
 Headers = Iterable[tuple[bytes, bytes]]
@@ -148,3 +150,28 @@ class FrameTraces(Protocol):
     def incoming(self, peer: NodeId, notes: Sequence[TraceNote]) -> None:
         """Notes of a frame; its messages are delivered right after."""
         ...
+
+
+# --- options:
+# What tracing has to know, checked where settings are; nothing of OpenTelemetry is loaded.
+
+SamplerName = Literal[
+    "always_on",
+    "always_off",
+    "traceidratio",
+    "parentbased_always_on",
+    "parentbased_always_off",
+    "parentbased_traceidratio",
+]
+
+
+class TracingOptions(Struct, frozen=True, kw_only=True):
+    """``ratio`` (0 to 1) is for the samplers by ratio; ``attributes`` are of the resource."""
+
+    endpoint: str
+    sampler: SamplerName
+    ratio: float
+    service_name: str
+    service_version: str
+    instance_id: str
+    attributes: Mapping[str, str]

@@ -4,18 +4,22 @@ Nothing global is set: every node of a process has a provider of its own.
 """
 
 import logging
-from collections.abc import Iterator, Sequence
+import threading
+from collections import deque
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from random import Random
-from time import time_ns
+from time import monotonic, time_ns
 from typing import Final
 
 from opentelemetry import context as context_api
 from opentelemetry import trace
 from opentelemetry.context import Context
+from opentelemetry.exporter.otlp.proto.grpc.trace_exporter import OTLPSpanExporter
 from opentelemetry.sdk.resources import Resource
-from opentelemetry.sdk.trace import TracerProvider
-from opentelemetry.sdk.trace.export import SpanExporter
+from opentelemetry.sdk.trace import ReadableSpan, SpanProcessor, TracerProvider
+from opentelemetry.sdk.trace import Span as SdkSpan
+from opentelemetry.sdk.trace.export import SpanExporter, SpanExportResult
 from opentelemetry.sdk.trace.id_generator import RandomIdGenerator
 from opentelemetry.sdk.trace.sampling import (
     ALWAYS_OFF,
@@ -27,10 +31,184 @@ from opentelemetry.sdk.trace.sampling import (
 )
 from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapPropagator
 
-from kvorum.telemetry.traces.exporter import Exporter
-from kvorum.telemetry.traces.options import TracingOptions
-from kvorum.telemetry.traces.span_queue import SpanQueue
-from kvorum.telemetry.traces.spans import Attributes, Headers, Kind, Span, SpanContext
+from kvorum.telemetry.spans import Attributes, Headers, Kind, Span, SpanContext, TracingOptions
+
+# --- exporter:
+# Sends spans to a collector, and says why if it cannot.
+#
+# error instead, which :class:`SpanQueue` logs now and then.
+# error instead, which :class:`~kvorum.telemetry.otel.SpanQueue` logs now and then.
+
+_exporter_log = logging.getLogger("opentelemetry.exporter.otlp.proto.grpc.exporter")
+
+
+class ExportFailed(Exception):
+    """The message names the collector's address, and gRPC's status."""
+
+
+class _Reasons(logging.Filter, threading.local):
+    """Keeps the last line of each thread that says more than that time was up.
+
+    Lets none into the log.
+    """
+
+    text = ""
+
+    def filter(self, record: logging.LogRecord) -> bool:
+        text = record.getMessage()
+        if not self.text or "DEADLINE_EXCEEDED" not in text:
+            self.text = text
+        return False
+
+
+_reasons = _Reasons()
+
+
+class Exporter(OTLPSpanExporter):
+    """Headers, certificates and timeout are those of the other OTEL_EXPORTER_OTLP variables."""
+
+    def __init__(self, endpoint: str) -> None:
+        _exporter_log.setLevel(logging.WARNING)
+        if _reasons not in _exporter_log.filters:
+            _exporter_log.filters.insert(
+                0, _reasons
+            )  # before the exporter's own, which drops repetitions
+        super().__init__(endpoint=endpoint)
+
+    def export(self, spans: Sequence[ReadableSpan]) -> SpanExportResult:
+        """Raises ``ExportFailed``."""
+        _reasons.text = ""
+        result = super().export(spans)
+        if result is not SpanExportResult.SUCCESS and _reasons.text:
+            raise ExportFailed(_reasons.text)
+        return result
+
+
+# --- span_queue:
+# A bounded queue of finished spans, and the thread that sends them to a collector.
+#
+# In place of the SDK's batch processor, which neither counts what it drops nor stops within a
+# bound: a collector that is away would hold up the end of the process for half a minute, and
+# fill the log meanwhile.
+
+_log = logging.getLogger("kvorum.tracing")
+
+QUEUE_MAX = 8192
+"""Spans, of about 2 KiB each."""
+BATCH_MAX = 256
+"""Spans in one message; encoding them takes a few milliseconds, off the event loop."""
+DELAY_S = 1.0
+"""How long a span waits for others."""
+COMPLAINT_INTERVAL_S = 300.0
+
+
+class SpanQueue(SpanProcessor):
+    """Takes spans from any thread; ``close`` gives up on a collector that does not answer.
+
+    ``counts`` tells what became of them.
+    """
+
+    def __init__(
+        self,
+        exporter: SpanExporter,
+        *,
+        queue_max: int = QUEUE_MAX,
+        delay_s: float = DELAY_S,
+        clock_s: Callable[[], float] = monotonic,
+    ) -> None:
+        self._exporter = exporter
+        self.counts = {"exported": 0, "failed": 0, "dropped": 0}
+        self._queue_max = queue_max
+        self._delay_s = delay_s
+        self._clock_s = clock_s
+        self._queue: deque[ReadableSpan] = deque()
+        self._awake = threading.Event()
+        self._stopping = threading.Event()
+        self._complained_s: float | None = None
+        self._thread = threading.Thread(target=self._run, name="traces", daemon=True)
+        self._thread.start()
+
+    def on_start(self, span: SdkSpan, parent_context: Context | None = None) -> None:
+        """Nothing to do before it ends."""
+
+    def on_end(self, span: ReadableSpan) -> None:
+        if self._stopping.is_set() or len(self._queue) >= self._queue_max:
+            self.counts["dropped"] += 1
+            return
+        self._queue.append(span)
+        if len(self._queue) == BATCH_MAX:
+            self._awake.set()
+
+    def close(self, timeout_s: float) -> None:
+        """Send what waits, within ``timeout_s``; what is left then is dropped.
+
+        At once if the collector did not answer before.
+        """
+        self._stopping.set()
+        self._awake.set()
+        self._thread.join(timeout_s if self._complained_s is None else 0)
+        self._exporter.shutdown()  # ends an attempt that is under way
+        self.counts["dropped"] += len(self._queue)
+        self._queue.clear()
+
+    def shutdown(self) -> None:
+        """As the SDK calls it."""
+        self.close(DELAY_S)
+
+    def force_flush(self, timeout_millis: int = 30_000) -> bool:  # noqa: ARG002 - the SDK's
+        """Wake the thread; it is not waited for."""
+        self._awake.set()
+        return not self._queue
+
+    # --- the thread --------------------------------------------------------------------
+
+    def _run(self) -> None:
+        while not self._stopping.is_set():
+            self._awake.wait(self._delay_s)
+            self._awake.clear()
+            while self._queue:
+                succeeded = self._send(self._take())
+                if self._stopping.is_set() and not succeeded:
+                    return
+        while self._queue and self._send(self._take()):
+            pass
+
+    def _take(self) -> list[ReadableSpan]:
+        taken: list[ReadableSpan] = []
+        while self._queue and len(taken) < BATCH_MAX:
+            taken.append(self._queue.popleft())
+        return taken
+
+    def _send(self, batch: Sequence[ReadableSpan]) -> bool:
+        try:
+            succeeded = self._exporter.export(batch) is SpanExportResult.SUCCESS
+            why = "the collector does not take them"
+        except Exception as error:  # noqa: BLE001 - whatever it is, the next batch is tried
+            succeeded, why = False, str(error) or type(error).__name__
+        if succeeded:
+            self.counts["exported"] += len(batch)
+            if self._complained_s is not None:
+                _log.info("spans are exported again")
+                self._complained_s = None
+        else:
+            self.counts["failed"] += len(batch)
+            self._complain(why)
+        return succeeded
+
+    def _complain(self, why: str) -> None:
+        """Log it once, then every few minutes, so that the log does not fill up."""
+        now_s = self._clock_s()
+        if self._stopping.is_set():
+            return
+        if self._complained_s is None or now_s - self._complained_s >= COMPLAINT_INTERVAL_S:
+            self._complained_s = now_s
+            _log.warning(
+                "cannot export spans (OTEL_EXPORTER_OTLP_ENDPOINT); they are thrown away",
+                extra={"why": why, "failed": self.counts["failed"]},
+            )
+
+
+# --- otel
 
 STOP_S = 1.0
 """What is left may take so long to be sent when the node stops."""
@@ -49,7 +227,7 @@ _W3C = TraceContextTextMapPropagator()
 
 
 class OtelSpan:
-    """One of the SDK's spans; implements :class:`~kvorum.telemetry.traces.spans.Span`."""
+    """One of the SDK's spans; implements :class:`~kvorum.telemetry.spans.Span`."""
 
     __slots__ = ("context", "span")
 
@@ -113,7 +291,7 @@ class _Admission:
 
 
 class Tracing:
-    """Implements :class:`~kvorum.telemetry.traces.spans.Spans` and ``RequestSpans``."""
+    """Implements :class:`~kvorum.telemetry.spans.Spans` and ``RequestSpans``."""
 
     def __init__(
         self,

@@ -1,1 +1,0 @@
-"""Spans, and their way to a collector."""
