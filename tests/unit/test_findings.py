@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.findings import (
+from kvorum.health_issues import (
     Finding,
     Fullness,
     Health,

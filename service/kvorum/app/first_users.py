@@ -18,7 +18,7 @@ from kvorum.mvcc.user_changes import Access, GrantPermission, Mode, Permission
 from kvorum.mvcc.users.rows import BACKUP, OPERATOR, ROOT
 from kvorum.node.guard import Guard
 from kvorum.node.users.administration import NewUser
-from kvorum.security.names import PASSWORD_CHARACTERS_MIN, check_password, check_user_name
+from kvorum.security import PASSWORD_CHARACTERS_MIN, check_password, check_user_name
 
 JOBS = "jobs"
 """The user of the cluster's own jobs: backups, changes of members, self-tests."""

@@ -19,9 +19,8 @@ from dataclasses import dataclass
 from typing import NoReturn, TypeVar
 
 from kvorum.client.errors import InvalidRequest
-from kvorum.client.exchange.call import without_bytes
-from kvorum.client.exchange.json_forms import lifetime_fields, selector, value_fields
 from kvorum.client.model import Json, Leased
+from kvorum.client.request import lifetime_fields, selector, value_fields, without_bytes
 
 
 @dataclass(frozen=True, slots=True)

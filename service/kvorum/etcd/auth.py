@@ -20,7 +20,7 @@ from kvorum.mvcc.users.rows import ROOT
 from kvorum.node.asked import Asked
 from kvorum.node.guard import Guard
 from kvorum.node.service import KvService
-from kvorum.security.names import NAME_CHARACTERS_MAX
+from kvorum.security import NAME_CHARACTERS_MAX
 
 
 class Auth:

@@ -39,8 +39,7 @@ from kvorum.node.users.token_uses import TokenUses
 from kvorum.node.users.user_rights import UserRights, prefix_of
 from kvorum.node.users.views import NewToken
 from kvorum.node.users.visitors import Visitors
-from kvorum.security.permissions import MergedRoles
-from kvorum.security.tokens import token_text
+from kvorum.security import MergedRoles, token_text
 from kvorum.telemetry.metrics.requests import UserMetrics
 from kvorum.tls.peer_certificate import PeerCertificate
 

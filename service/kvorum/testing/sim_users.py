@@ -37,7 +37,7 @@ from kvorum.node.reads.read_results import ReadResult
 from kvorum.node.service import KvService
 from kvorum.node.users.sign_in import Caller
 from kvorum.node.users.user_rights import prefix_of
-from kvorum.security.tokens import ID_BYTES, SECRET_BYTES, digest_of, token_text
+from kvorum.security import ID_BYTES, SECRET_BYTES, digest_of, token_text
 from kvorum.testing.sim_clients import Actor, Line, Machine
 from kvorum.testing.told import Told, Write
 from kvorum.testing.trace import Trace

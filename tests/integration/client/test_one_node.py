@@ -7,7 +7,7 @@ from uuid import uuid4
 import pytest
 
 from kvorum.client import AsyncClient, Client
-from kvorum.client.calls.claims import Kind
+from kvorum.client.calls import Kind
 from kvorum.client.errors import (
     Compacted,
     Conflict,
@@ -21,8 +21,7 @@ from kvorum.client.errors import (
     TooLarge,
     ValueMismatch,
 )
-from kvorum.client.steps.lease_keeping import Ask, ClaimPlan
-from kvorum.client.steps.lease_reliance import lease_clock
+from kvorum.client.leasing import Ask, ClaimPlan, lease_clock
 from kvorum.client.txn import delete, delete_range, get, get_range, key, keys, put
 from tests.unit.client.scripted import entered, first_of, is_set, listed, settled
 

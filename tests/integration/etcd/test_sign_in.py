@@ -23,7 +23,7 @@ from kvorum.node.asked import ADDRESS
 from kvorum.node.audit.telling import TOLD_KEY_BYTES_MAX, Audit
 from kvorum.node.guard import Guard
 from kvorum.node.users.views import NewToken
-from kvorum.security.names import NAME_CHARACTERS_MAX
+from kvorum.security import NAME_CHARACTERS_MAX
 from kvorum.telemetry.audit import Event
 from tests.integration.etcd.closed_node import LEASE, ClosedNode, closed_node
 from tests.support.virtual_time import in_virtual_time

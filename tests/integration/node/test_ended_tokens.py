@@ -14,7 +14,7 @@ from kvorum.mvcc.user_changes import Access, AddUser, DeleteUser, RevokeRole, Re
 from kvorum.node.service import KvService
 from kvorum.node.users.sign_in import Caller
 from kvorum.node.users.user_rights import UserRights
-from kvorum.security.permissions import MergedRoles
+from kvorum.security import MergedRoles
 from tests.integration.node.users_bench import ANN, ROOT, Bench, bench_of
 from tests.support.virtual_time import in_virtual_time
 

@@ -10,7 +10,7 @@ from itertools import count
 import pytest
 
 from kvorum.errors import Rejected, Stopped
-from kvorum.findings import Kind
+from kvorum.health_issues import Kind
 from kvorum.mvcc.key_range import single_key
 from kvorum.raft.types import NodeId
 from tests.integration.node.clients import value, write

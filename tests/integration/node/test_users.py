@@ -44,7 +44,7 @@ from kvorum.node.users.passwords import STRANGERS_MAX
 from kvorum.node.users.sign_in import Caller
 from kvorum.node.users.views import UsersStatus
 from kvorum.raft.membership import AddLearner
-from kvorum.security.permissions import MergedRanges
+from kvorum.security import MergedRanges
 from kvorum.tls.peer_certificate import PeerCertificate
 from tests.integration.node.users_bench import ANN, HOUR_MS, JOBS, ROOT, Bench, bench_of
 from tests.support.node_cluster import OPTIONS, cluster_of
@@ -361,7 +361,7 @@ async def test_permissions_are_merged_once_for_all_users_who_have_the_same_roles
         await bench.change(*(AddUser(name, "", ("jobs",)) for name in names), AddUser("leaver"))
         services = [await bench.service(Caller(certificate=PeerCertificate(one))) for one in names]
         watches = [service.watch(JOBS.keys) for service in services]
-        monkeypatch.setattr("kvorum.security.permissions.MergedRanges", Noted)
+        monkeypatch.setattr("kvorum.security.MergedRanges", Noted)
         await bench.change(DeleteUser("leaver"))
         assert not merged
         await bench.change(GrantPermission("jobs", Permission(Access.READ, single_key(b"k"))))

@@ -16,7 +16,7 @@ import sys
 from importlib.abc import MetaPathFinder
 
 OURS = ("kvorum.client", "kvorum.cli", "kvorum.errors", "kvorum.saved_text", "kvorum.addresses",
-    "kvorum.findings", "kvorum.sizes")
+    "kvorum.health_issues", "kvorum.sizes")
 FILES = "kvorum.storage.files"
 OF_STORAGE = (
     "kvorum.storage",

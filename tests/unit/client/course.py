@@ -4,9 +4,8 @@ import json
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-from kvorum.client.exchange.attempts import Limits, NoAnswer, Pause, Reply, Send, attempts
-from kvorum.client.exchange.call import Answer, Call
-from kvorum.client.exchange.routing import Router
+from kvorum.client.request import Answer, Call
+from kvorum.client.retry import Limits, NoAnswer, Pause, Reply, Router, Send, attempts
 
 T = TypeVar("T")
 

@@ -10,15 +10,15 @@ from typing import Any
 import pytest
 
 from kvorum.client import AsyncClient
-from kvorum.client.aio import wires
-from kvorum.client.exchange.plain_http import CONNECTING_MAX
+from kvorum.client.aio import pool
+from kvorum.client.http import CONNECTING_MAX
 from tests.unit.client.http_node import Node
 
 
 @pytest.fixture(autouse=True)
 async def _busy_threads(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[None]:
     """And each call needs a new connection."""
-    monkeypatch.setattr(wires, "IDLE_S", 0.0)
+    monkeypatch.setattr(pool, "IDLE_S", 0.0)
     loop, is_over = asyncio.get_running_loop(), threading.Event()
     loop.set_default_executor(ThreadPoolExecutor(1))
     job = loop.run_in_executor(None, is_over.wait)

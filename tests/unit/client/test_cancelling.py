@@ -8,7 +8,7 @@ import httpx
 import pytest
 
 from kvorum.client import AsyncClient
-from kvorum.client.aio import background
+from kvorum.client.aio import connections
 from kvorum.client.errors import Taken
 from tests.unit.client.http_node import Node
 from tests.unit.client.scripted import Pieces, frame, streamed
@@ -184,7 +184,7 @@ async def test_a_client_that_is_given_up_too_gives_everything_back(
 async def test_a_client_closes_though_nothing_can_be_given_back(
     network: Network, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setattr(background, "LAST_S", 0.01)
+    monkeypatch.setattr(connections, "LAST_S", 0.01)
     client = network.client()
     lock = client.lock("l")
     await lock.acquire()
@@ -209,7 +209,7 @@ def test_a_loop_that_ends_lets_it_be_given_back(node: Node) -> None:
 def test_a_loop_ends_though_nothing_can_be_given_back(
     cluster: FakeCluster, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setattr(background, "LAST_S", 0.01)
+    monkeypatch.setattr(connections, "LAST_S", 0.01)
 
     async def main() -> None:
         network = Network(cluster)

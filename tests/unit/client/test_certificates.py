@@ -11,7 +11,7 @@ import anyio.to_thread
 import pytest
 
 from kvorum.client import AsyncClient
-from kvorum.client.exchange.http import tls_context
+from kvorum.client.http import tls_context
 from tests.support.certificates import Authority, PairFiles, check_strictly
 from tests.unit.client.http_node import Node
 from tests.unit.client.scripted import client_of, entered, first_of, settled

@@ -9,8 +9,7 @@ import httpx
 import pytest
 from msgspec import Raw
 
-from kvorum.client import AsyncClient, Client
-from kvorum.client.calls import claims, keys
+from kvorum.client import AsyncClient, Client, calls
 from kvorum.client.errors import (
     ClientClosed,
     ClientError,
@@ -226,8 +225,8 @@ def test_a_typed_dict_is_a_value_for_type_checkers_too() -> None:
 def test_json_text_stays_as_it_is() -> None:
     digits = b"0.12345678901234567890"
     text: Any = Raw(digits)
-    assert keys.cas("k", text, 1).content == b'{"oldValue":%b,"newValue":1}' % digits
-    assert b'"value":' + digits in (claims.proclaim("e", "l", text).content or b"")
+    assert calls.cas("k", text, 1).content == b'{"oldValue":%b,"newValue":1}' % digits
+    assert b'"value":' + digits in (calls.proclaim("e", "l", text).content or b"")
 
 
 async def test_bytes_are_advised_only_where_they_are_taken(kind: str) -> None:
@@ -240,7 +239,7 @@ async def test_bytes_are_advised_only_where_they_are_taken(kind: str) -> None:
     assert log.requests == []
     announced: Any = b"me"
     with pytest.raises(InvalidRequest, match="only JSON values can be compared or announced"):
-        claims.proclaim("e", "l", announced)
+        calls.proclaim("e", "l", announced)
 
 
 async def test_a_range_is_read_page_by_page_at_one_revision(kind: str) -> None:

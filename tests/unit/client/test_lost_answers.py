@@ -7,14 +7,14 @@ from typing import Any
 import httpx
 import pytest
 
+from kvorum.client import leasing
 from kvorum.client.errors import (
     DeadlineExceeded,
     OutcomeUnknown,
     Unavailable,
     WriteUnconfirmed,
 )
-from kvorum.client.steps import lease_keeping, lease_reliance
-from kvorum.client.steps.lease_reliance import lease_clock
+from kvorum.client.leasing import lease_clock
 from tests.unit.client.scripted import (
     Log,
     Pieces,
@@ -109,7 +109,7 @@ async def test_no_write_is_repeated_after_a_long_sleep_of_the_machine(
 
     def node(request: httpx.Request) -> httpx.Response:
         later_s = lease_clock() + 20
-        monkeypatch.setattr(lease_reliance, "_CLOCK", lambda: later_s)
+        monkeypatch.setattr(leasing, "_CLOCK", lambda: later_s)
         raise httpx.ReadError("the connection broke", request=request)
 
     log = Log(node)
@@ -124,7 +124,7 @@ async def test_a_claim_that_comes_after_the_release_claims_nothing(
     kind: str, monkeypatch: pytest.MonkeyPatch, *, is_out: bool
 ) -> None:
     """Its lease lives on: nobody would release the lock a second time."""
-    monkeypatch.setattr(lease_keeping, "_WAIT_S", 0.1)
+    monkeypatch.setattr(leasing, "_WAIT_S", 0.1)
     cluster = FakeCluster()
     late: list[httpx.Request] = []
 

@@ -10,9 +10,9 @@ import pytest
 from msgspec.structs import replace
 
 from kvorum.client import AsyncClient
-from kvorum.client.aio import wires as aio_wires
+from kvorum.client.aio import pool as aio_wires
 from kvorum.client.errors import Unavailable
-from kvorum.client.sync import wires as sync_wires
+from kvorum.client.sync import pool as sync_wires
 from tests.support.wait import soon
 from tests.unit.client.http_node import Node
 from tests.unit.client.scripted import client_of, settled

@@ -11,7 +11,7 @@ from typing import Any
 import httpx
 import pytest
 
-from kvorum.client import AsyncClient, Client
+from kvorum.client import AsyncClient, Client, feeds, retry
 from kvorum.client.errors import (
     ClientClosed,
     Compacted,
@@ -20,8 +20,6 @@ from kvorum.client.errors import (
     Unavailable,
     UnexpectedAnswer,
 )
-from kvorum.client.exchange import routing
-from kvorum.client.steps import feeds
 from tests.support.wait import eventually
 from tests.unit.client.scripted import (
     EVENT_STREAM,
@@ -121,8 +119,8 @@ async def test_changes_come_in_order(kind: str) -> None:
 async def test_a_cut_in_the_middle_of_an_event_leaves_neither_gap_nor_duplicate(
     kind: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(routing, "REST_S_MIN", 60.0)  # no node is asked again
-    monkeypatch.setattr(routing, "REST_S_MAX", 60.0)
+    monkeypatch.setattr(retry, "REST_S_MIN", 60.0)  # no node is asked again
+    monkeypatch.setattr(retry, "REST_S_MAX", 60.0)
     whole = change(6)
     for at in range(1, len(whole)):
         log = in_turn(
@@ -155,8 +153,8 @@ async def test_a_refused_certificate_is_told_once(
     kind: str, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     """The watch asks on, since the files may be renewed."""
-    monkeypatch.setattr(routing, "REST_S_MIN", 0.5)  # the one that broke off rests meanwhile
-    monkeypatch.setattr(routing, "REST_S_MAX", 0.5)
+    monkeypatch.setattr(retry, "REST_S_MIN", 0.5)  # the one that broke off rests meanwhile
+    monkeypatch.setattr(retry, "REST_S_MAX", 0.5)
     error = httpx.ReadError if kind == "sync" else ssl.SSLError  # as it comes through httpx
     ended = error("[SSL] ssl/tls alert certificate expired")
     log = in_turn(streamed(opened(4), change(5)), *[ended] * 7, streamed(opened(6), change(6)))

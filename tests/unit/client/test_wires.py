@@ -10,7 +10,7 @@ from typing import Any
 import httpx
 import pytest
 
-from kvorum.client import AsyncClient
+from kvorum.client import AsyncClient, http
 from kvorum.client.errors import (
     ClientClosed,
     NotSignedIn,
@@ -20,7 +20,6 @@ from kvorum.client.errors import (
     UnexpectedAnswer,
     WriteUnconfirmed,
 )
-from kvorum.client.exchange import plain_http
 from tests.unit.client.byte_node import BODY, OPENED, WHOLE, refusing
 from tests.unit.client.http_node import Node
 from tests.unit.client.scripted import client_of, entered, first_of, settled
@@ -257,7 +256,7 @@ async def test_closing_does_not_call_a_write_under_way_refused(kind: str, start:
 async def test_an_endless_answer_is_given_up(
     kind: str, start: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(plain_http, "ANSWER_BYTES_MAX", 20)
+    monkeypatch.setattr(http, "ANSWER_BYTES_MAX", 20)
     client = client_of(kind, start((WHOLE, b"")).url)
     with pytest.raises(UnexpectedAnswer, match="longer than 20 bytes"):
         await value(client)
@@ -327,7 +326,7 @@ async def test_a_node_that_cannot_serve_does_not_hide_the_next_address(
         return [(socket.AF_INET, socket.SOCK_STREAM, 0, "", ("127.0.0.1", port)) for port in ports]
 
     monkeypatch.setattr(socket, "getaddrinfo", both)
-    monkeypatch.setattr(plain_http, "_chance", cycle([0.0, 1.0, 1.0, 0.0]).__next__)
+    monkeypatch.setattr(http, "_chance", cycle([0.0, 1.0, 1.0, 0.0]).__next__)
     client = client_of(kind, "http://two.example", timeout_s=5)
     assert await value(client) == "v"
     async with entered(client.watch("k")) as watch:

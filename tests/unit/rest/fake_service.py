@@ -8,7 +8,7 @@ import msgspec
 from prometheus_client import CollectorRegistry
 
 from kvorum.errors import Conflict
-from kvorum.findings import Finding
+from kvorum.health_issues import Finding
 from kvorum.mvcc.command import Command, Stamp, decode_batch, encode_batch, encode_command
 from kvorum.mvcc.key_range import KeyRange
 from kvorum.mvcc.outcome import Outcome

@@ -6,9 +6,17 @@ from collections.abc import Callable
 import pytest
 
 from kvorum.errors import InvalidRequest
-from kvorum.security.credentials import PresentedPassword, parse_authorization
-from kvorum.security.names import check_name, check_password, check_user_name
-from kvorum.security.tokens import PresentedToken, digest_of, parse_token, token_text
+from kvorum.security import (
+    PresentedPassword,
+    PresentedToken,
+    check_name,
+    check_password,
+    check_user_name,
+    digest_of,
+    parse_authorization,
+    parse_token,
+    token_text,
+)
 
 SECRET = bytes(range(32))
 TOKEN = token_text("0123456789abcdef", 500, SECRET).encode()

@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 
 from kvorum.mvcc.key_range import EVERYTHING, KeyRange, prefix_range, single_key
 from kvorum.mvcc.user_changes import Access, Permission
-from kvorum.security.permissions import MergedRanges, MergedRoles
+from kvorum.security import MergedRanges, MergedRoles
 
 KEYS = [bytes(one) for length in range(3) for one in product(b"abc", repeat=length)]
 ENDS = st.one_of(st.none(), st.sampled_from([*KEYS, b"d"]))

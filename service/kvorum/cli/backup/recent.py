@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from kvorum.cli.common.command_failed import CommandFailed
 from kvorum.cli.common.exit_codes import Exit
 from kvorum.client import Client
-from kvorum.client.calls.ranges import Range
+from kvorum.client.calls import Range
 from kvorum.client.sync.backup import Backup
 
 _TRIES = 4

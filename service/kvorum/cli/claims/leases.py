@@ -11,9 +11,8 @@ from kvorum.cli.common.session import asks
 from kvorum.cli.common.signals import ending_in_order
 from kvorum.client import Client
 from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound
+from kvorum.client.leasing import Keeper, lease_clock, may_pass
 from kvorum.client.model import LeaseInfo
-from kvorum.client.steps.lease_keeping import Keeper, may_pass
-from kvorum.client.steps.lease_reliance import lease_clock
 
 _HEADINGS = ("ID", "TTL", "REMAINING", "KEYS")
 

@@ -1,6 +1,6 @@
 """Why a lock or a leadership is lost, in words."""
 
-from kvorum.client.sync.background import Lost
+from kvorum.client.sync.connections import Lost
 
 
 def reason_of(lost: Lost) -> str:

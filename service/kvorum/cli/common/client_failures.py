@@ -17,7 +17,7 @@ from kvorum.client.errors import (
     OutcomeUnknown,
     PreconditionFailed,
 )
-from kvorum.client.exchange.http import UNKNOWN_AUTHORITY
+from kvorum.client.http import UNKNOWN_AUTHORITY
 
 _CODES: tuple[tuple[type[ClientError], Exit], ...] = (
     (NotFound, Exit.NOT_FOUND),

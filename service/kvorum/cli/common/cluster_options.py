@@ -8,7 +8,7 @@ import re
 from argparse import ArgumentParser, ArgumentTypeError, _ActionsContainer
 
 from kvorum.client.errors import InvalidRequest
-from kvorum.client.exchange.routing import parse_endpoints
+from kvorum.client.retry import parse_endpoints
 
 DEFAULT_ENDPOINT = "http://localhost:8081"
 OUTPUTS = ("json", "table", "raw")

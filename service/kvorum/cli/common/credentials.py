@@ -16,7 +16,7 @@ from urllib.parse import urlsplit
 
 from kvorum.addresses import OWNERS_SOCKET, socket_path
 from kvorum.cli.common.command_failed import CommandFailed, wrong_usage
-from kvorum.client.exchange.credentials import RenewToken
+from kvorum.client.http import RenewToken
 
 _SIGNING_IN = frozenset(("login", "logout"))
 _THIS_MACHINE = frozenset(("localhost", "127.0.0.1", "::1"))

@@ -8,11 +8,10 @@ from msgspec.structs import asdict
 
 from kvorum.cli.health.metrics import Metrics, metrics_call
 from kvorum.cli.health.status_call import ClusterStatus, MemberStatus, status_call
-from kvorum.client import Client
-from kvorum.client.calls import cluster
+from kvorum.client import Client, calls
 from kvorum.client.errors import ClientError, NotSignedIn, PermissionDenied
-from kvorum.client.exchange.routing import Router, lone_router
 from kvorum.client.model import Member, Members, NodeStatus
+from kvorum.client.retry import Router, lone_router
 
 
 class Process(Struct, frozen=True):
@@ -134,8 +133,8 @@ def take_sample(
 
 
 def _ask_in_turn(client: Client, timeout_s: float, router: Router) -> NodeSample:
-    status = client.run(cluster.info(), timeout_s, router=router)
-    members = client.run(cluster.members(), timeout_s, router=router)
+    status = client.run(calls.node_status(), timeout_s, router=router)
+    members = client.run(calls.members(), timeout_s, router=router)
     metrics = client.run(metrics_call(), timeout_s, router=router)
     process = Process(
         release=metrics.version,

@@ -8,7 +8,7 @@ from time import time
 from msgspec import Struct
 from prometheus_client.parser import text_string_to_metric_families
 
-from kvorum.client.exchange.call import Answer, Call
+from kvorum.client.request import Answer, Call
 
 FSYNC = "kvorum_wal_fsync_duration_seconds"
 LOOP_LAG = "kvorum_event_loop_lag_seconds"

@@ -10,7 +10,7 @@ from kvorum.cli.common.session import asks
 from kvorum.cli.health.cluster_view import take_sample
 from kvorum.cli.health.table import Picture, fields, plain, rich_picture
 from kvorum.client import Client
-from kvorum.findings import Kind
+from kvorum.health_issues import Kind
 
 _TIMEOUT_S = 2.0
 """Of one question to one endpoint, unless --timeout says otherwise."""

@@ -4,11 +4,11 @@ from collections.abc import Iterator
 
 from msgspec import Struct
 
-from kvorum import findings
+from kvorum import health_issues
 from kvorum.cli.health.cluster_view import ClusterSample, NodeSample
-from kvorum.client.exchange.http import UNKNOWN_AUTHORITY
+from kvorum.client.http import UNKNOWN_AUTHORITY
 from kvorum.client.model import Member
-from kvorum.findings import LAG_MAX, Finding, Fullness, Health, Kind, Seen
+from kvorum.health_issues import LAG_MAX, Finding, Fullness, Health, Kind, Seen
 
 NOBODY = "?"
 """The name of an endpoint of which nothing is known."""
@@ -119,7 +119,7 @@ def alarms_of(sample: ClusterSample, rows: list[Row]) -> list[Finding]:
         advice = "name their authority with --cacert" if is_unknown else "is a node running there?"
         is_nobody = all(node.error.startswith("cannot be reached") for node in sample.nodes)
         nobody = f"no endpoint can be reached: {advice}" if is_nobody else "no endpoint serves us"
-        return [Finding(Kind.UNREACHABLE, nobody), *findings.of_members(seen)]
+        return [Finding(Kind.UNREACHABLE, nobody), *health_issues.of_members(seen)]
     stores = [
         Fullness(
             node.store.get("sizeBytes", 0),
@@ -131,13 +131,13 @@ def alarms_of(sample: ClusterSample, rows: list[Row]) -> list[Finding]:
     releases = [node.process.release for node in sample.reachable if node.process.release]
     found = [
         *_of_clusters(sample),
-        *findings.of_leadership(has_leader=bool(sample.leader_id)),
-        *findings.of_releases(releases),
-        *findings.of_stores(stores),
-        *findings.of_members(seen),
-        *findings.of_margin(seen),
+        *health_issues.of_leadership(has_leader=bool(sample.leader_id)),
+        *health_issues.of_releases(releases),
+        *health_issues.of_stores(stores),
+        *health_issues.of_members(seen),
+        *health_issues.of_margin(seen),
     ]
-    return findings.worst_first(found)
+    return health_issues.worst_first(found)
 
 
 def _of_clusters(sample: ClusterSample) -> Iterator[Finding]:
@@ -149,4 +149,4 @@ def _of_clusters(sample: ClusterSample) -> Iterator[Finding]:
 
 def margin(rows: list[Row]) -> tuple[int, int]:
     """How many voters there are, and how many of them are well."""
-    return findings.margin([row.seen for row in rows])
+    return health_issues.margin([row.seen for row in rows])

@@ -3,9 +3,8 @@
 from msgspec import Struct
 
 from kvorum.client.errors import ClientError
-from kvorum.client.exchange.call import Answer, Call
-from kvorum.client.exchange.json_forms import decoded
-from kvorum.findings import Kind
+from kvorum.client.request import Answer, Call, decoded
+from kvorum.health_issues import Kind
 
 
 class MemberStore(Struct, rename="camel"):

@@ -8,7 +8,7 @@ from msgspec import Struct
 from kvorum.cli.common.output import columns, counted, printable
 from kvorum.cli.health.cluster_view import ClusterSample
 from kvorum.cli.health.status_advice import Row, alarms_of, margin, rows_of
-from kvorum.findings import Finding, Health
+from kvorum.health_issues import Finding, Health
 from kvorum.sizes import duration_text, size_text
 
 if TYPE_CHECKING:

@@ -13,9 +13,8 @@ from kvorum.cli.common.console import Console
 from kvorum.cli.common.exit_codes import Exit
 from kvorum.cli.common.output import as_fields, json_line, printable
 from kvorum.client import Client
-from kvorum.client.calls.keys import reading
-from kvorum.client.exchange.call import Answer, Call
-from kvorum.client.exchange.json_forms import WireKeyValue, decoded
+from kvorum.client.calls import reading
+from kvorum.client.request import Answer, Call, WireKeyValue, decoded
 
 Named = tuple[str, dict[str, object]]
 """A key, or a folder with its slash; and the same for programs."""

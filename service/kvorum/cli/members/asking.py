@@ -16,13 +16,12 @@ from kvorum.cli.common.client_failures import CACERT_HINT, hint_of
 from kvorum.cli.common.command_failed import CommandFailed, failed
 from kvorum.cli.common.exit_codes import Exit
 from kvorum.cli.common.session import Access
-from kvorum.client import Client
-from kvorum.client.calls import cluster
+from kvorum.client import Client, calls
 from kvorum.client.errors import ClientError, DeadlineExceeded, OutcomeUnknown
-from kvorum.client.exchange.call import Answer, Call
-from kvorum.client.exchange.http import UNKNOWN_AUTHORITY
-from kvorum.client.exchange.routing import lone_router
+from kvorum.client.http import UNKNOWN_AUTHORITY
 from kvorum.client.model import Members
+from kvorum.client.request import Answer, Call
+from kvorum.client.retry import lone_router
 
 T = TypeVar("T")
 
@@ -60,7 +59,7 @@ class Cluster:
 
     def members(self) -> tuple[bytes, Members]:
         """As the leader sees them, if an endpoint leads; otherwise as the first one does."""
-        call = _with_body(cluster.members())
+        call = _with_body(calls.members())
         with self._client(_READ_S) as client:
             first = client.run(call)
             if first[1].is_leader:

@@ -11,7 +11,7 @@ from kvorum.cli.common.exit_codes import Exit
 from kvorum.cli.common.session import Run, access_of, reports_errors
 from kvorum.cli.members.asking import Cluster
 from kvorum.cli.members.words import after_adding, described, member_table, voters_of
-from kvorum.client.calls import cluster as calls
+from kvorum.client import calls
 
 Work = Callable[[Cluster, Namespace, Console], tuple[bytes, str]]
 """Gives a node's answer as it came, and in words."""
@@ -39,7 +39,7 @@ def run_list(cluster: Cluster, _arguments: Namespace, _console: Console) -> tupl
 
 @_answers
 def run_add(cluster: Cluster, arguments: Namespace, _console: Console) -> tuple[bytes, str]:
-    body, members = cluster.ask(calls.add(arguments.address))
+    body, members = cluster.ask(calls.add_member(arguments.address))
     if members.member is None:
         return body, f"{arguments.address} was added, and is gone again"
     return body, after_adding(members.member, members)
@@ -47,7 +47,7 @@ def run_add(cluster: Cluster, arguments: Namespace, _console: Console) -> tuple[
 
 @_answers
 def run_promote(cluster: Cluster, arguments: Namespace, _console: Console) -> tuple[bytes, str]:
-    body, members = cluster.ask(calls.promote(arguments.id))
+    body, members = cluster.ask(calls.promote_member(arguments.id))
     promoted = described(members.member) if members.member else arguments.id
     return body, f"{promoted} votes now: {voters_of(members)}"
 
@@ -59,11 +59,11 @@ def run_remove(cluster: Cluster, arguments: Namespace, console: Console) -> tupl
         question = f"Remove {arguments.id} for good? Its id never comes back. [y/N]"
         if console.ask(question).lower() not in ("y", "yes"):
             raise failed("nothing was removed")
-    body, members = cluster.ask(calls.remove(arguments.id))
+    body, members = cluster.ask(calls.remove_member(arguments.id))
     return body, f"{arguments.id} is removed: {voters_of(members)}"
 
 
 @_answers
 def run_transfer(cluster: Cluster, arguments: Namespace, _console: Console) -> tuple[bytes, str]:
-    body, leader = cluster.ask(calls.transfer(arguments.id))
+    body, leader = cluster.ask(calls.transfer_leadership(arguments.id))
     return body, f"{leader} leads now"

@@ -21,7 +21,7 @@ from kvorum.cli.move.mover import Mover, Telling
 from kvorum.cli.move.steps import MARKS
 from kvorum.client import AsyncClient
 from kvorum.client.errors import NotSignedIn
-from kvorum.client.exchange.http import tls_context
+from kvorum.client.http import tls_context
 from kvorum.etcd.remote.calls import Calls
 from kvorum.etcd.remote.model import OutOfReach, RefusedWrite, Store, StoreFailed
 from kvorum.etcd.remote.store import EtcdStore

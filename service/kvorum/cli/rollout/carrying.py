@@ -37,7 +37,7 @@ from kvorum.cli.rollout.words import (
     paragraphs,
     remarks,
 )
-from kvorum.client.calls import cluster
+from kvorum.client import calls
 
 REFUSED = "refused"
 _PAUSE_S = 0.3
@@ -208,17 +208,17 @@ class Rollout:
         """What is to be told of it: for programs, in words, and of which member."""
         match step:
             case Lead(seat):
-                self._cluster.change(cluster.transfer(seat.member.id))
+                self._cluster.change(calls.transfer_leadership(seat.member.id))
                 return "lead", f"{seat.name} leads now", seat.member.id
             case RemoveMember(seat):
-                members = self._cluster.change(cluster.remove(seat.member.id))
+                members = self._cluster.change(calls.remove_member(seat.member.id))
                 return "remove", f"{seat.name} is removed: {voters_of(members)}", seat.member.id
             case AddMember(address):
-                added = self._cluster.change(cluster.add(address)).member
+                added = self._cluster.change(calls.add_member(address)).member
                 named = added.id if added else address
                 return "add", f"{short_name(address)} is added as a learner: {named}", named
             case LetVote(seat):
-                members = self._cluster.change(cluster.promote(seat.member.id))
+                members = self._cluster.change(calls.promote_member(seat.member.id))
                 return "promote", f"{seat.name} votes now: {voters_of(members)}", seat.member.id
             case _:
                 assert_never(step)

@@ -13,9 +13,9 @@ from kvorum.cli.common.session import Access
 from kvorum.cli.health.status_call import status_call
 from kvorum.cli.members.asking import Cluster
 from kvorum.cli.rollout.ordinals import short_name
-from kvorum.client.calls import cluster
-from kvorum.client.exchange.call import Call
+from kvorum.client import calls
 from kvorum.client.model import Members
+from kvorum.client.request import Call
 
 T = TypeVar("T")
 
@@ -77,7 +77,7 @@ class LeaderView:
         if "socket_file" in self._access:
             raise _lone_socket(f"{short_name(address)} leaves")
         nearest = Cluster(self._endpoints_of(address), self._access, _DIRECT_S)
-        nearest.ask(cluster.drain(member, seconds))
+        nearest.ask(calls.drain_member(member, seconds))
 
     def _endpoints_of(self, address: str) -> tuple[str, ...]:
         where = f"{address.rpartition(':')[0]}:{self._rest_port}"

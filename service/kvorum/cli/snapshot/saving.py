@@ -16,11 +16,10 @@ from kvorum.cli.common.output import json_block
 from kvorum.cli.common.session import asks
 from kvorum.cli.common.signals import ending_in_order
 from kvorum.cli.files.progress import Progress, made_by_node, progress
-from kvorum.client import Client
-from kvorum.client.calls import cluster
+from kvorum.client import Client, calls
 from kvorum.client.errors import ClientError, DeadlineExceeded
-from kvorum.client.exchange.routing import lone_router
-from kvorum.client.steps.backup_head import BEGINNING_S
+from kvorum.client.feeds import BEGINNING_S
+from kvorum.client.retry import lone_router
 from kvorum.client.sync.backup import Backup
 from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc.snapshot import Head, decode_head
@@ -101,7 +100,7 @@ def _pass_over_silent(client: Client, answer_s: float) -> None:
 
     def is_silent(endpoint: str) -> bool:
         try:
-            client.run(cluster.info(), answer_s, router=lone_router(endpoint))
+            client.run(calls.node_status(), answer_s, router=lone_router(endpoint))
         except DeadlineExceeded as error:
             return not error.reasons.get(endpoint, "").startswith("503 ")
         except ClientError:
@@ -114,7 +113,7 @@ def _pass_over_silent(client: Client, answer_s: float) -> None:
     client.limits = usual
     silent = [endpoint for endpoint, is_so in answers if is_so]
     if len(silent) == len(endpoints):
-        client.run(cluster.info())  # one may have been slow; otherwise this says what is wrong
+        client.run(calls.node_status())  # one may have been slow; otherwise this says what is wrong
         return
     for endpoint in silent:
         client.router.failed(endpoint, client.clock(), BEGINNING_S)

@@ -3,18 +3,18 @@
 from collections.abc import AsyncIterator
 from typing import TYPE_CHECKING, Self
 
-from kvorum.client.aio.shell import Shell
-from kvorum.client.calls import cluster
-from kvorum.client.steps.backup_head import (
+from kvorum.client import calls
+from kvorum.client.aio.session import Shell
+from kvorum.client.feeds import (
     BEGINNING_S,
     BackupHead,
+    Cut,
     cut_short,
     head_of_backup,
 )
-from kvorum.client.steps.feeds import Cut
 
 if TYPE_CHECKING:
-    from kvorum.client.aio.over_httpx import Opened
+    from kvorum.client.aio.httpx_adapter import Opened
 
 
 class Backup(AsyncIterator[bytes]):
@@ -25,7 +25,7 @@ class Backup(AsyncIterator[bytes]):
 
     def __init__(self, shell: Shell, timeout_s: float | None, *, stale: bool = False) -> None:
         self._shell = shell
-        self._call = cluster.snapshot(timeout_s or BEGINNING_S, stale=stale)
+        self._call = calls.snapshot(timeout_s or BEGINNING_S, stale=stale)
         self._timeout_s = timeout_s
         self._opened: Opened | None = None
         self._size_bytes = 0

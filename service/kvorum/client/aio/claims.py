@@ -5,20 +5,17 @@ from collections.abc import Hashable
 from functools import partial
 from typing import Self
 
-from kvorum.client.aio.background import Lost, Work
+from kvorum.client import calls
+from kvorum.client.aio.connections import Lost, Work
 from kvorum.client.aio.lease import Lease, OnLost
-from kvorum.client.aio.shell import Shell
+from kvorum.client.aio.session import Shell
 from kvorum.client.aio.streams import Items, Stream
-from kvorum.client.calls import claims
-from kvorum.client.calls.claims import Kind
+from kvorum.client.calls import Kind
 from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound, Taken
-from kvorum.client.exchange.attempts import REPEATED_S
+from kvorum.client.feeds import LeaderFeed, Pager
+from kvorum.client.leasing import ClaimPlan, Holding, lease_clock, may_pass
 from kvorum.client.model import Claim, ClaimQueue, Json, Observation
-from kvorum.client.steps.feeds import LeaderFeed
-from kvorum.client.steps.held_claim import Holding
-from kvorum.client.steps.lease_keeping import ClaimPlan, may_pass
-from kvorum.client.steps.lease_reliance import lease_clock
-from kvorum.client.steps.paging import Pager
+from kvorum.client.retry import REPEATED_S
 
 _log = logging.getLogger("kvorum.client")
 
@@ -214,7 +211,7 @@ class Leadership(_Held):
     async def proclaim(self, value: Json) -> None:
         """Change what observers see; :class:`Conflict` if this side does not lead any more."""
         self._held()
-        await self._shell.run(claims.proclaim(self.name, self._lease_id, value))
+        await self._shell.run(calls.proclaim(self.name, self._lease_id, value))
         self.value = value
 
 
@@ -228,15 +225,17 @@ class Locks:
 
     async def show(self, name: str, *, timeout_s: float | None = None) -> ClaimQueue:
         """Who holds it, and who waits."""
-        return await self._shell.run(claims.show(self._of, name), timeout_s)
+        return await self._shell.run(calls.show_queue(self._of, name), timeout_s)
 
     def names(self, *, limit: int | None = None, timeout_s: float | None = None) -> Items[str]:
         """Those that somebody holds or waits for, in order."""
-        return Items(self._shell, Pager(partial(claims.names, self._of), limit=limit), timeout_s)
+        return Items(
+            self._shell, Pager(partial(calls.list_queues, self._of), limit=limit), timeout_s
+        )
 
     async def release(self, name: str, lease_id: str, *, timeout_s: float | None = None) -> bool:
         """End the claim of that lease; whether there was one."""
-        return await self._shell.run(claims.release(self._of, name, lease_id), timeout_s)
+        return await self._shell.run(calls.release(self._of, name, lease_id), timeout_s)
 
 
 class Elections(Locks):

@@ -4,20 +4,18 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from kvorum.client import calls
 from kvorum.client.aio.claims import Elections, Leadership, Lock, Locks
 from kvorum.client.aio.cluster import Cluster
 from kvorum.client.aio.lease import Lease, OnLost
 from kvorum.client.aio.leases import Leases
-from kvorum.client.aio.shell import Shell
+from kvorum.client.aio.session import Shell
 from kvorum.client.aio.streams import RangeItems, Watch
 from kvorum.client.aio.users import Users
-from kvorum.client.calls import keys, ranges
-from kvorum.client.calls.ranges import Range
+from kvorum.client.calls import Range
 from kvorum.client.errors import NotFound
-from kvorum.client.exchange.attempts import Limits
-from kvorum.client.exchange.credentials import Identity, RenewToken, authorization
-from kvorum.client.exchange.http import tls_context
-from kvorum.client.exchange.routing import parse_endpoints
+from kvorum.client.feeds import HEARTBEAT_S, PAGE_SIZE, Pager, Watched, WatchFeed
+from kvorum.client.http import Identity, RenewToken, authorization, tls_context
 from kvorum.client.model import (
     MISSING,
     BatchResult,
@@ -28,8 +26,7 @@ from kvorum.client.model import (
     TxnResult,
     Written,
 )
-from kvorum.client.steps.feeds import HEARTBEAT_S, Watched, WatchFeed
-from kvorum.client.steps.paging import PAGE_SIZE, Pager
+from kvorum.client.retry import Limits, parse_endpoints
 from kvorum.client.txn import Comparison, Operation, Write
 
 if TYPE_CHECKING:
@@ -108,7 +105,7 @@ class AsyncClient(Shell):
         Sees every write that was acknowledged before; a ``stale`` read is what one node knows,
         and works without a majority. Raises :class:`Compacted` and :class:`FutureRevision`.
         """
-        return await self.run(keys.get(key, revision=revision, stale=stale), timeout_s)
+        return await self.run(calls.get(key, revision=revision, stale=stale), timeout_s)
 
     async def value(
         self,
@@ -149,7 +146,7 @@ class AsyncClient(Shell):
         :class:`PreconditionFailed`. ``previous`` asks for what the key held before.
         ``request_id`` repeats an earlier write whose outcome is unknown.
         """
-        call = keys.put(
+        call = calls.put(
             key,
             value,
             content_type=content_type,
@@ -173,7 +170,7 @@ class AsyncClient(Shell):
         timeout_s: float | None = None,
     ) -> Written:
         """Remove ``key``; :class:`NotFound` if it does not exist, unless that is fine."""
-        call = keys.delete(
+        call = calls.delete(
             key,
             if_revision=if_revision,
             missing_ok=missing_ok,
@@ -195,11 +192,11 @@ class AsyncClient(Shell):
 
         Otherwise :class:`ValueMismatch`, or :class:`NotFound`.
         """
-        return await self.run(keys.cas(key, old, new, request_id=request_id), timeout_s)
+        return await self.run(calls.cas(key, old, new, request_id=request_id), timeout_s)
 
     async def outcome(self, request_id: str, *, timeout_s: float | None = None) -> Outcome:
         """What became of the write under this id, after an :class:`OutcomeUnknown`."""
-        return await self.run(keys.outcome(request_id), timeout_s)
+        return await self.run(calls.outcome(request_id), timeout_s)
 
     def range(
         self,
@@ -243,7 +240,7 @@ class AsyncClient(Shell):
     ) -> int:
         """How many keys there are in a range, chosen as in :meth:`range`."""
         asked = Range(prefix=prefix, start=start, end=end, revision=revision, stale=stale)
-        return await self.run(ranges.count(asked), timeout_s)
+        return await self.run(calls.count(asked), timeout_s)
 
     async def delete_range(
         self,
@@ -260,7 +257,7 @@ class AsyncClient(Shell):
 
         The whole store only with ``everything=True``.
         """
-        call = ranges.delete_range(
+        call = calls.delete_range(
             prefix=prefix,
             start=start,
             end=end,
@@ -283,7 +280,7 @@ class AsyncClient(Shell):
 
         The words for it are in :mod:`kvorum.client.txn`; up to 512 in all.
         """
-        return await self.run(ranges.txn(when, then, otherwise, request_id=request_id), timeout_s)
+        return await self.run(calls.txn(when, then, otherwise, request_id=request_id), timeout_s)
 
     async def batch(
         self,
@@ -293,7 +290,7 @@ class AsyncClient(Shell):
         timeout_s: float | None = None,
     ) -> BatchResult:
         """Puts and deletes that are done together, at one revision, or not at all."""
-        return await self.run(ranges.batch(operations, request_id=request_id), timeout_s)
+        return await self.run(calls.batch(operations, request_id=request_id), timeout_s)
 
     def watch(
         self,

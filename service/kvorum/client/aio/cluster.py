@@ -1,11 +1,11 @@
 """The cluster itself."""
 
+from kvorum.client import calls
 from kvorum.client.aio.backup import Backup
-from kvorum.client.aio.shell import Shell
-from kvorum.client.calls import cluster
+from kvorum.client.aio.session import Shell
 from kvorum.client.errors import ClientError
-from kvorum.client.exchange.routing import lone_router
 from kvorum.client.model import Members, NodeStatus
+from kvorum.client.retry import lone_router
 
 
 class Cluster:
@@ -16,7 +16,7 @@ class Cluster:
 
     async def members(self, *, timeout_s: float | None = None) -> Members:
         """The membership; what only the leader knows is None if another node answered."""
-        return await self._shell.run(cluster.members(), timeout_s)
+        return await self._shell.run(calls.members(), timeout_s)
 
     async def status(self, *, timeout_s: float = 3.0) -> tuple[NodeStatus, ...]:
         """What each endpoint says of itself, all asked at once; never raises for a silent one."""
@@ -24,7 +24,7 @@ class Cluster:
         async def ask(endpoint: str) -> NodeStatus:
             try:
                 router = lone_router(endpoint)
-                return await self._shell.run(cluster.info(), timeout_s, router=router)
+                return await self._shell.run(calls.node_status(), timeout_s, router=router)
             except ClientError as error:
                 return NodeStatus(endpoint, error=error.detail)
 
@@ -36,18 +36,18 @@ class Cluster:
         This and the other changes of members and leadership have no request id, so none is sent
         again when its outcome is unknown: see :meth:`members` after an :class:`OutcomeUnknown`.
         """
-        return await self._shell.run(cluster.add(address), timeout_s)
+        return await self._shell.run(calls.add_member(address), timeout_s)
 
     async def promote(self, member: str, *, timeout_s: float | None = None) -> Members:
         """Make a learner a voter; ``member`` is its id, its address or its name.
 
         :class:`Conflict` if it has not caught up.
         """
-        return await self._shell.run(cluster.promote(member), timeout_s)
+        return await self._shell.run(calls.promote_member(member), timeout_s)
 
     async def remove(self, member: str, *, timeout_s: float | None = None) -> Members:
         """Remove a member for good: its id never comes back."""
-        return await self._shell.run(cluster.remove(member), timeout_s)
+        return await self._shell.run(calls.remove_member(member), timeout_s)
 
     async def drain(
         self, member: str, seconds: float, *, timeout_s: float | None = None
@@ -56,11 +56,11 @@ class Cluster:
 
         Only the node itself can do it: make a client for its endpoint alone.
         """
-        return await self._shell.run(cluster.drain(member, seconds), timeout_s)
+        return await self._shell.run(calls.drain_member(member, seconds), timeout_s)
 
     async def transfer(self, member: str | None = None, *, timeout_s: float | None = None) -> str:
         """Let this member lead, or whichever has the most of the log; the new leader's name."""
-        return await self._shell.run(cluster.transfer(member), timeout_s)
+        return await self._shell.run(calls.transfer_leadership(member), timeout_s)
 
     async def compact(
         self,
@@ -71,7 +71,7 @@ class Cluster:
         timeout_s: float | None = None,
     ) -> int:
         """Forget what came before ``revision``, or all but so many; the oldest that is left."""
-        call = cluster.compact(revision, keep_revisions=keep_revisions, request_id=request_id)
+        call = calls.compact(revision, keep_revisions=keep_revisions, request_id=request_id)
         return await self._shell.run(call, timeout_s)
 
     def snapshot(self, *, timeout_s: float | None = None, stale: bool = False) -> Backup:

@@ -1,10 +1,10 @@
 """Leases by their ids."""
 
-from kvorum.client.aio.shell import Shell
+from kvorum.client import calls
+from kvorum.client.aio.session import Shell
 from kvorum.client.aio.streams import Items
-from kvorum.client.calls import leases
+from kvorum.client.feeds import Pager
 from kvorum.client.model import LeaseInfo
-from kvorum.client.steps.paging import Pager
 
 
 class Leases:
@@ -23,12 +23,12 @@ class Leases:
     ) -> LeaseInfo:
         """A new lease of 1 s to a year; :class:`Conflict` if the id is taken."""
         return await self._shell.run(
-            leases.grant(ttl_s, lease_id, request_id=request_id), timeout_s
+            calls.grant_lease(ttl_s, lease_id, request_id=request_id), timeout_s
         )
 
     async def keep_alive(self, lease_id: str, *, timeout_s: float | None = None) -> LeaseInfo:
         """Its time begins anew; :class:`LeaseNotFound` if it has ended."""
-        return await self._shell.run(leases.keep_alive(lease_id), timeout_s)
+        return await self._shell.run(calls.keep_alive(lease_id), timeout_s)
 
     async def revoke(
         self, lease_id: str, *, request_id: str = "", timeout_s: float | None = None
@@ -37,14 +37,14 @@ class Leases:
 
         Those after the first 10,000 follow, and can be read a little longer.
         """
-        return await self._shell.run(leases.revoke(lease_id, request_id=request_id), timeout_s)
+        return await self._shell.run(calls.revoke_lease(lease_id, request_id=request_id), timeout_s)
 
     async def show(
         self, lease_id: str, *, keys: bool = False, timeout_s: float | None = None
     ) -> LeaseInfo:
         """What is left of its time, and how many keys (or which) hang on it."""
-        return await self._shell.run(leases.show(lease_id, keys=keys), timeout_s)
+        return await self._shell.run(calls.show_lease(lease_id, keys=keys), timeout_s)
 
     def list(self, *, limit: int | None = None, timeout_s: float | None = None) -> Items[LeaseInfo]:
         """All leases, by id."""
-        return Items(self._shell, Pager(leases.page, limit=limit), timeout_s)
+        return Items(self._shell, Pager(calls.list_leases, limit=limit), timeout_s)

@@ -4,14 +4,13 @@ import asyncio
 from collections.abc import AsyncIterator
 from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar
 
-from kvorum.client.aio.shell import Shell
+from kvorum.client.aio.session import Shell
 from kvorum.client.errors import ClientClosed
+from kvorum.client.feeds import Cut, Feed, Pager, WatchFeed
 from kvorum.client.model import Change, KeyValue
-from kvorum.client.steps.feeds import Cut, Feed, WatchFeed
-from kvorum.client.steps.paging import Pager
 
 if TYPE_CHECKING:
-    from kvorum.client.aio.over_httpx import Opened
+    from kvorum.client.aio.httpx_adapter import Opened
 
 I = TypeVar("I")  # noqa: E741  # an item
 T = TypeVar("T")

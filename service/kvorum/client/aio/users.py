@@ -2,8 +2,8 @@
 
 from collections.abc import Iterable
 
-from kvorum.client.aio.shell import Shell
-from kvorum.client.calls import users
+from kvorum.client import calls
+from kvorum.client.aio.session import Shell
 from kvorum.client.model import (
     Access,
     Me,
@@ -25,19 +25,19 @@ class Roles:
 
     async def list(self, *, timeout_s: float | None = None) -> tuple[Role, ...]:
         """Those that were added, by name, then the ones that come with kvorum."""
-        return await self._shell.run(users.roles(), timeout_s)
+        return await self._shell.run(calls.roles(), timeout_s)
 
     async def show(self, name: str, *, timeout_s: float | None = None) -> Role:
         """One role; :class:`Conflict` if there is none of this name."""
-        return await self._shell.run(users.role(name), timeout_s)
+        return await self._shell.run(calls.role(name), timeout_s)
 
     async def add(self, name: str, *, timeout_s: float | None = None) -> Role:
         """A role that allows nothing yet."""
-        return await self._shell.run(users.add_role(name), timeout_s)
+        return await self._shell.run(calls.add_role(name), timeout_s)
 
     async def delete(self, name: str, *, timeout_s: float | None = None) -> UserChange:
         """Nobody has it any more."""
-        return await self._shell.run(users.delete_role(name), timeout_s)
+        return await self._shell.run(calls.delete_role(name), timeout_s)
 
     async def grant(
         self,
@@ -51,8 +51,8 @@ class Roles:
         timeout_s: float | None = None,
     ) -> Role:
         """Allow "read", "write" or "both" with these keys; ``prefix`` "" means all."""
-        keys = users.named_keys(key, prefix, start, end)
-        return await self._shell.run(users.grant_permission(name, access, keys), timeout_s)
+        keys = calls.named_keys(key, prefix, start, end)
+        return await self._shell.run(calls.grant_permission(name, access, keys), timeout_s)
 
     async def revoke(
         self,
@@ -65,8 +65,8 @@ class Roles:
         timeout_s: float | None = None,
     ) -> Role:
         """Take away the permission to exactly these keys; :class:`Conflict` if there is none."""
-        keys = users.named_keys(key, prefix, start, end)
-        return await self._shell.run(users.revoke_permission(name, keys), timeout_s)
+        keys = calls.named_keys(key, prefix, start, end)
+        return await self._shell.run(calls.revoke_permission(name, keys), timeout_s)
 
 
 class Tokens:
@@ -81,7 +81,7 @@ class Tokens:
 
     async def list(self, user: str = "", *, timeout_s: float | None = None) -> tuple[Token, ...]:
         """Of one user, or all; the oldest first."""
-        return await self._shell.run(users.tokens(user), timeout_s)
+        return await self._shell.run(calls.tokens(user), timeout_s)
 
     async def create(
         self,
@@ -95,7 +95,7 @@ class Tokens:
 
         It lasts for 90 days, or ``lasts_s``; 0: until it is revoked.
         """
-        return await self._shell.run(users.create_token(name, user, lasts_s), timeout_s)
+        return await self._shell.run(calls.create_token(name, user, lasts_s), timeout_s)
 
     async def rotate(
         self,
@@ -109,27 +109,27 @@ class Tokens:
 
         The token lasts for ``lasts_s`` from now on; 0: as long as it would have.
         """
-        return await self._shell.run(users.rotate_token(token_id, overlap_s, lasts_s), timeout_s)
+        return await self._shell.run(calls.rotate_token(token_id, overlap_s, lasts_s), timeout_s)
 
     async def revoke(self, token_id: str, *, timeout_s: float | None = None) -> UserChange:
         """End one now. ``ended`` is 0 if there was none of this id."""
-        return await self._shell.run(users.revoke_token(token_id), timeout_s)
+        return await self._shell.run(calls.revoke_token(token_id), timeout_s)
 
     async def revoke_all(
         self, user: str = "", *, everybody: bool = False, timeout_s: float | None = None
     ) -> UserChange:
         """End those of one user, or ``everybody``'s."""
-        return await self._shell.run(users.revoke_tokens(user, everybody=everybody), timeout_s)
+        return await self._shell.run(calls.revoke_tokens(user, everybody=everybody), timeout_s)
 
     async def login(
         self, user: str, password: str, *, name: str = "", timeout_s: float | None = None
     ) -> NewToken:
         """A token that ends some time after its last use; ``name`` says where it is used."""
-        return await self._shell.run(users.login(user, password, name), timeout_s)
+        return await self._shell.run(calls.login(user, password, name), timeout_s)
 
     async def logout(self, *, timeout_s: float | None = None) -> UserChange:
         """End the token that this client has."""
-        return await self._shell.run(users.logout(), timeout_s)
+        return await self._shell.run(calls.logout(), timeout_s)
 
 
 class Users:
@@ -146,11 +146,11 @@ class Users:
 
     async def me(self, *, timeout_s: float | None = None) -> Me:
         """Who this client is, and what it may do."""
-        return await self._shell.run(users.me(), timeout_s)
+        return await self._shell.run(calls.me(), timeout_s)
 
     async def mode(self, *, timeout_s: float | None = None) -> UsersMode:
         """Whether users count, and who would be refused."""
-        return await self._shell.run(users.mode(), timeout_s)
+        return await self._shell.run(calls.mode(), timeout_s)
 
     async def set_mode(
         self,
@@ -163,15 +163,15 @@ class Users:
 
         "optional" serves everybody, and notes who would be refused.
         """
-        return await self._shell.run(users.set_mode(mode, root_password), timeout_s)
+        return await self._shell.run(calls.set_mode(mode, root_password), timeout_s)
 
     async def list(self, *, timeout_s: float | None = None) -> tuple[User, ...]:
         """All users, by name."""
-        return await self._shell.run(users.users(), timeout_s)
+        return await self._shell.run(calls.users(), timeout_s)
 
     async def show(self, name: str, *, timeout_s: float | None = None) -> User:
         """One user."""
-        return await self._shell.run(users.user(name), timeout_s)
+        return await self._shell.run(calls.user(name), timeout_s)
 
     async def add(
         self,
@@ -182,11 +182,11 @@ class Users:
         timeout_s: float | None = None,
     ) -> User:
         """Without a password the user comes by token or certificate."""
-        return await self._shell.run(users.add_user(name, password, roles), timeout_s)
+        return await self._shell.run(calls.add_user(name, password, roles), timeout_s)
 
     async def delete(self, name: str, *, timeout_s: float | None = None) -> UserChange:
         """With all tokens."""
-        return await self._shell.run(users.delete_user(name), timeout_s)
+        return await self._shell.run(calls.delete_user(name), timeout_s)
 
     async def set_password(
         self,
@@ -201,13 +201,13 @@ class Users:
         A client with a token that changes its own password has to know the current one, unless it
         is ``root``.
         """
-        call = users.set_password(name, password, current_password)
+        call = calls.set_password(name, password, current_password)
         return await self._shell.run(call, timeout_s)
 
     async def grant(self, name: str, role: str, *, timeout_s: float | None = None) -> UserChange:
         """Give a user a role."""
-        return await self._shell.run(users.grant_role(name, role), timeout_s)
+        return await self._shell.run(calls.grant_role(name, role), timeout_s)
 
     async def revoke(self, name: str, role: str, *, timeout_s: float | None = None) -> UserChange:
         """Take a role from a user."""
-        return await self._shell.run(users.revoke_role(name, role), timeout_s)
+        return await self._shell.run(calls.revoke_role(name, role), timeout_s)

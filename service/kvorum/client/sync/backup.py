@@ -4,18 +4,18 @@
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Self
 
-from kvorum.client.calls import cluster
-from kvorum.client.steps.backup_head import (
+from kvorum.client import calls
+from kvorum.client.feeds import (
     BEGINNING_S,
     BackupHead,
+    Cut,
     cut_short,
     head_of_backup,
 )
-from kvorum.client.steps.feeds import Cut
-from kvorum.client.sync.shell import Shell
+from kvorum.client.sync.session import Shell
 
 if TYPE_CHECKING:
-    from kvorum.client.sync.over_httpx import Opened
+    from kvorum.client.sync.httpx_adapter import Opened
 
 
 class Backup(Iterator[bytes]):
@@ -26,7 +26,7 @@ class Backup(Iterator[bytes]):
 
     def __init__(self, shell: Shell, timeout_s: float | None, *, stale: bool = False) -> None:
         self._shell = shell
-        self._call = cluster.snapshot(timeout_s or BEGINNING_S, stale=stale)
+        self._call = calls.snapshot(timeout_s or BEGINNING_S, stale=stale)
         self._timeout_s = timeout_s
         self._opened: Opened | None = None
         self._size_bytes = 0

@@ -6,19 +6,16 @@ from collections.abc import Hashable
 from functools import partial
 from typing import Self
 
-from kvorum.client.calls import claims
-from kvorum.client.calls.claims import Kind
+from kvorum.client import calls
+from kvorum.client.calls import Kind
 from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound, Taken
-from kvorum.client.exchange.attempts import REPEATED_S
+from kvorum.client.feeds import LeaderFeed, Pager
+from kvorum.client.leasing import ClaimPlan, Holding, lease_clock, may_pass
 from kvorum.client.model import Claim, ClaimQueue, Json, Observation
-from kvorum.client.steps.feeds import LeaderFeed
-from kvorum.client.steps.held_claim import Holding
-from kvorum.client.steps.lease_keeping import ClaimPlan, may_pass
-from kvorum.client.steps.lease_reliance import lease_clock
-from kvorum.client.steps.paging import Pager
-from kvorum.client.sync.background import Lost, Work
+from kvorum.client.retry import REPEATED_S
+from kvorum.client.sync.connections import Lost, Work
 from kvorum.client.sync.lease import Lease, OnLost
-from kvorum.client.sync.shell import Shell
+from kvorum.client.sync.session import Shell
 from kvorum.client.sync.streams import Items, Stream
 
 _log = logging.getLogger("kvorum.client")
@@ -215,7 +212,7 @@ class Leadership(_Held):
     def proclaim(self, value: Json) -> None:
         """Change what observers see; :class:`Conflict` if this side does not lead any more."""
         self._held()
-        self._shell.run(claims.proclaim(self.name, self._lease_id, value))
+        self._shell.run(calls.proclaim(self.name, self._lease_id, value))
         self.value = value
 
 
@@ -229,15 +226,17 @@ class Locks:
 
     def show(self, name: str, *, timeout_s: float | None = None) -> ClaimQueue:
         """Who holds it, and who waits."""
-        return self._shell.run(claims.show(self._of, name), timeout_s)
+        return self._shell.run(calls.show_queue(self._of, name), timeout_s)
 
     def names(self, *, limit: int | None = None, timeout_s: float | None = None) -> Items[str]:
         """Those that somebody holds or waits for, in order."""
-        return Items(self._shell, Pager(partial(claims.names, self._of), limit=limit), timeout_s)
+        return Items(
+            self._shell, Pager(partial(calls.list_queues, self._of), limit=limit), timeout_s
+        )
 
     def release(self, name: str, lease_id: str, *, timeout_s: float | None = None) -> bool:
         """End the claim of that lease; whether there was one."""
-        return self._shell.run(claims.release(self._of, name, lease_id), timeout_s)
+        return self._shell.run(calls.release(self._of, name, lease_id), timeout_s)
 
 
 class Elections(Locks):

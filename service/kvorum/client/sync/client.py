@@ -5,13 +5,11 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from kvorum.client.calls import keys, ranges
-from kvorum.client.calls.ranges import Range
+from kvorum.client import calls
+from kvorum.client.calls import Range
 from kvorum.client.errors import NotFound
-from kvorum.client.exchange.attempts import Limits
-from kvorum.client.exchange.credentials import Identity, RenewToken, authorization
-from kvorum.client.exchange.http import tls_context
-from kvorum.client.exchange.routing import parse_endpoints
+from kvorum.client.feeds import HEARTBEAT_S, PAGE_SIZE, Pager, Watched, WatchFeed
+from kvorum.client.http import Identity, RenewToken, authorization, tls_context
 from kvorum.client.model import (
     MISSING,
     BatchResult,
@@ -22,13 +20,12 @@ from kvorum.client.model import (
     TxnResult,
     Written,
 )
-from kvorum.client.steps.feeds import HEARTBEAT_S, Watched, WatchFeed
-from kvorum.client.steps.paging import PAGE_SIZE, Pager
+from kvorum.client.retry import Limits, parse_endpoints
 from kvorum.client.sync.claims import Elections, Leadership, Lock, Locks
 from kvorum.client.sync.cluster import Cluster
 from kvorum.client.sync.lease import Lease, OnLost
 from kvorum.client.sync.leases import Leases
-from kvorum.client.sync.shell import Shell
+from kvorum.client.sync.session import Shell
 from kvorum.client.sync.streams import RangeItems, Watch
 from kvorum.client.sync.users import Users
 from kvorum.client.txn import Comparison, Operation, Write
@@ -109,7 +106,7 @@ class Client(Shell):
         Sees every write that was acknowledged before; a ``stale`` read is what one node knows,
         and works without a majority. Raises :class:`Compacted` and :class:`FutureRevision`.
         """
-        return self.run(keys.get(key, revision=revision, stale=stale), timeout_s)
+        return self.run(calls.get(key, revision=revision, stale=stale), timeout_s)
 
     def value(
         self,
@@ -150,7 +147,7 @@ class Client(Shell):
         :class:`PreconditionFailed`. ``previous`` asks for what the key held before.
         ``request_id`` repeats an earlier write whose outcome is unknown.
         """
-        call = keys.put(
+        call = calls.put(
             key,
             value,
             content_type=content_type,
@@ -174,7 +171,7 @@ class Client(Shell):
         timeout_s: float | None = None,
     ) -> Written:
         """Remove ``key``; :class:`NotFound` if it does not exist, unless that is fine."""
-        call = keys.delete(
+        call = calls.delete(
             key,
             if_revision=if_revision,
             missing_ok=missing_ok,
@@ -196,11 +193,11 @@ class Client(Shell):
 
         Otherwise :class:`ValueMismatch`, or :class:`NotFound`.
         """
-        return self.run(keys.cas(key, old, new, request_id=request_id), timeout_s)
+        return self.run(calls.cas(key, old, new, request_id=request_id), timeout_s)
 
     def outcome(self, request_id: str, *, timeout_s: float | None = None) -> Outcome:
         """What became of the write under this id, after an :class:`OutcomeUnknown`."""
-        return self.run(keys.outcome(request_id), timeout_s)
+        return self.run(calls.outcome(request_id), timeout_s)
 
     def range(
         self,
@@ -244,7 +241,7 @@ class Client(Shell):
     ) -> int:
         """How many keys there are in a range, chosen as in :meth:`range`."""
         asked = Range(prefix=prefix, start=start, end=end, revision=revision, stale=stale)
-        return self.run(ranges.count(asked), timeout_s)
+        return self.run(calls.count(asked), timeout_s)
 
     def delete_range(
         self,
@@ -261,7 +258,7 @@ class Client(Shell):
 
         The whole store only with ``everything=True``.
         """
-        call = ranges.delete_range(
+        call = calls.delete_range(
             prefix=prefix,
             start=start,
             end=end,
@@ -284,7 +281,7 @@ class Client(Shell):
 
         The words for it are in :mod:`kvorum.client.txn`; up to 512 in all.
         """
-        return self.run(ranges.txn(when, then, otherwise, request_id=request_id), timeout_s)
+        return self.run(calls.txn(when, then, otherwise, request_id=request_id), timeout_s)
 
     def batch(
         self,
@@ -294,7 +291,7 @@ class Client(Shell):
         timeout_s: float | None = None,
     ) -> BatchResult:
         """Puts and deletes that are done together, at one revision, or not at all."""
-        return self.run(ranges.batch(operations, request_id=request_id), timeout_s)
+        return self.run(calls.batch(operations, request_id=request_id), timeout_s)
 
     def watch(
         self,

@@ -1,12 +1,12 @@
 # Generated from ../aio/cluster.py by tools/generate_client.py.
 """The cluster itself."""
 
-from kvorum.client.calls import cluster
+from kvorum.client import calls
 from kvorum.client.errors import ClientError
-from kvorum.client.exchange.routing import lone_router
 from kvorum.client.model import Members, NodeStatus
+from kvorum.client.retry import lone_router
 from kvorum.client.sync.backup import Backup
-from kvorum.client.sync.shell import Shell
+from kvorum.client.sync.session import Shell
 
 
 class Cluster:
@@ -17,7 +17,7 @@ class Cluster:
 
     def members(self, *, timeout_s: float | None = None) -> Members:
         """The membership; what only the leader knows is None if another node answered."""
-        return self._shell.run(cluster.members(), timeout_s)
+        return self._shell.run(calls.members(), timeout_s)
 
     def status(self, *, timeout_s: float = 3.0) -> tuple[NodeStatus, ...]:
         """What each endpoint says of itself, all asked at once; never raises for a silent one."""
@@ -25,7 +25,7 @@ class Cluster:
         def ask(endpoint: str) -> NodeStatus:
             try:
                 router = lone_router(endpoint)
-                return self._shell.run(cluster.info(), timeout_s, router=router)
+                return self._shell.run(calls.node_status(), timeout_s, router=router)
             except ClientError as error:
                 return NodeStatus(endpoint, error=error.detail)
 
@@ -37,29 +37,29 @@ class Cluster:
         This and the other changes of members and leadership have no request id, so none is sent
         again when its outcome is unknown: see :meth:`members` after an :class:`OutcomeUnknown`.
         """
-        return self._shell.run(cluster.add(address), timeout_s)
+        return self._shell.run(calls.add_member(address), timeout_s)
 
     def promote(self, member: str, *, timeout_s: float | None = None) -> Members:
         """Make a learner a voter; ``member`` is its id, its address or its name.
 
         :class:`Conflict` if it has not caught up.
         """
-        return self._shell.run(cluster.promote(member), timeout_s)
+        return self._shell.run(calls.promote_member(member), timeout_s)
 
     def remove(self, member: str, *, timeout_s: float | None = None) -> Members:
         """Remove a member for good: its id never comes back."""
-        return self._shell.run(cluster.remove(member), timeout_s)
+        return self._shell.run(calls.remove_member(member), timeout_s)
 
     def drain(self, member: str, seconds: float, *, timeout_s: float | None = None) -> Members:
         """Let a node be not ready for so long, so that load balancers pass it by; 0 ends that.
 
         Only the node itself can do it: make a client for its endpoint alone.
         """
-        return self._shell.run(cluster.drain(member, seconds), timeout_s)
+        return self._shell.run(calls.drain_member(member, seconds), timeout_s)
 
     def transfer(self, member: str | None = None, *, timeout_s: float | None = None) -> str:
         """Let this member lead, or whichever has the most of the log; the new leader's name."""
-        return self._shell.run(cluster.transfer(member), timeout_s)
+        return self._shell.run(calls.transfer_leadership(member), timeout_s)
 
     def compact(
         self,
@@ -70,7 +70,7 @@ class Cluster:
         timeout_s: float | None = None,
     ) -> int:
         """Forget what came before ``revision``, or all but so many; the oldest that is left."""
-        call = cluster.compact(revision, keep_revisions=keep_revisions, request_id=request_id)
+        call = calls.compact(revision, keep_revisions=keep_revisions, request_id=request_id)
         return self._shell.run(call, timeout_s)
 
     def snapshot(self, *, timeout_s: float | None = None, stale: bool = False) -> Backup:

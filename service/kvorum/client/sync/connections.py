@@ -1,30 +1,91 @@
 """Connections in the processes that use a client, and waiting in their threads."""
 
+import logging
 import math
 import os
 import ssl
 import threading
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Hashable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from itertools import count
 from time import monotonic
 from typing import TYPE_CHECKING, Protocol, TypeVar
 from weakref import WeakSet
 
-from kvorum.client.errors import ClientClosed
-from kvorum.client.exchange.forks import fork_lock
-from kvorum.client.exchange.http import FileName
-from kvorum.client.exchange.transports import may_mix_up
-from kvorum.client.steps.held_claim import GLANCE_S, Holding, Places
-from kvorum.client.sync.background import Work
-from kvorum.client.sync.wires import Wires
+from kvorum.client.errors import ClientClosed, Refused
+from kvorum.client.http import FileName, may_mix_up
+from kvorum.client.leasing import GLANCE_S, Holding, Places, Reliance, naps
+from kvorum.client.request import fork_lock
+from kvorum.client.sync.pool import Wires
 
 if TYPE_CHECKING:
     import httpx
 
-    from kvorum.client.sync.over_httpx import OverHttpx
+    from kvorum.client.sync.httpx_adapter import OverHttpx
+
+
+# --- background:
+# Work beside the caller's, in a thread, and the event that says that a lease is lost.
 
 T = TypeVar("T")
+Work = Callable[[], T]
+
+_log = logging.getLogger("kvorum.client")
+
+
+class Lost(threading.Event):
+    """Set as soon as a lease can no longer be relied on, whether or not anybody noticed yet."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.reliance = Reliance()
+        self.refusal: Refused | None = None
+        """With which the cluster refused to renew it, if that is why."""
+
+    def is_set(self) -> bool:
+        return super().is_set() or self.reliance.is_over
+
+    def wait(self, timeout: float | None = None) -> bool:
+        """Also if the client was closed: then nobody is left who would set it."""
+        over_s = math.inf if timeout is None else monotonic() + timeout
+        while not (super().is_set() or self.reliance.is_lost):
+            left_s = over_s - monotonic()
+            if left_s <= 0:
+                return False
+            super().wait(min(left_s, self.reliance.glance_s))
+        return True
+
+
+class Background:
+    """One piece of work, until it ends or is stopped."""
+
+    def __init__(self) -> None:
+        self.stopped = threading.Event()
+
+    def start(self, work: Callable[[], None], name: str) -> None:
+        threading.Thread(target=work, name=name, daemon=True).start()
+
+    def pause(self, seconds: float) -> bool:
+        """For the work itself, by the clock of leases; False if it is to stop."""
+        for nap_s in naps(seconds):
+            if self.stopped.wait(nap_s):
+                break
+        return not self.stopped.is_set()
+
+    def tell(self, callbacks: Iterable[Callable[[], object]]) -> None:
+        """The last part of the work: one after the other."""
+        for callback in callbacks:
+            try:
+                callback()
+            except Exception:  # noqa: BLE001 - the others have to be told, too
+                _log.exception("on_lost failed")
+
+    def stop(self) -> None:
+        """It ends by itself, after the request that is under way."""
+        self.stopped.set()
+
+
+# --- connections
 
 _importing = fork_lock()
 """Whoever imports httpx has it. A process that began in the middle of an import would wait for ever
@@ -94,7 +155,7 @@ class Connections:
             return life.over_httpx
         with _importing, life.lock:
             if life.over_httpx is None:
-                from kvorum.client.sync.over_httpx import OverHttpx  # noqa: PLC0415  # it is slow
+                from kvorum.client.sync.httpx_adapter import OverHttpx  # noqa: PLC0415  # it is slow
 
                 life.over_httpx = OverHttpx(self._transport, self._trusted, self._socket_file)
             return life.over_httpx

@@ -7,14 +7,13 @@ from contextlib import suppress
 from functools import partial
 from typing import Protocol, Self
 
-from kvorum.client.calls import leases
+from kvorum.client import calls
 from kvorum.client.errors import ClientError, LeaseNotFound, Refused
-from kvorum.client.exchange.call import Call
+from kvorum.client.leasing import Keeper, lease_clock, may_pass, new_lease_id
 from kvorum.client.model import LeaseInfo
-from kvorum.client.steps.lease_keeping import Keeper, may_pass, new_lease_id
-from kvorum.client.steps.lease_reliance import lease_clock
-from kvorum.client.sync.background import Background, Lost
-from kvorum.client.sync.shell import Shell
+from kvorum.client.request import Call
+from kvorum.client.sync.connections import Background, Lost
+from kvorum.client.sync.session import Shell
 
 OnLost = Callable[[], object]
 
@@ -71,7 +70,7 @@ class Lease:
             raise RuntimeError("this lease was granted before: make another one")
         self._shell.settled(self.id)
         while True:
-            call = leases.grant(self._ttl_s, self.id)
+            call = calls.grant_lease(self._ttl_s, self.id)
             with suppress(LeaseNotFound):  # it ended before anybody heard of it
                 keeper = self._shell.run_or_undo(
                     partial(self._granted, call), partial(self._take_back, call), self.id
@@ -85,13 +84,13 @@ class Lease:
         keeper = Keeper(info.id, info.ttl_s, sent_s)
         if keeper.is_due(sent_s := lease_clock()):
             timeout_s = min(self._shell.limits.timeout_s, info.ttl_s * 2 / 3)  # the next needs time
-            info = self._shell.run(leases.keep_alive(info.id), timeout_s)
+            info = self._shell.run(calls.keep_alive(info.id), timeout_s)
             keeper.renewed(sent_s, info.ttl_s)
         return keeper
 
     def _take_back(self, grant: Call[LeaseInfo]) -> None:
         self._shell.run(grant)  # whether it is this one's; an earlier attempt may yet arrive
-        self._shell.run(leases.revoke(self.id))
+        self._shell.run(calls.revoke_lease(self.id))
 
     def keep(self, keeper: Keeper) -> Self:
         """Keep alive what was granted already."""
@@ -137,7 +136,7 @@ class Lease:
         """Whether it may still be relied on."""
         if keeper.has_ended(sent_s := lease_clock()):
             return False
-        call = leases.keep_alive(keeper.lease)
+        call = calls.keep_alive(keeper.lease)
         timeout_s = keeper.keepalive_s(sent_s, len(self._shell.router.endpoints))
         try:
             info = self._shell.run(call, timeout_s, stop=self._renewing.stopped)
@@ -168,7 +167,7 @@ class Lease:
     def _revoke(self) -> None:
         self.close()
         with suppress(LeaseNotFound):  # it has ended already
-            self._shell.run(leases.revoke(self.id))
+            self._shell.run(calls.revoke_lease(self.id))
         self.lost.reliance.is_given_back = True
 
     def __enter__(self) -> Self:

@@ -6,13 +6,12 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar
 
 from kvorum.client.errors import ClientClosed
+from kvorum.client.feeds import Cut, Feed, Pager, WatchFeed
 from kvorum.client.model import Change, KeyValue
-from kvorum.client.steps.feeds import Cut, Feed, WatchFeed
-from kvorum.client.steps.paging import Pager
-from kvorum.client.sync.shell import Shell
+from kvorum.client.sync.session import Shell
 
 if TYPE_CHECKING:
-    from kvorum.client.sync.over_httpx import Opened
+    from kvorum.client.sync.httpx_adapter import Opened
 
 I = TypeVar("I")  # noqa: E741  # an item
 T = TypeVar("T")

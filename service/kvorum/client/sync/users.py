@@ -3,7 +3,7 @@
 
 from collections.abc import Iterable
 
-from kvorum.client.calls import users
+from kvorum.client import calls
 from kvorum.client.model import (
     Access,
     Me,
@@ -15,7 +15,7 @@ from kvorum.client.model import (
     UsersMode,
     UsersModeName,
 )
-from kvorum.client.sync.shell import Shell
+from kvorum.client.sync.session import Shell
 
 
 class Roles:
@@ -26,19 +26,19 @@ class Roles:
 
     def list(self, *, timeout_s: float | None = None) -> tuple[Role, ...]:
         """Those that were added, by name, then the ones that come with kvorum."""
-        return self._shell.run(users.roles(), timeout_s)
+        return self._shell.run(calls.roles(), timeout_s)
 
     def show(self, name: str, *, timeout_s: float | None = None) -> Role:
         """One role; :class:`Conflict` if there is none of this name."""
-        return self._shell.run(users.role(name), timeout_s)
+        return self._shell.run(calls.role(name), timeout_s)
 
     def add(self, name: str, *, timeout_s: float | None = None) -> Role:
         """A role that allows nothing yet."""
-        return self._shell.run(users.add_role(name), timeout_s)
+        return self._shell.run(calls.add_role(name), timeout_s)
 
     def delete(self, name: str, *, timeout_s: float | None = None) -> UserChange:
         """Nobody has it any more."""
-        return self._shell.run(users.delete_role(name), timeout_s)
+        return self._shell.run(calls.delete_role(name), timeout_s)
 
     def grant(
         self,
@@ -52,8 +52,8 @@ class Roles:
         timeout_s: float | None = None,
     ) -> Role:
         """Allow "read", "write" or "both" with these keys; ``prefix`` "" means all."""
-        keys = users.named_keys(key, prefix, start, end)
-        return self._shell.run(users.grant_permission(name, access, keys), timeout_s)
+        keys = calls.named_keys(key, prefix, start, end)
+        return self._shell.run(calls.grant_permission(name, access, keys), timeout_s)
 
     def revoke(
         self,
@@ -66,8 +66,8 @@ class Roles:
         timeout_s: float | None = None,
     ) -> Role:
         """Take away the permission to exactly these keys; :class:`Conflict` if there is none."""
-        keys = users.named_keys(key, prefix, start, end)
-        return self._shell.run(users.revoke_permission(name, keys), timeout_s)
+        keys = calls.named_keys(key, prefix, start, end)
+        return self._shell.run(calls.revoke_permission(name, keys), timeout_s)
 
 
 class Tokens:
@@ -82,7 +82,7 @@ class Tokens:
 
     def list(self, user: str = "", *, timeout_s: float | None = None) -> tuple[Token, ...]:
         """Of one user, or all; the oldest first."""
-        return self._shell.run(users.tokens(user), timeout_s)
+        return self._shell.run(calls.tokens(user), timeout_s)
 
     def create(
         self,
@@ -96,7 +96,7 @@ class Tokens:
 
         It lasts for 90 days, or ``lasts_s``; 0: until it is revoked.
         """
-        return self._shell.run(users.create_token(name, user, lasts_s), timeout_s)
+        return self._shell.run(calls.create_token(name, user, lasts_s), timeout_s)
 
     def rotate(
         self,
@@ -110,27 +110,27 @@ class Tokens:
 
         The token lasts for ``lasts_s`` from now on; 0: as long as it would have.
         """
-        return self._shell.run(users.rotate_token(token_id, overlap_s, lasts_s), timeout_s)
+        return self._shell.run(calls.rotate_token(token_id, overlap_s, lasts_s), timeout_s)
 
     def revoke(self, token_id: str, *, timeout_s: float | None = None) -> UserChange:
         """End one now. ``ended`` is 0 if there was none of this id."""
-        return self._shell.run(users.revoke_token(token_id), timeout_s)
+        return self._shell.run(calls.revoke_token(token_id), timeout_s)
 
     def revoke_all(
         self, user: str = "", *, everybody: bool = False, timeout_s: float | None = None
     ) -> UserChange:
         """End those of one user, or ``everybody``'s."""
-        return self._shell.run(users.revoke_tokens(user, everybody=everybody), timeout_s)
+        return self._shell.run(calls.revoke_tokens(user, everybody=everybody), timeout_s)
 
     def login(
         self, user: str, password: str, *, name: str = "", timeout_s: float | None = None
     ) -> NewToken:
         """A token that ends some time after its last use; ``name`` says where it is used."""
-        return self._shell.run(users.login(user, password, name), timeout_s)
+        return self._shell.run(calls.login(user, password, name), timeout_s)
 
     def logout(self, *, timeout_s: float | None = None) -> UserChange:
         """End the token that this client has."""
-        return self._shell.run(users.logout(), timeout_s)
+        return self._shell.run(calls.logout(), timeout_s)
 
 
 class Users:
@@ -147,11 +147,11 @@ class Users:
 
     def me(self, *, timeout_s: float | None = None) -> Me:
         """Who this client is, and what it may do."""
-        return self._shell.run(users.me(), timeout_s)
+        return self._shell.run(calls.me(), timeout_s)
 
     def mode(self, *, timeout_s: float | None = None) -> UsersMode:
         """Whether users count, and who would be refused."""
-        return self._shell.run(users.mode(), timeout_s)
+        return self._shell.run(calls.mode(), timeout_s)
 
     def set_mode(
         self,
@@ -164,15 +164,15 @@ class Users:
 
         "optional" serves everybody, and notes who would be refused.
         """
-        return self._shell.run(users.set_mode(mode, root_password), timeout_s)
+        return self._shell.run(calls.set_mode(mode, root_password), timeout_s)
 
     def list(self, *, timeout_s: float | None = None) -> tuple[User, ...]:
         """All users, by name."""
-        return self._shell.run(users.users(), timeout_s)
+        return self._shell.run(calls.users(), timeout_s)
 
     def show(self, name: str, *, timeout_s: float | None = None) -> User:
         """One user."""
-        return self._shell.run(users.user(name), timeout_s)
+        return self._shell.run(calls.user(name), timeout_s)
 
     def add(
         self,
@@ -183,11 +183,11 @@ class Users:
         timeout_s: float | None = None,
     ) -> User:
         """Without a password the user comes by token or certificate."""
-        return self._shell.run(users.add_user(name, password, roles), timeout_s)
+        return self._shell.run(calls.add_user(name, password, roles), timeout_s)
 
     def delete(self, name: str, *, timeout_s: float | None = None) -> UserChange:
         """With all tokens."""
-        return self._shell.run(users.delete_user(name), timeout_s)
+        return self._shell.run(calls.delete_user(name), timeout_s)
 
     def set_password(
         self,
@@ -202,13 +202,13 @@ class Users:
         A client with a token that changes its own password has to know the current one, unless it
         is ``root``.
         """
-        call = users.set_password(name, password, current_password)
+        call = calls.set_password(name, password, current_password)
         return self._shell.run(call, timeout_s)
 
     def grant(self, name: str, role: str, *, timeout_s: float | None = None) -> UserChange:
         """Give a user a role."""
-        return self._shell.run(users.grant_role(name, role), timeout_s)
+        return self._shell.run(calls.grant_role(name, role), timeout_s)
 
     def revoke(self, name: str, role: str, *, timeout_s: float | None = None) -> UserChange:
         """Take a role from a user."""
-        return self._shell.run(users.revoke_role(name, role), timeout_s)
+        return self._shell.run(calls.revoke_role(name, role), timeout_s)

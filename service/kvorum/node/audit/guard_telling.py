@@ -6,7 +6,7 @@ from kvorum.node.asked import ADDRESS, Asked
 from kvorum.node.audit.telling import Audit, ending, range_text, with_change
 from kvorum.node.rights import Rights
 from kvorum.node.users.sign_in import Claimed
-from kvorum.security.names import NAME_CHARACTERS_MAX
+from kvorum.security import NAME_CHARACTERS_MAX
 from kvorum.telemetry.audit import Event, Kind
 
 

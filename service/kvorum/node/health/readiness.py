@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 
-from kvorum.findings import LAG_MAX
+from kvorum.health_issues import LAG_MAX
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.health.drain import Drain
 from kvorum.node.health.fence import Fence

@@ -5,8 +5,8 @@ from collections.abc import Callable, Iterator, Mapping
 from msgspec import Struct
 from msgspec.structs import replace
 
-from kvorum import findings
-from kvorum.findings import LAG_MAX, Finding, Fullness, Health, Seen, worst_first
+from kvorum import health_issues
+from kvorum.health_issues import LAG_MAX, Finding, Fullness, Health, Seen, worst_first
 from kvorum.node.cluster.members_list import MembersView, MemberView
 from kvorum.node.overview.member_report import FollowerReport, MemberReport
 from kvorum.node.overview.reports import Reports
@@ -113,17 +113,17 @@ def _findings(members: tuple[MemberStatus, ...]) -> Iterator[Finding]:
         report.state == Role.LEADER for report in reports
     )
     stores = [each.store for each in reports if each.store is not None]
-    yield from findings.of_leadership(has_leader=has_leader)
-    yield from findings.of_stores(
+    yield from health_issues.of_leadership(has_leader=has_leader)
+    yield from health_issues.of_stores(
         [Fullness(each.size_bytes, each.quota_bytes, each.is_full) for each in stores]
     )
-    yield from findings.of_members(seen)
-    yield from findings.of_margin(seen)
-    yield from findings.of_peers(
+    yield from health_issues.of_members(seen)
+    yield from health_issues.of_margin(seen)
+    yield from health_issues.of_peers(
         [_seen(each).name for each in members if each.report and each.report.has_open_peers]
     )
     releases = (OLD_RELEASE if each.is_old else each.release for each in members if each.answers)
-    yield from findings.of_releases([each for each in releases if each])
+    yield from health_issues.of_releases([each for each in releases if each])
 
 
 def _seen(member: MemberStatus) -> Seen:

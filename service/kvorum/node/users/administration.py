@@ -50,8 +50,15 @@ from kvorum.node.users.views import (
     user_view,
 )
 from kvorum.node.writes.write_service import WriteService
-from kvorum.security.names import check_name, check_password, check_user_name
-from kvorum.security.tokens import ID_BYTES, SECRET_BYTES, digest_of, token_text
+from kvorum.security import (
+    ID_BYTES,
+    SECRET_BYTES,
+    check_name,
+    check_password,
+    check_user_name,
+    digest_of,
+    token_text,
+)
 
 DAY_MS = 86_400_000
 _NARROWING: Final = (

@@ -17,9 +17,13 @@ from kvorum.node.users.failed_logins import FailedLogins, block_of
 from kvorum.node.users.identity import Identity
 from kvorum.node.users.passwords import Passwords, Places
 from kvorum.node.users.strangers import SIGN_IN
-from kvorum.security.credentials import PresentedPassword, parse_authorization
-from kvorum.security.names import NAME_CHARACTERS_MAX, PASSWORD_BYTES_MAX
-from kvorum.security.tokens import PresentedToken
+from kvorum.security import (
+    NAME_CHARACTERS_MAX,
+    PASSWORD_BYTES_MAX,
+    PresentedPassword,
+    PresentedToken,
+    parse_authorization,
+)
 from kvorum.tls.peer_certificate import PeerCertificate
 
 REMEMBERED_S: Final = 300.0

@@ -37,7 +37,7 @@ from kvorum.node.asked import Asked
 from kvorum.node.rights import Need, Rights
 from kvorum.node.users.identity import Identity
 from kvorum.node.users.needs import needs_of, new_leases_of
-from kvorum.security.permissions import Grants, MergedRanges, MergedRoles
+from kvorum.security import Grants, MergedRanges, MergedRoles
 
 _READ: Final = Access.READ  # fetching a member of an enum costs more than a name
 _WRITE: Final = Access.WRITE

@@ -6,7 +6,7 @@ import httpx
 import pytest
 
 from kvorum.cli.claims import leases
-from kvorum.client.steps import lease_reliance as reliance
+from kvorum.client import leasing
 from tests.support.command_line import CommandLine
 from tests.unit.cli.claims.conftest import Cluster
 from tests.unit.client.scripted import ok, refusal
@@ -36,7 +36,7 @@ class Waiting:
 def waiting(monkeypatch: pytest.MonkeyPatch) -> Waiting:
     fake = Waiting()
     monkeypatch.setattr(leases, "Notice", lambda: fake)
-    monkeypatch.setattr(reliance, "_CLOCK", lambda: fake.now_s)
+    monkeypatch.setattr(leasing, "_CLOCK", lambda: fake.now_s)
     return fake
 
 

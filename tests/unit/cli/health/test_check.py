@@ -22,7 +22,7 @@ from kvorum.cli.health.latencies import Latencies
 from kvorum.cli.health.load import repeat
 from kvorum.cli.health.metrics import FSYNC, Histogram, parse_metrics
 from kvorum.client.errors import Full
-from kvorum.client.exchange.call import Answer
+from kvorum.client.request import Answer
 from kvorum.testing.memory_fs import MemoryFileSystem
 from tests.support.command_line import CommandLine
 from tests.support.dead_endpoint import dead_endpoint

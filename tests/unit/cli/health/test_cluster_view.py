@@ -8,9 +8,9 @@ import pytest
 from kvorum.cli.health.cluster_view import ClusterSample, each_once, told_by
 from kvorum.cli.health.status_call import ClusterStatus, status_call
 from kvorum.cli.health.table import Picture, plain
-from kvorum.client.exchange.call import Answer
-from kvorum.client.exchange.verdicts import error_of
-from kvorum.findings import Health, Kind
+from kvorum.client.request import Answer
+from kvorum.client.retry import error_of
+from kvorum.health_issues import Health, Kind
 from kvorum.rest.openapi.document import openapi_document
 from tests.unit.cli.health.samples import dead
 

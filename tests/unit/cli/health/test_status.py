@@ -15,7 +15,7 @@ from kvorum.cli.health.status import exit_of
 from kvorum.cli.health.status_advice import margin, rows_of
 from kvorum.cli.health.table import Picture, fields, plain, rich_picture
 from kvorum.client.model import Member
-from kvorum.findings import Health, Kind
+from kvorum.health_issues import Health, Kind
 from tests.support.command_line import Terminal
 from tests.unit.cli.health.samples import dead, member, node, three
 

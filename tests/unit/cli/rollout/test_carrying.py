@@ -19,8 +19,8 @@ from kvorum.cli.rollout.leader_view import LeaderView
 from kvorum.cli.rollout.planning import Step, next_after, next_before
 from kvorum.cli.rollout.progress_lines import ProgressLines
 from kvorum.cli.rollout.view import View
-from kvorum.client.exchange.call import Answer, Call
 from kvorum.client.model import Members
+from kvorum.client.request import Answer, Call
 from tests.unit.cli.rollout.clusters import (
     ORDINALS,
     a_learner,

@@ -5,9 +5,8 @@ from dataclasses import replace
 import pytest
 from msgspec.structs import replace as replace_limits
 
-from kvorum.client.calls import claims, cluster, keys, leases, users
-from kvorum.client.calls.claims import Kind
-from kvorum.client.calls.writing import writing
+from kvorum.client import calls
+from kvorum.client.calls import Kind, writing
 from kvorum.client.errors import (
     Conflict,
     DeadlineExceeded,
@@ -18,8 +17,8 @@ from kvorum.client.errors import (
     Unavailable,
     WriteUnconfirmed,
 )
-from kvorum.client.exchange.attempts import Reply, Send
-from kvorum.client.exchange.call import Answer, Call
+from kvorum.client.request import Answer, Call
+from kvorum.client.retry import Reply, Send
 from tests.unit.client.course import (
     BROKEN,
     DONE,
@@ -42,14 +41,14 @@ FOUND = answer(
 
 def test_a_good_answer_ends_the_call_at_the_first_endpoint() -> None:
     course = Course()
-    assert course.run(keys.get("k"), in_turn(FOUND)).value == 1
+    assert course.run(calls.get("k"), in_turn(FOUND)).value == 1
     assert (course.asked, course.pauses) == (["a"], [])
 
 
 @pytest.mark.parametrize("failure", [REFUSED, BROKEN, SILENT, NO_LEADER, UNKNOWN])
 def test_another_endpoint_is_asked_at_once(failure: Reply) -> None:
     course = Course()
-    written = course.run(keys.put("k", 1), by_endpoint(a=failure, b=DONE, c=DONE))
+    written = course.run(calls.put("k", 1), by_endpoint(a=failure, b=DONE, c=DONE))
     assert written.revision == 1
     assert (course.asked, course.pauses) == (["a", "b"], [])
 
@@ -60,7 +59,7 @@ def test_another_endpoint_is_asked_at_once(failure: Reply) -> None:
 )
 def test_a_late_refusal_says_nothing_of_an_attempt_before_it(status: int, kind: str) -> None:
     """The node that refuses has not looked what became of the request id."""
-    call = keys.put("k", 1, request_id="mine")
+    call = calls.put("k", 1, request_id="mine")
     with pytest.raises(OutcomeUnknown, match="An earlier attempt may") as told:
         Course().run(call, in_turn(BROKEN, problem(status, kind)))
     assert (told.value.request_id, told.value.status) == ("mine", status)
@@ -68,13 +67,13 @@ def test_a_late_refusal_says_nothing_of_an_attempt_before_it(status: int, kind: 
         with pytest.raises(Refused):
             Course().run(call, in_turn(before, problem(status, kind)))
     with pytest.raises(Refused):
-        Course().run(keys.get("k"), in_turn(BROKEN, problem(status, kind)))
+        Course().run(calls.get("k"), in_turn(BROKEN, problem(status, kind)))
 
 
 @pytest.mark.parametrize("failure", [REFUSED, BROKEN, SILENT, NO_LEADER, UNKNOWN])
 def test_every_attempt_at_a_write_has_the_same_request_id(failure: Reply) -> None:
     course = Course()
-    course.run(keys.put("k", 1), in_turn(failure, failure, failure, failure, DONE))
+    course.run(calls.put("k", 1), in_turn(failure, failure, failure, failure, DONE))
     assert len(course.sent) == 5
     ids = {dict(step.call.header_list())["idempotency-key"] for step in course.sent}
     assert len(ids) == 1
@@ -84,7 +83,7 @@ def test_every_attempt_at_a_write_has_the_same_request_id(failure: Reply) -> Non
 def test_a_page_of_a_proxy_says_nothing_of_an_attempt_before_it(status: int) -> None:
     page = Answer(status, {}, b"<html>maintenance", "http://x")
     with pytest.raises(OutcomeUnknown, match="earlier attempt") as caught:
-        Course().run(keys.put("k", 1, request_id="mine"), in_turn(BROKEN, page))
+        Course().run(calls.put("k", 1, request_id="mine"), in_turn(BROKEN, page))
     assert caught.value.request_id == "mine"
 
 
@@ -92,38 +91,38 @@ def test_a_page_of_a_proxy_says_nothing_of_an_attempt_before_it(status: int) -> 
 def test_a_write_is_repeated_after_a_status_of_a_proxy_s_own(status: int) -> None:
     page = Answer(status, {}, b"<html>", "http://x")
     course = Course()
-    assert course.run(keys.put("k", 1), in_turn(page, DONE)).revision == 1
+    assert course.run(calls.put("k", 1), in_turn(page, DONE)).revision == 1
     with pytest.raises(WriteUnconfirmed):
-        course.run(keys.put("k", 1), in_turn(page))
+        course.run(calls.put("k", 1), in_turn(page))
 
 
 def test_the_endpoint_that_worked_is_kept() -> None:
     course = Course()
     plain = answer(value=1, revision=1)
-    course.run(keys.get("k"), by_endpoint(a=REFUSED, b=plain, c=plain))
+    course.run(calls.get("k"), by_endpoint(a=REFUSED, b=plain, c=plain))
     course.now_s += 100
-    course.run(keys.get("k"), by_endpoint(a=plain, b=plain, c=plain))
+    course.run(calls.get("k"), by_endpoint(a=plain, b=plain, c=plain))
     assert course.asked == ["a", "b", "b"]
 
 
 def test_whoever_said_when_to_come_back_is_asked_no_sooner() -> None:
     course = Course("a")
     busy = problem(429, "overloaded", retry_after="3")
-    course.run(keys.get("k"), in_turn(busy, FOUND))
+    course.run(calls.get("k"), in_turn(busy, FOUND))
     assert course.pauses == [pytest.approx(3.0, abs=0.1)]
 
 
 def test_a_retry_after_that_is_no_number_is_ignored() -> None:
     for text in ("Wed, 21 Oct 2015 07:28:00 GMT", "nan", "-5", "1e999"):
         course = Course("a")
-        course.run(keys.get("k"), in_turn(problem(503, "no-leader", retry_after=text), FOUND))
+        course.run(calls.get("k"), in_turn(problem(503, "no-leader", retry_after=text), FOUND))
         assert course.pauses[0] < 1, text
 
 
 def test_pauses_at_a_lone_endpoint_grow_up_to_a_limit() -> None:
     course = Course("a")
     with pytest.raises(Unavailable):
-        course.run(keys.get("k"), in_turn(REFUSED))
+        course.run(calls.get("k"), in_turn(REFUSED))
     assert course.pauses[:4] == [pytest.approx(0.05 * 2**n, abs=0.02) for n in range(4)]
     assert max(course.pauses) <= 2.0
     assert course.now_s - 1000 <= 10.0
@@ -132,14 +131,14 @@ def test_pauses_at_a_lone_endpoint_grow_up_to_a_limit() -> None:
 def test_the_first_attempt_is_made_even_at_an_endpoint_that_rests_for_longer() -> None:
     course = Course("a")
     course.router.failed("a", course.now_s, retry_after_s=20)
-    course.run(keys.get("k"), in_turn(FOUND), timeout_s=1.0)
+    course.run(calls.get("k"), in_turn(FOUND), timeout_s=1.0)
     assert course.asked == ["a"]
 
 
 def test_a_write_that_nobody_took_is_certainly_not_applied() -> None:
     course = Course()
     with pytest.raises(Unavailable, match="Nothing was applied") as caught:
-        course.run(keys.put("k", 1), by_endpoint(a=REFUSED, b=NO_LEADER, c=NO_LEADER))
+        course.run(calls.put("k", 1), by_endpoint(a=REFUSED, b=NO_LEADER, c=NO_LEADER))
     assert not isinstance(caught.value, OutcomeUnknown)
     assert "a: cannot be reached" in str(caught.value)
     assert "b, c: 503 why" in str(caught.value)
@@ -149,19 +148,19 @@ def test_what_a_node_says_of_one_attempt_is_not_said_of_the_call() -> None:
     detail = "no leader: why; nothing was applied by this request, it is safe to send again"
     refused = problem(503, "no-leader", detail=detail)
     with pytest.raises(WriteUnconfirmed) as caught:
-        Course("a").run(keys.put("k", 1), in_turn(BROKEN, refused))
+        Course("a").run(calls.put("k", 1), in_turn(BROKEN, refused))
     assert "(a: 503 no leader: why). It may or may not be applied" in str(caught.value)
 
 
 @pytest.mark.parametrize(
     "call",
     [
-        claims.acquire(Kind.LOCK, "l", "lease", wait_s=0, queue=True),
-        claims.release(Kind.ELECTION, "e", "lease"),
-        leases.keep_alive("lease"),
-        leases.grant(10.0, "lease"),  # as for a lock; the other one is that of client.leases
-        leases.revoke("lease"),
-        users.delete_user("ann"),
+        calls.acquire(Kind.LOCK, "l", "lease", wait_s=0, queue=True),
+        calls.release(Kind.ELECTION, "e", "lease"),
+        calls.keep_alive("lease"),
+        calls.grant_lease(10.0, "lease"),  # as for a lock; the other one is that of client.leases
+        calls.revoke_lease("lease"),
+        calls.delete_user("ann"),
     ],
     ids=lambda call: call.operation,
 )
@@ -174,7 +173,7 @@ def test_nobody_is_told_to_repeat_what_takes_no_request_id(call: Call[object]) -
 
 @pytest.mark.parametrize(
     "call",
-    [keys.put("k", 1, request_id="mine"), leases.grant(10.0, "lease", request_id="mine")],
+    [calls.put("k", 1, request_id="mine"), calls.grant_lease(10.0, "lease", request_id="mine")],
     ids=lambda call: call.operation,
 )
 def test_what_takes_a_request_id_is_repeated_with_it(call: Call[object]) -> None:
@@ -193,7 +192,7 @@ def test_a_write_that_somebody_may_have_taken_stays_unknown_whatever_follows(
 ) -> None:
     course = Course()
     with pytest.raises(WriteUnconfirmed) as caught:
-        course.run(keys.put("k", 1, request_id="mine"), in_turn(unsure, NO_LEADER))
+        course.run(calls.put("k", 1, request_id="mine"), in_turn(unsure, NO_LEADER))
     assert caught.value.request_id == "mine"
     assert isinstance(caught.value, DeadlineExceeded)
     assert isinstance(caught.value, OutcomeUnknown)
@@ -205,58 +204,58 @@ def test_a_write_is_repeated_while_the_cluster_recognises_it(before: int) -> Non
     course = Course("a")
     replies = in_turn(*[REFUSED] * before, BROKEN)
     with pytest.raises(WriteUnconfirmed, match="repeat it only with request_id='mine'"):
-        course.run(keys.put("k", 1, request_id="mine"), replies, timeout_s=600.0)
+        course.run(calls.put("k", 1, request_id="mine"), replies, timeout_s=600.0)
     taken_s = 1000 + sum(course.pauses[:before]) + before * course.latency_s
     assert taken_s + 12 < course.now_s <= taken_s + 15
     with pytest.raises(DeadlineExceeded):
-        course.run(keys.get("k"), in_turn(BROKEN), timeout_s=600.0)
+        course.run(calls.get("k"), in_turn(BROKEN), timeout_s=600.0)
     assert course.now_s > 1500
 
 
 def test_a_read_without_an_answer_is_not_called_unknown() -> None:
     course = Course()
     with pytest.raises(DeadlineExceeded) as caught:
-        course.run(keys.get("k"), in_turn(SILENT))
+        course.run(calls.get("k"), in_turn(SILENT))
     assert not isinstance(caught.value, OutcomeUnknown | Unavailable)
 
 
 def test_a_read_behind_a_proxy_that_reaches_no_node_is_unavailable() -> None:
     with pytest.raises(Unavailable, match="upstream connect error"):
-        Course().run(keys.get("k"), in_turn(PROXY))
+        Course().run(calls.get("k"), in_turn(PROXY))
 
 
 def test_the_deadline_holds_whatever_is_tried() -> None:
     for behaviour in (REFUSED, BROKEN, SILENT, NO_LEADER, UNKNOWN):
         course = Course()
         with pytest.raises((DeadlineExceeded, OutcomeUnknown)):
-            course.run(keys.put("k", 1), in_turn(behaviour), timeout_s=2.5)
+            course.run(calls.put("k", 1), in_turn(behaviour), timeout_s=2.5)
         assert course.now_s - 1000 <= 2.5 + course.latency_s
 
 
 def test_a_silent_endpoint_gets_a_part_of_the_time_if_there_are_others() -> None:
     course = Course()
-    course.run(keys.get("k"), by_endpoint(a=SILENT, b=FOUND, c=FOUND), timeout_s=2.0)
+    course.run(calls.get("k"), by_endpoint(a=SILENT, b=FOUND, c=FOUND), timeout_s=2.0)
     assert course.sent[0].silence_s == pytest.approx(1.0)
     assert course.asked == ["a", "b"]
 
 
 def test_a_lone_endpoint_gets_all_of_it() -> None:
     course = Course("a")
-    course.run(keys.get("k"), in_turn(FOUND), timeout_s=2.0)
+    course.run(calls.get("k"), in_turn(FOUND), timeout_s=2.0)
     assert course.sent[0].silence_s == pytest.approx(2.0)
 
 
 def test_an_answer_that_has_begun_may_take_all_of_it() -> None:
     course = Course()
-    course.run(keys.get("k"), in_turn(FOUND), timeout_s=600.0)
+    course.run(calls.get("k"), in_turn(FOUND), timeout_s=600.0)
     assert (course.sent[0].silence_s, course.sent[0].total_s) == (LIMITS.attempt_s, 600.0)
 
 
 def test_a_large_request_has_time_to_arrive() -> None:
     course = Course()
     large = "x" * 1_000_000  # a minute over a slow link
-    course.run(keys.put("k", large), in_turn(DONE), timeout_s=600.0)
-    course.run(keys.put("k", large), in_turn(DONE), timeout_s=10.0)
+    course.run(calls.put("k", large), in_turn(DONE), timeout_s=600.0)
+    course.run(calls.put("k", large), in_turn(DONE), timeout_s=10.0)
     assert course.sent[0].silence_s > 60.0
     assert course.sent[1].silence_s == pytest.approx(5.0)
 
@@ -280,7 +279,7 @@ def test_long_polls_end_with_the_call_too(endpoints: str) -> None:
 def test_a_refusal_is_final() -> None:
     course = Course()
     with pytest.raises(NotFound):
-        course.run(keys.get("k"), in_turn(problem(404, "key-not-found")))
+        course.run(calls.get("k"), in_turn(problem(404, "key-not-found")))
     assert course.asked == ["a"]
 
 
@@ -288,30 +287,30 @@ def test_a_read_is_repeated_after_a_fault_but_not_for_ever() -> None:
     course = Course()
     fault = problem(500, "internal-error")
     with pytest.raises(ServerFault):
-        course.run(keys.get("k"), in_turn(fault))
+        course.run(calls.get("k"), in_turn(fault))
     assert len(course.sent) == 3
-    assert course.run(keys.get("k"), in_turn(fault, fault, FOUND)).value == 1
+    assert course.run(calls.get("k"), in_turn(fault, fault, FOUND)).value == 1
 
 
 def test_a_write_after_faults_is_unknown() -> None:
     with pytest.raises(OutcomeUnknown) as caught:
-        Course().run(keys.put("k", 1, request_id="mine"), in_turn(problem(500, "internal-error")))
+        Course().run(calls.put("k", 1, request_id="mine"), in_turn(problem(500, "internal-error")))
     assert caught.value.request_id == "mine"
 
 
 def test_an_outcome_that_was_forgotten_is_unknown_not_refused() -> None:
     detail = "an earlier attempt may have been applied and forgotten"
     with pytest.raises(OutcomeUnknown):
-        Course().run(keys.put("k", 1), in_turn(BROKEN, problem(409, "conflict", detail=detail)))
+        Course().run(calls.put("k", 1), in_turn(BROKEN, problem(409, "conflict", detail=detail)))
 
 
 def test_other_conflicts_are_refusals() -> None:
     with pytest.raises(Conflict):
-        Course().run(keys.put("k", 1), in_turn(problem(409, "conflict")))
+        Course().run(calls.put("k", 1), in_turn(problem(409, "conflict")))
 
 
 def test_without_a_request_id_a_broken_change_is_not_sent_twice() -> None:
-    call = replace(keys.put("k", 1), request_id="")
+    call = replace(calls.put("k", 1), request_id="")
     for unsure in (BROKEN, UNKNOWN):
         course = Course()
         with pytest.raises(OutcomeUnknown):
@@ -329,16 +328,16 @@ def test_calls_go_to_the_leader_once_it_has_shown_itself() -> None:
         return answer(isLeader=step.endpoint == "b", leaderId="B", revision=1, requestId="r")
 
     for _ in range(4):
-        course.run(keys.put("k", 1), follower_or_leader)
+        course.run(calls.put("k", 1), follower_or_leader)
     assert course.asked == ["a", "b", "b", "b"]
-    course.run(cluster.info(), lambda _step: answer(isLeader=True, leaderId="B", info={}))
+    course.run(calls.node_status(), lambda _step: answer(isLeader=True, leaderId="B", info={}))
     assert course.asked[-1] == "b"
 
 
 def test_an_endless_timeout_is_allowed() -> None:
     course = Course("a")
     failures = [REFUSED] * 50
-    course.run(keys.get("k"), in_turn(*failures, FOUND), timeout_s=float("inf"))
+    course.run(calls.get("k"), in_turn(*failures, FOUND), timeout_s=float("inf"))
     assert len(course.sent) == 51
 
 
@@ -354,7 +353,7 @@ def test_machines_that_are_switched_off_do_not_hide_the_others(silent: int) -> N
     def reply(step: Send) -> Reply:
         return REFUSED if step.endpoint in "abcd"[:silent] else FOUND
 
-    course.run(keys.get("k"), reply)
+    course.run(calls.get("k"), reply)
     assert course.asked == list("abcde"[: silent + 1])
 
 
@@ -364,14 +363,14 @@ class TestNobodyThere:
     def test_it_is_given_up_sooner(self) -> None:
         course = Course(limits=self.LIMITS)
         with pytest.raises(Unavailable, match=r"gave up after 3[\d.]* s \(a, b, c: cannot be"):
-            course.run(keys.put("k", 1), in_turn(NOBODY))
+            course.run(calls.put("k", 1), in_turn(NOBODY))
         assert 3.0 <= course.now_s - 1000 <= 5.0
 
     @pytest.mark.parametrize("sign_of_life", [NO_LEADER, BROKEN, REFUSED])
     def test_but_not_if_anybody_was_ever_found(self, sign_of_life: Reply) -> None:
         course = Course(limits=self.LIMITS)
         with pytest.raises(DeadlineExceeded) as caught:
-            course.run(keys.get("k"), in_turn(sign_of_life, NOBODY))
+            course.run(calls.get("k"), in_turn(sign_of_life, NOBODY))
         assert course.now_s - 1000 > 6.0
         assert caught.value.reasons["b"] == "cannot be reached: refused"
 
@@ -382,20 +381,20 @@ class TestRefusedCertificates:
     def test_no_endpoint_is_asked_again(self) -> None:
         course = Course()
         with pytest.raises(Unavailable):
-            course.run(keys.put("k", 1), in_turn(self.REFUSED))
+            course.run(calls.put("k", 1), in_turn(self.REFUSED))
         assert course.asked == ["a", "b", "c"]
 
     def test_whoever_was_served_before_waits_for_better_ones(self) -> None:
         """Nodes take up new files while they run."""
         course = Course()
-        course.run(keys.get("k"), in_turn(FOUND))
+        course.run(calls.get("k"), in_turn(FOUND))
         refusals = [self.REFUSED] * 5
-        assert course.run(keys.get("k"), in_turn(*refusals, FOUND)).value == 1
+        assert course.run(calls.get("k"), in_turn(*refusals, FOUND)).value == 1
 
     def test_another_endpoint_may_yet_come(self) -> None:
         course = Course()
         replies: list[Reply] = [self.REFUSED, NOBODY, self.REFUSED, NOBODY, FOUND]
-        assert course.run(keys.get("k"), in_turn(*replies)).value == 1
+        assert course.run(calls.get("k"), in_turn(*replies)).value == 1
 
 
 class TestOneRound:
@@ -406,12 +405,12 @@ class TestOneRound:
         course = Course(limits=replace_limits(LIMITS, one_round=True))
         course.latency_s = 3.0
         with pytest.raises(DeadlineExceeded) as caught:
-            course.run(keys.get("k"), in_turn(failure))
+            course.run(calls.get("k"), in_turn(failure))
         assert course.asked == list(caught.value.reasons) == ["a", "b", "c"]
 
     def test_the_last_one_may_serve(self) -> None:
         course = Course(limits=replace_limits(LIMITS, one_round=True))
-        assert course.run(keys.get("k"), in_turn(REFUSED, NO_LEADER, FOUND)).value == 1
+        assert course.run(calls.get("k"), in_turn(REFUSED, NO_LEADER, FOUND)).value == 1
 
 
 class TestBackup:
@@ -421,11 +420,11 @@ class TestBackup:
         course = Course()
         head = answer()
         course.latency_s = 500.0
-        assert course.run(cluster.snapshot(600.0), in_turn(head)) is head
+        assert course.run(calls.snapshot(600.0), in_turn(head)) is head
         assert [step.silence_s for step in course.sent] == [600.0]
 
     def test_nodes_are_looked_for_no_longer_than_for_other_calls(self) -> None:
         course = Course()
         with pytest.raises(DeadlineExceeded):
-            course.run(cluster.snapshot(600.0), in_turn(REFUSED))
+            course.run(calls.snapshot(600.0), in_turn(REFUSED))
         assert course.now_s - 1000.0 <= LIMITS.timeout_s + 1

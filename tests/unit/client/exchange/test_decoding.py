@@ -6,7 +6,7 @@ from typing import Any
 
 from msgspec import Struct, defstruct
 
-from kvorum.client.exchange.decoding import from_json
+from kvorum.client.request import from_json
 
 THREADS, SHAPES = 6, 60
 

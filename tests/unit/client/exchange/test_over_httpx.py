@@ -3,9 +3,9 @@
 import httpx
 import pytest
 
-from kvorum.client.exchange.attempts import Send
-from kvorum.client.exchange.call import Answer, Call
-from kvorum.client.exchange.over_httpx import request_of
+from kvorum.client.httpx_support import request_of
+from kvorum.client.request import Answer, Call
+from kvorum.client.retry import Send
 
 
 @pytest.mark.parametrize(

@@ -3,9 +3,9 @@
 import pytest
 
 from kvorum.client.errors import InvalidRequest
-from kvorum.client.exchange.attempts import Send
-from kvorum.client.exchange.call import Answer, Call, Query
-from kvorum.client.exchange.plain_http import Reading, in_turn, place_of, request_of
+from kvorum.client.http import Reading, in_turn, place_of, request_of
+from kvorum.client.request import Answer, Call, Query
+from kvorum.client.retry import Send
 from tests.unit.client.byte_node import WHOLE
 
 

@@ -3,7 +3,7 @@
 import pytest
 
 from kvorum.client.errors import InvalidRequest
-from kvorum.client.exchange.routing import REST_S_MAX, Router, parse_endpoints
+from kvorum.client.retry import REST_S_MAX, Router, parse_endpoints
 
 
 def router(*endpoints: str) -> Router:

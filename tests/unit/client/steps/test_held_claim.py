@@ -9,6 +9,7 @@ from typing import Any
 import httpx
 import pytest
 
+from kvorum.client import leasing
 from kvorum.client.errors import (
     ClientClosed,
     Conflict,
@@ -18,9 +19,7 @@ from kvorum.client.errors import (
     Taken,
     Unavailable,
 )
-from kvorum.client.steps import held_claim
-from kvorum.client.steps import lease_reliance as reliance
-from kvorum.client.steps.lease_reliance import lease_clock
+from kvorum.client.leasing import lease_clock
 from tests.unit.client.scripted import (
     Handler,
     Log,
@@ -211,7 +210,7 @@ async def test_nobody_waits_for_the_same_lease_in_silence(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """It may be for itself."""
-    monkeypatch.setattr(held_claim, "_SILENT_GLANCES", 1)
+    monkeypatch.setattr(leasing, "_SILENT_GLANCES", 1)
     async with entered(make_client(kind, cluster)) as client, entered(client.lease(60)) as lease:
         await settled((first := client.lock("l", lease=lease)).acquire())
         waiting = asyncio.create_task(_acquire(second := client.lock("l", lease=lease)))
@@ -292,7 +291,7 @@ async def test_a_lock_knows_by_its_clock_that_it_may_have_ended(
         assert lock.is_held
         later_s = lease_clock() + 60  # nobody ran meanwhile: the machine was suspended, say
         with monkeypatch.context() as patch:
-            patch.setattr(reliance, "_CLOCK", lambda: later_s)
+            patch.setattr(leasing, "_CLOCK", lambda: later_s)
             assert not lock.is_held
             assert lock.lost.is_set()
 
@@ -308,7 +307,7 @@ async def test_a_lease_that_was_lost_does_not_come_back(
         """The machine, until right after the lease's end, while a keepalive is under way."""
         if request.url.path.endswith("/keepalive") and not seen:
             later_s = lease_clock() + lease.remaining_s + 0.01
-            monkeypatch.setattr(reliance, "_CLOCK", lambda: later_s)
+            monkeypatch.setattr(leasing, "_CLOCK", lambda: later_s)
             seen.append(lease.lost.is_set())
         return cluster(request)
 

@@ -8,11 +8,11 @@ from collections.abc import Callable
 import httpx
 import pytest
 
+from kvorum.client import leasing
 from kvorum.client.errors import (
     LeaseNotFound,
     NotSignedIn,
 )
-from kvorum.client.steps import lease_reliance as reliance
 from tests.unit.client.byte_node import ByteNode
 from tests.unit.client.scripted import (
     Log,
@@ -120,13 +120,13 @@ async def test_a_loss_is_told_soon_after_the_machine_was_suspended(
     kind: str, cluster: FakeCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The next renewal is ten seconds away, on a clock that stood still meanwhile."""
-    now, told = reliance._CLOCK, threading.Event()
+    now, told = leasing._CLOCK, threading.Event()
     async with (
         entered(make_client(kind, cluster)) as client,
         entered(client.lease(30, on_lost=told.set)) as lease,
     ):
         await asyncio.sleep(0)  # the task that renews it begins its pause
-        monkeypatch.setattr(reliance, "_CLOCK", lambda: now() + 60)
+        monkeypatch.setattr(leasing, "_CLOCK", lambda: now() + 60)
         assert await is_set(told, 5)
         assert cluster.leases[lease.id] == 0, "it was renewed after its end"
 
@@ -318,12 +318,12 @@ async def test_a_lease_that_waited_for_the_cluster_is_alive(
     kind: str, cluster: FakeCluster, monkeypatch: pytest.MonkeyPatch, *, has_ended: bool
 ) -> None:
     """Its first attempt was applied, and the answer came after its time to live."""
-    now = reliance._CLOCK
+    now = leasing._CLOCK
 
     def node(request: httpx.Request) -> httpx.Response:
         answer = cluster(request)
-        if request.url.path == "/leases" and reliance._CLOCK is now:
-            monkeypatch.setattr(reliance, "_CLOCK", lambda: now() + 7)
+        if request.url.path == "/leases" and leasing._CLOCK is now:
+            monkeypatch.setattr(leasing, "_CLOCK", lambda: now() + 7)
             if has_ended:
                 cluster.end(lease.id)
         return answer

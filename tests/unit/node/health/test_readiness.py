@@ -3,7 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
-from kvorum.findings import LAG_MAX
+from kvorum.health_issues import LAG_MAX
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import Index, NodeId
 from tests.unit.node.fakes import OTHER, SELF, THIRD, entry

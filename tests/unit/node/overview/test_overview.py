@@ -7,7 +7,7 @@ from collections.abc import Sequence
 import msgspec
 import pytest
 
-from kvorum.findings import Kind
+from kvorum.health_issues import Kind
 from kvorum.node.overview.member_report import FollowerReport, MemberReport, StoreReport
 from kvorum.node.overview.overview import MemberStatus, Overview
 from kvorum.node.overview.reports import ROUND_S

@@ -2,7 +2,7 @@
 
 from litestar.types import ASGIApp
 
-from kvorum.findings import Finding, Kind
+from kvorum.health_issues import Finding, Kind
 from tests.unit.rest.asgi import call
 from tests.unit.rest.fake_service import FakeService
 

@@ -11,22 +11,24 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Any, cast
 
-from kvorum.client.exchange.attempts import NoAnswer, Send
-from kvorum.client.exchange.call import Answer, Query
-from kvorum.client.exchange.http import FileName, broken, out_of_time
-from kvorum.client.exchange.plain_http import (
+from kvorum.client.http import (
     AS_NUMBERS,
     CONNECTING_MAX,
     IDLE_MAX,
     IDLE_S,
+    FileName,
     Place,
     Reading,
+    broken,
     ended,
     in_turn,
     is_readable,
+    out_of_time,
     place_of,
     request_of,
 )
+from kvorum.client.request import Answer, Query
+from kvorum.client.retry import NoAnswer, Send
 
 _WELL_SAID = (ssl.SSLError, socket.gaierror, TimeoutError)
 """Errors whose words are for people; of others asyncio shows the address as Python does."""

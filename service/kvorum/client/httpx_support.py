@@ -6,10 +6,9 @@ Threads import it when there is one: httpx takes as long to import as most comma
 import httpx
 
 from kvorum.client.errors import InvalidRequest
-from kvorum.client.exchange.attempts import NoAnswer, Send
-from kvorum.client.exchange.call import Answer, Query
-from kvorum.client.exchange.http import NO_REST_PORT, broken
-from kvorum.client.exchange.tracing import context_headers
+from kvorum.client.http import NO_REST_PORT, broken, context_headers
+from kvorum.client.request import Answer, Query
+from kvorum.client.retry import NoAnswer, Send
 
 POOL = httpx.Limits(max_connections=1000, max_keepalive_connections=0)
 """Each stream has a connection of its own, which does not outlast it: the next one may lead to

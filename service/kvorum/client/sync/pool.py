@@ -10,21 +10,23 @@ import threading
 from contextlib import suppress
 from time import monotonic
 
-from kvorum.client.exchange.attempts import NoAnswer, Send
-from kvorum.client.exchange.call import Answer, Query
-from kvorum.client.exchange.http import FileName, broken, out_of_time
-from kvorum.client.exchange.plain_http import (
+from kvorum.client.http import (
     CONNECTING_MAX,
     IDLE_MAX,
     IDLE_S,
+    FileName,
     Place,
     Reading,
+    broken,
     ended,
     in_turn,
     is_readable,
+    out_of_time,
     place_of,
     request_of,
 )
+from kvorum.client.request import Answer, Query
+from kvorum.client.retry import NoAnswer, Send
 
 _READ_BYTES = 64 << 10
 

@@ -4,18 +4,27 @@ A feed knows how far its reader has come. Whatever ends a connection, :meth:`Fee
 endpoint for exactly what follows, so the reader sees neither gap nor duplicate.
 """
 
-from typing import Protocol, TypeVar
+import re
+from collections import deque
+from collections.abc import Callable
+from typing import Generic, Protocol, TypeVar
 
 import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from kvorum.client.calls.claims import Kind, claim_path
-from kvorum.client.errors import Compacted, InvalidRequest, UnexpectedAnswer
-from kvorum.client.exchange.call import Answer, Call, Query, flag
-from kvorum.client.exchange.decoding import from_json
-from kvorum.client.exchange.json_forms import WireKeyValue, selector
-from kvorum.client.model import Change, Claim, Event, Observation
+from kvorum.client.calls import Kind, claim_path
+from kvorum.client.errors import (
+    ClientError,
+    Compacted,
+    DeadlineExceeded,
+    InvalidRequest,
+    UnexpectedAnswer,
+)
+from kvorum.client.model import Change, Claim, Event, Observation, Page
+from kvorum.client.request import Answer, Call, Query, WireKeyValue, flag, from_json, selector
+
+# --- feeds
 
 I_co = TypeVar("I_co", covariant=True)
 S = TypeVar("S")
@@ -227,3 +236,81 @@ def _parsed(data: str, shape: type[S]) -> S:
         return from_json(data, shape)
     except msgspec.DecodeError as error:
         raise UnexpectedAnswer(f"an event of a watch is not as expected: {error}") from error
+
+
+# --- paging:
+# Long listings page by page: which page to ask for, and what is left of the last one. No I/O.
+
+T = TypeVar("T")
+
+PAGE_SIZE = 500
+
+PageCall = Callable[[str, int], Call[Page[T]]]
+"""Makes the call for the page behind a cursor ("" is the first one), of so many items."""
+
+
+class Pager(Generic[T]):
+    """At most ``limit`` items (None: all), at most ``page_size`` at a time."""
+
+    def __init__(
+        self, page_call: PageCall[T], *, limit: int | None = None, page_size: int = PAGE_SIZE
+    ) -> None:
+        self._page_call = page_call
+        self._left = limit
+        self._page_size = page_size
+        self._cursor = ""
+        self._is_over = limit is not None and limit <= 0
+        self.items: deque[T] = deque()
+        self.revision: int | None = None
+
+    def wanted(self) -> Call[Page[T]] | None:
+        """The call for the next page; None if there is none."""
+        if self._is_over:
+            return None
+        size = self._page_size if self._left is None else min(self._left, self._page_size)
+        return self._page_call(self._cursor, size)
+
+    def accept(self, page: Page[T]) -> None:
+        self.items.extend(page.items)
+        self.revision = page.revision
+        self._cursor = page.cursor
+        if self._left is not None:
+            self._left -= len(page.items)
+        self._is_over = not page.cursor or self._left == 0
+
+
+# --- backup_head:
+# What the head of a backup says, and what a broken one means.
+
+BEGINNING_S = 600.0
+"""A node makes and reads a new snapshot before its first byte: the larger the store, the longer."""
+
+_FILE_NAME = re.compile(r'filename="?([^";]+)"?')
+
+
+class BackupHead(Struct, frozen=True):
+    """``size_bytes`` None: the node did not say; ``name`` is a proposal for the file."""
+
+    endpoint: str
+    name: str
+    revision: int
+    size_bytes: int | None
+
+
+def head_of_backup(answer: Answer) -> BackupHead:
+    found = _FILE_NAME.search(answer.headers.get("content-disposition", ""))
+    length = answer.headers.get("content-length", "")
+    revision = answer.headers.get("kvorum-revision", "")
+    return BackupHead(
+        answer.endpoint,
+        found[1] if found else "",
+        int(revision) if revision.isdigit() else 0,
+        int(length) if length.isdigit() else None,
+    )
+
+
+def cut_short(head: BackupHead, size_bytes: int, why: str) -> ClientError:
+    return DeadlineExceeded(
+        f"the backup from {head.endpoint} broke off after {size_bytes} bytes ({why}): "
+        "what came is of no use, take another one"
+    )

@@ -4,29 +4,37 @@ The lease's own time runs in the cluster. Here it counts from when a request for
 so that this side always gives a lease up before the cluster does.
 """
 
+import logging
 import math
-from collections.abc import Callable, Generator, Iterator
+import os
+import time
+from collections.abc import Callable, Generator, Hashable, Iterator
 from dataclasses import replace
-from typing import Any, TypeVar
+from threading import RLock
+from typing import Any, Protocol, TypeVar
 from uuid import uuid4
+from weakref import WeakValueDictionary
 
 from msgspec import Struct
 
-from kvorum.client.calls import claims, leases
-from kvorum.client.calls.claims import Kind
+from kvorum.client import calls
+from kvorum.client.calls import Kind
 from kvorum.client.errors import (
     ClientClosed,
     ClientError,
     DeadlineExceeded,
+    InvalidRequest,
     LeaseNotFound,
     NotSignedIn,
     Refused,
     Taken,
     Unavailable,
 )
-from kvorum.client.exchange.attempts import Pause
-from kvorum.client.exchange.call import Call
 from kvorum.client.model import Claim, Json, LeaseInfo
+from kvorum.client.request import Call
+from kvorum.client.retry import Pause
+
+# --- lease_keeping
 
 T = TypeVar("T")
 
@@ -125,7 +133,7 @@ class ClaimPlan:
         self.ttl_s = ttl_s
         self.owns_lease = not lease
         self.lease = lease or new_lease_id()
-        self.release = claims.release(kind, name, self.lease)
+        self.release = calls.release(kind, name, self.lease)
         """Of a lease that the caller keeps; again under the same id, as the first may come late."""
         self.keeper: Keeper | None = None
         self._clock = clock
@@ -168,7 +176,7 @@ class ClaimPlan:
     def undoing(self) -> Iterator[Call[Any]]:
         """The calls that withdraw it, in turn; they may be repeated."""
         if self.owns_lease:
-            yield leases.revoke(self.lease)
+            yield calls.revoke_lease(self.lease)
             return
         for request_id in self._unsettled:  # a claim that comes later is taken for a repetition
             yield replace(self.release, request_id=request_id)
@@ -200,11 +208,11 @@ class ClaimPlan:
         sent_s, hurry_s = self._clock(), self._left_s() - 2 * _SPARE_S
         if self.keeper is None:
             self.lease = new_lease_id()  # a grant that was not answered may have taken the last one
-            info = yield Ask(leases.grant(self.ttl_s, self.lease), hurry_s=hurry_s)
+            info = yield Ask(calls.grant_lease(self.ttl_s, self.lease), hurry_s=hurry_s)
         elif not self.keeper.is_due(sent_s):
             return
         else:
-            info = yield Ask(leases.keep_alive(self.lease), hurry_s=hurry_s)
+            info = yield Ask(calls.keep_alive(self.lease), hurry_s=hurry_s)
         assert isinstance(info, LeaseInfo), "the answer to a call about a lease"
         self.keeper = Keeper(self.lease, info.ttl_s, sent_s)
 
@@ -216,7 +224,7 @@ class ClaimPlan:
         if give_up_s is not None:
             wait_s = min(wait_s, max(0.0, give_up_s - self._clock()))
         asked_s, hurry_s = self._clock(), self._left_s() - wait_s - _SPARE_S
-        call = claims.acquire(
+        call = calls.acquire(
             self.kind, self.name, self.lease, value=value, wait_s=wait_s, queue=queue
         )
         self._unsettled.append(call.request_id)
@@ -227,13 +235,13 @@ class ClaimPlan:
             if queue and self.owns_lease and isinstance(error, Taken):
                 # The claim went with its lease, which this raises, or somebody released it. The
                 # clock cannot tell: that of a virtual machine stands still while it is suspended.
-                yield Ask(leases.keep_alive(self.lease), hurry_s=self._left_s() - _SPARE_S)
+                yield Ask(calls.keep_alive(self.lease), hurry_s=self._left_s() - _SPARE_S)
             raise
         self._unsettled.pop()
         assert isinstance(claim, Claim), "the answer to a claim"
         self._failing_s = math.inf
         if claim.held and self._is_late():
-            yield Ask(leases.revoke(self.lease), hurry_s=self._left_s() - _SPARE_S)
+            yield Ask(calls.revoke_lease(self.lease), hurry_s=self._left_s() - _SPARE_S)
             raise LeaseNotFound(f"the lease {self.lease} has ended")
         if not claim.held and self._clock() - asked_s < wait_s / 2:
             yield Pause(min(_TOO_SOON_S, wait_s / 2))
@@ -248,3 +256,210 @@ class ClaimPlan:
             f"the {self.kind.noun} {self.name!r} is still held by another lease; "
             f"{claim.position} stood before this one"
         )
+
+
+# --- lease_reliance:
+# For how long, and in which process, a lease may be relied on. No I/O.
+
+
+def lease_clock() -> float:
+    """Seconds that go on while the machine is suspended, as they do in the cluster."""
+    return _CLOCK()
+
+
+def _clock() -> Callable[[], float]:
+    """Linux has a clock of its own for that; the monotonic one of macOS does it, by its manual."""
+    if not hasattr(time, "clock_gettime"):
+        return time.monotonic
+    number = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
+    return lambda: time.clock_gettime(number)
+
+
+_CLOCK = _clock()
+
+
+_GLANCE_S = 1.0
+"""Between looks at the clock: what waits for an event stands still while the machine does."""
+
+
+def naps(seconds: float) -> Iterator[float]:
+    """How long to sleep, again and again, until that time is over by the clock of leases.
+
+    At most about ten times, as thousands of leases may be kept alive.
+    """
+    over_s, nap_s = lease_clock() + seconds, max(_GLANCE_S, seconds / 10)
+    while (left_s := over_s - lease_clock()) > 0:
+        yield min(left_s, nap_s)
+
+
+def _for_ever() -> float:
+    return math.inf
+
+
+class Reliance:
+    """What the event ``lost`` knows by itself, before anybody has asked the cluster.
+
+    A fork copies it to a process that does not keep the lease alive: there it is over at once.
+    """
+
+    def __init__(self) -> None:
+        self._pid: int | None = None
+        self._remaining_s = _for_ever
+        self.is_given_back = False
+        """Its user ended it: that is no loss to be told."""
+
+    def begin(self, remaining_s: Callable[[], float] = _for_ever) -> None:
+        """From now on, by this process, for so long."""
+        self._pid, self._remaining_s = os.getpid(), remaining_s
+        self.is_given_back = False
+
+    @property
+    def is_inherited(self) -> bool:
+        return self._pid not in (None, os.getpid())
+
+    @property
+    def is_over(self) -> bool:
+        return self.is_inherited or self._remaining_s() <= 0
+
+    @property
+    def is_lost(self) -> bool:
+        return self.is_over and not self.is_given_back
+
+    @property
+    def glance_s(self) -> float:
+        """After which whoever waits for the loss looks again."""
+        return _GLANCE_S if self.is_given_back else min(self._remaining_s(), _GLANCE_S)
+
+
+# --- held_claim:
+# What a lock or a leadership knows of itself, whichever shell acquires it.
+
+GLANCE_S = 0.05
+"""Between looks at whether another holder of the same lease has left a queue."""
+
+_SILENT_GLANCES = 100
+"""After which the log says that somebody waits: it may be for itself."""
+
+_log = logging.getLogger("kvorum.client")
+
+
+class Flag(Protocol):
+    """An event of threads or of asyncio."""
+
+    reliance: Reliance
+
+    def is_set(self) -> bool: ...
+
+
+class Holding:
+    """A claim that is held, or not yet, or not any more."""
+
+    lost: Flag
+
+    def __init__(
+        self,
+        kind: Kind,
+        name: str,
+        *,
+        ttl_s: float,
+        lease_id: str,
+        value: Json = None,
+        wait_s: float | None = None,
+    ) -> None:
+        calls.claim_path(kind, name)  # refuses an impossible name at once
+        if wait_s is not None and wait_s < 0:
+            raise InvalidRequest("wait_s must not be negative; None waits for as long as it takes")
+        self.name = name
+        self.wait_s = wait_s
+        self.value = value
+        self._kind = kind
+        self._ttl_s = ttl_s
+        self._given_lease_id = lease_id
+        self._claim: Claim | None = None
+        self._lease_id = lease_id
+
+    @property
+    def token(self) -> int:
+        """The fencing token; RuntimeError unless it was acquired."""
+        return self._held().token
+
+    @property
+    def lease_id(self) -> str:
+        """The lease under which it is held, for keys that are to go with it."""
+        self._held()
+        return self._lease_id
+
+    @property
+    def is_held(self) -> bool:
+        """As far as this side knows, by its own clock too; False in a forked process."""
+        return self._claim is not None and not self.lost.is_set()
+
+    @property
+    def has_lost_lease(self) -> bool:
+        """A forked process may acquire it anew, under the lease of its parent."""
+        return self.lost.is_set() and not self.lost.reliance.is_inherited
+
+    @property
+    def is_over(self) -> bool:
+        """It was held until the lease was lost or revoked, and is not being given back."""
+        is_revoked = self.lost.reliance.is_given_back
+        return self._claim is not None and (is_revoked or self.has_lost_lease)
+
+    def _place(self, lease_id: str) -> tuple[Kind, str, str]:
+        """In the queue: a lease has one."""
+        return self._kind, self.name, lease_id
+
+    def waits(self, glances: int) -> None:
+        """For another holder of the same lease, since so many looks."""
+        if glances == _SILENT_GLANCES:
+            _log.warning(
+                "waiting for the %s %r, which this client holds under the same lease: "
+                "it has to be released first",
+                self._kind.noun,
+                self.name,
+            )
+
+    def _held(self) -> Claim:
+        if self._claim is None:
+            raise RuntimeError(f"the {self._kind.noun} {self.name!r} is not held: acquire it first")
+        return self._claim
+
+    def _plan(self) -> ClaimPlan:
+        """For acquiring it; RuntimeError if it is held."""
+        if self._claim is not None and not self.lost.reliance.is_inherited:
+            raise RuntimeError(f"the {self._kind.noun} {self.name!r} is held: release it first")
+        return ClaimPlan(
+            self._kind, self.name, ttl_s=self._ttl_s, lease=self._given_lease_id, clock=lease_clock
+        )
+
+
+class Places:
+    """Who has the place of a lease in a queue: the cluster tells no two holders of a lease apart.
+
+    Threads may share it. An object that nobody refers to any more has left.
+    """
+
+    def __init__(self) -> None:
+        self._holders: WeakValueDictionary[Hashable, Holding] = WeakValueDictionary()
+        self._lock = RLock()  # a signal handler may give something back
+
+    def take(self, place: Hashable, holder: Holding) -> bool:
+        """Whether it may go on: who lost the lease need not wait."""
+        with self._lock:
+            there = self._holders.setdefault(place, holder)
+            if there.is_over:  # this lease has the same id
+                there = self._holders[place] = holder
+        return there is holder or holder.has_lost_lease
+
+    def is_displaced(self, place: Hashable, holder: Holding) -> bool:
+        """Whether the place is another one's by now, who would lose it if this one gave it back."""
+        with self._lock:
+            return self._holders.get(place, holder) is not holder
+
+    def leave(self, place: Hashable, holder: Holding, heir: Holding | None = None) -> None:
+        """The next one may have it, if there is no ``heir``."""
+        with self._lock:
+            if self._holders.get(place, holder) is holder:
+                self._holders.pop(place, None)
+                if heir is not None:
+                    self._holders[place] = heir

@@ -1,4 +1,4 @@
-# Generated from ../aio/shell.py by tools/generate_client.py.
+# Generated from ../aio/session.py by tools/generate_client.py.
 """Runs calls, step by step as ``exchange.attempts`` says."""
 
 import logging
@@ -8,31 +8,27 @@ from random import SystemRandom
 from typing import TYPE_CHECKING, Self, TypeVar
 
 from kvorum.client.errors import ClientClosed, ClientError, LeaseNotFound, Refused, Taken
-from kvorum.client.exchange.attempts import (
+from kvorum.client.http import FileContext, FileName, Identity, OnSend, span_maker
+from kvorum.client.leasing import Ask, Flow, Places, lease_clock
+from kvorum.client.model import Claim, LeaseInfo
+from kvorum.client.request import Answer, Call, Query
+from kvorum.client.retry import (
     Limits,
     NoAnswer,
     Pause,
     Reply,
+    Router,
     Send,
     Steps,
     attempts,
 )
-from kvorum.client.exchange.call import Answer, Call, Query
-from kvorum.client.exchange.credentials import Identity
-from kvorum.client.exchange.http import FileContext, FileName
-from kvorum.client.exchange.routing import Router
-from kvorum.client.exchange.tracing import OnSend, span_maker
-from kvorum.client.model import Claim, LeaseInfo
-from kvorum.client.steps.held_claim import Places
-from kvorum.client.steps.lease_keeping import Ask, Flow
-from kvorum.client.steps.lease_reliance import lease_clock
 from kvorum.client.sync.connections import Connections
 
 if TYPE_CHECKING:
     import httpx
     from opentelemetry.trace import TracerProvider
 
-    from kvorum.client.sync.over_httpx import Opened
+    from kvorum.client.sync.httpx_adapter import Opened
 
 T = TypeVar("T")
 
@@ -77,7 +73,7 @@ class Shell(Connections):
         router: Router | None = None,
         stop: threading.Event | None = None,
     ) -> T:
-        """The call's result; see :func:`~kvorum.client.exchange.attempts.attempts`.
+        """The call's result; see :func:`~kvorum.client.retry.attempts`.
 
         If ``stop`` is set, a pause between attempts ends with :class:`ClientClosed`.
         """
@@ -96,7 +92,7 @@ class Shell(Connections):
             for response in streams:
                 self.finish(response.close)
             raise
-        from kvorum.client.sync.over_httpx import Opened  # noqa: PLC0415  # the stream has imported it
+        from kvorum.client.sync.httpx_adapter import Opened  # noqa: PLC0415  # the stream has imported it
 
         return Opened(head, streams[0])
 

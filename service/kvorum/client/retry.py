@@ -4,11 +4,15 @@ It yields what is to be done, :class:`Send` or :class:`Pause`, and is sent what 
 the same rules serve threads and event loops, and tests need neither.
 """
 
+import json
 import math
 from collections import Counter
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Generator, Mapping, Sequence
 from dataclasses import dataclass, field
+from enum import Enum
+from types import MappingProxyType
 from typing import Any, Generic, TypeVar
+from urllib.parse import urlsplit
 
 import msgspec
 from msgspec import Struct
@@ -16,19 +20,275 @@ from msgspec import Struct
 from kvorum.client.errors import (
     ClientClosed,
     ClientError,
+    Compacted,
+    Conflict,
     DeadlineExceeded,
+    Forbidden,
+    Full,
+    FutureRevision,
+    InvalidRequest,
+    LeaseNotFound,
+    NotFound,
+    NotSignedIn,
     OutcomeUnknown,
+    PermissionDenied,
+    PreconditionFailed,
     Problem,
+    Refused,
     ServerFault,
+    TooLarge,
     Unavailable,
     UnexpectedAnswer,
+    ValueMismatch,
     WriteCutOff,
     WriteUnconfirmed,
 )
-from kvorum.client.exchange.call import Answer, Call
-from kvorum.client.exchange.decoding import from_json
-from kvorum.client.exchange.routing import Router
-from kvorum.client.exchange.verdicts import Verdict, error_of, problem_of, verdict_on
+from kvorum.client.request import Answer, Call, from_json
+
+# --- routing:
+# Which endpoint to ask: one that works, the leader's if it is known, none that needs rest.
+#
+# Nodes tell who leads by name, never where that one is reached. Whose endpoint is whose shows in
+# the answers: whoever says that it leads is at the endpoint that said so. While the leader named
+# last has not been seen, calls that gain from it go to endpoints that have not said yet whether
+# they lead, so it is found without a request more than there would have been.
+
+REST_S_MIN = 0.05
+REST_S_MAX = 2.0
+
+_NONE: Mapping[str, int] = MappingProxyType({})
+
+
+def parse_endpoints(endpoints: str | Sequence[str]) -> tuple[str, ...]:
+    """URLs, several of them separated by commas or as a sequence; each one once.
+
+    A scheme may be left out. Raises ``InvalidRequest`` for what is no URL of a node.
+    """
+    parts = endpoints.split(",") if isinstance(endpoints, str) else endpoints
+    urls = tuple(dict.fromkeys(_url(part.strip()) for part in parts if part.strip()))
+    if not urls:
+        raise InvalidRequest("name at least one endpoint, such as http://localhost:8081")
+    return urls
+
+
+def _url(text: str) -> str:
+    try:
+        url = urlsplit(text if "://" in text else f"http://{text}")
+        labels = (url.hostname or "").removesuffix(".").split(".")
+        is_host = all(0 < len(label) < 64 for label in labels)
+        is_url = url.scheme in ("http", "https") and is_host and url.port != 0
+    except ValueError:  # brackets that do not match, a port that is no number
+        raise _no_url(text) from None
+    if not is_url or url.path.strip("/") or url.query or url.fragment or url.username:
+        raise _no_url(text)
+    return f"{url.scheme}://{url.netloc}"
+
+
+def _no_url(text: str) -> InvalidRequest:
+    return InvalidRequest(f"{text!r} is no URL of a node, such as http://localhost:8081")
+
+
+class _Health(Struct):
+    """Of one endpoint: when it may be asked again, and how often it failed in a row."""
+
+    rests_until_s: float = 0.0
+    failures: int = 0
+
+
+class Choice(Struct, frozen=True):
+    """Where to go, and how long to wait before that."""
+
+    endpoint: str
+    wait_s: float
+
+
+class Router:
+    """What is known of the endpoints; times are those of one monotonic clock, in seconds.
+
+    Threads may share it: each method changes single fields only, and a choice made of what was
+    known a moment ago is a choice as well.
+    """
+
+    def __init__(self, endpoints: Sequence[str], *, jitter: Callable[[], float]) -> None:
+        self.endpoints = tuple(endpoints)
+        self._health = {endpoint: _Health() for endpoint in endpoints}
+        self._jitter = jitter
+        self.current = self.endpoints[0]
+        """The endpoint that served last."""
+        self.was_reached = False
+        """Whether anybody ever was at any of the endpoints, whatever they said."""
+        self._leader_id = ""
+        self._homes: dict[str, str] = {}  # node name → endpoint; bounded by the endpoints
+        self._asked: frozenset[str] = frozenset()  # who is not that leader, or does not answer
+
+    @property
+    def leader(self) -> str:
+        """The endpoint of the leader, "" while it is not known."""
+        return self._homes.get(self._leader_id, "")
+
+    def choose(
+        self, now_s: float, *, prefers_leader: bool, failures: Mapping[str, int] = _NONE
+    ) -> Choice:
+        """The best endpoint that may be asked now, else the first one that may be again.
+
+        ``failures`` are those of the call so far. An endpoint that takes long to fail has rested
+        enough when the next one has failed too, so without them two would hide a third.
+        """
+        candidates = self._candidates(prefers_leader)
+        candidates.sort(key=lambda endpoint: failures.get(endpoint, 0))
+        for endpoint in candidates:
+            if self._health[endpoint].rests_until_s <= now_s:
+                return Choice(endpoint, 0.0)
+        endpoint = min(candidates, key=lambda name: self._health[name].rests_until_s)
+        return Choice(endpoint, self._health[endpoint].rests_until_s - now_s)
+
+    def _candidates(self, prefers_leader: bool) -> list[str]:
+        at = self.endpoints.index(self.current)
+        turn = [*self.endpoints[at:], *self.endpoints[:at]]
+        if not prefers_leader or not self._leader_id:
+            return turn
+        if self.leader:
+            return [self.leader, *turn]
+        return [*(endpoint for endpoint in turn if endpoint not in self._asked), *turn]
+
+    def served(self, endpoint: str) -> None:
+        """It answered properly: stay there."""
+        health = self._health[endpoint]
+        health.failures, health.rests_until_s = 0, 0.0
+        self.current = endpoint
+
+    def told(self, endpoint: str, *, is_leader: bool, leader_id: str) -> None:
+        """What an answer said of the leader."""
+        if leader_id != self._leader_id:
+            self._leader_id, self._asked = leader_id, frozenset()
+        if is_leader and leader_id:
+            self._homes = {name: home for name, home in self._homes.items() if home != endpoint} | {
+                leader_id: endpoint
+            }
+        else:
+            self._asked |= {endpoint}
+            if self._homes.get(leader_id) == endpoint:  # another node lives there now
+                del self._homes[leader_id]
+
+    def failed(self, endpoint: str, now_s: float, retry_after_s: float = 0.0) -> None:
+        """Let it rest: as long as it asked for, else longer with every failure in a row.
+
+        Calls that end while it rests mostly broke together, and are one failure.
+        """
+        health, rest_s = self._health[endpoint], retry_after_s
+        if health.rests_until_s <= now_s:
+            step_s = min(REST_S_MIN * 2.0**health.failures, REST_S_MAX)
+            health.failures = min(health.failures + 1, 16)
+            rest_s = max(step_s * (0.5 + self._jitter() / 2), retry_after_s)
+        health.rests_until_s = max(health.rests_until_s, now_s + rest_s)
+        self._asked |= {endpoint}
+
+
+def lone_router(endpoint: str) -> Router:
+    """For asking this endpoint and no other."""
+    return Router((endpoint,), jitter=lambda: 0.0)
+
+
+# --- verdicts:
+# What an answer that is no success means: which error it is, and whether to ask again.
+
+URN = "urn:kvorum:problem:"
+
+
+class Verdict(Enum):
+    """What to do after an answer."""
+
+    DONE = "it is the answer, or a refusal that stays one"
+    NOT_APPLIED = "ask again: this attempt did nothing"
+    UNSURE = "ask again under the same id: this attempt may have been applied"
+
+
+_VERDICTS: Mapping[int, Verdict] = MappingProxyType(
+    {
+        408: Verdict.NOT_APPLIED,
+        429: Verdict.NOT_APPLIED,
+        500: Verdict.UNSURE,
+        502: Verdict.UNSURE,  # of a proxy, as 504 can be too
+        503: Verdict.NOT_APPLIED,
+        504: Verdict.UNSURE,
+    }
+)
+
+
+def verdict_on(answer: Answer, *, is_write: bool) -> Verdict:
+    """Of a write only a node's own word counts for "not applied".
+
+    Proxies answer 503 also when the connection behind them broke, with the request on its way.
+    """
+    others = Verdict.UNSURE if answer.status > 507 else Verdict.DONE  # those are proxies' own
+    verdict = _VERDICTS.get(answer.status, others)
+    if is_write and verdict is Verdict.NOT_APPLIED and not problem_of(answer).kind:
+        return Verdict.UNSURE
+    return verdict
+
+
+_BY_KIND: Mapping[str, type[ClientError]] = MappingProxyType(
+    {
+        "key-not-found": NotFound,
+        "lease-not-found": LeaseNotFound,
+        "value-mismatch": ValueMismatch,
+        "unauthenticated": NotSignedIn,
+        "permission-denied": PermissionDenied,
+        "future-revision": FutureRevision,
+    }
+)
+"""Of kinds that share their status with others."""
+
+_BY_STATUS: Mapping[int, type[ClientError]] = MappingProxyType(
+    {
+        403: Forbidden,
+        409: Conflict,
+        410: Compacted,
+        412: PreconditionFailed,
+        413: TooLarge,
+        507: Full,
+    }
+)
+
+
+def error_of(answer: Answer, call: Call[Any]) -> ClientError:
+    """The refusal that a 4xx or 507 stands for."""
+    problem = problem_of(answer)
+    if not problem.kind and answer.status not in _BY_STATUS:
+        return UnexpectedAnswer(
+            f"{answer.endpoint} answered {answer.status} without saying why in kvorum's way: "
+            f"{problem.detail[:200]}",
+            problem=problem,
+        )
+    if "may have been applied and forgotten" in problem.detail:  # an earlier attempt under this id
+        return OutcomeUnknown(problem.detail, request_id=call.request_id, problem=problem)
+    unnamed = InvalidRequest if answer.status < 500 else Refused
+    kind = _BY_KIND.get(problem.kind) or _BY_STATUS.get(answer.status, unnamed)
+    return kind(problem.detail, problem=problem)
+
+
+def problem_of(answer: Answer) -> Problem:
+    """What the body says; of a body that is no problem, its beginning is the detail."""
+    try:
+        fields = json.loads(answer.body)
+    except (ValueError, RecursionError):
+        fields = None
+    if not isinstance(fields, dict):
+        text = answer.body[:500].decode(errors="replace").strip()
+        return Problem(answer.status, "", text or f"HTTP status {answer.status}", answer.endpoint)
+    kind = str(fields.get("type", ""))
+    return Problem(
+        status=answer.status,
+        kind=kind.removeprefix(URN) if kind.startswith(URN) else "",
+        detail=str(fields.get("detail") or fields.get("error") or f"status {answer.status}"),
+        endpoint=answer.endpoint,
+        request_id=str(fields.get("requestId") or ""),
+        fields=fields,
+        is_replay=answer.is_replay,
+    )
+
+
+# --- attempts
 
 T = TypeVar("T")
 

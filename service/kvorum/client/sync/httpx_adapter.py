@@ -12,12 +12,18 @@ import httpx
 from httpx_sse import EventSource, ServerSentEvent
 
 from kvorum.client.errors import UnexpectedAnswer
-from kvorum.client.exchange.attempts import NoAnswer, Send
-from kvorum.client.exchange.call import Answer, Query
-from kvorum.client.exchange.http import ANSWER_BYTES_MAX, FileName, out_of_time
-from kvorum.client.exchange.over_httpx import POOL, allow_silence, head_of, no_answer, request_of
-from kvorum.client.exchange.plain_http import AS_NUMBERS, in_turn, place_of
-from kvorum.client.steps.feeds import Cut
+from kvorum.client.feeds import Cut
+from kvorum.client.http import (
+    ANSWER_BYTES_MAX,
+    AS_NUMBERS,
+    FileName,
+    in_turn,
+    out_of_time,
+    place_of,
+)
+from kvorum.client.httpx_support import POOL, allow_silence, head_of, no_answer, request_of
+from kvorum.client.request import Answer, Query
+from kvorum.client.retry import NoAnswer, Send
 
 
 class OverHttpx:

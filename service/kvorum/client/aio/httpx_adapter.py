@@ -11,14 +11,20 @@ import httpcore  # noqa: F401  # else httpx imports it for the first stream, and
 import httpx
 from httpx_sse import EventSource, ServerSentEvent
 
-from kvorum.client.aio.wires import Wires
+from kvorum.client.aio.pool import Wires
 from kvorum.client.errors import UnexpectedAnswer
-from kvorum.client.exchange.attempts import NoAnswer, Send
-from kvorum.client.exchange.call import Answer, Query
-from kvorum.client.exchange.http import ANSWER_BYTES_MAX, FileContext, FileName, broken, out_of_time
-from kvorum.client.exchange.over_httpx import POOL, allow_silence, head_of, no_answer, request_of
-from kvorum.client.exchange.plain_http import place_of
-from kvorum.client.steps.feeds import Cut
+from kvorum.client.feeds import Cut
+from kvorum.client.http import (
+    ANSWER_BYTES_MAX,
+    FileContext,
+    FileName,
+    broken,
+    out_of_time,
+    place_of,
+)
+from kvorum.client.httpx_support import POOL, allow_silence, head_of, no_answer, request_of
+from kvorum.client.request import Answer, Query
+from kvorum.client.retry import NoAnswer, Send
 
 _CUT = (httpx.RequestError, httpx.StreamError, ssl.SSLError)
 """What ends a stream; httpx leaves errors of TLS as they are here."""

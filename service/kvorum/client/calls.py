@@ -1,0 +1,925 @@
+"""Calls that change something, and may be sent again."""
+
+from collections.abc import Callable, Iterable, Mapping
+from enum import Enum
+from typing import Any, NoReturn, TypeVar
+
+from msgspec import UNSET, Raw, Struct, UnsetType, structs
+
+from kvorum.client.errors import (
+    ClientError,
+    Conflict,
+    InvalidRequest,
+    NotFound,
+    Taken,
+    ValueMismatch,
+)
+from kvorum.client.model import (
+    Access,
+    BatchResult,
+    Claim,
+    ClaimQueue,
+    Json,
+    KeyValue,
+    Leased,
+    LeaseInfo,
+    Me,
+    Members,
+    NewToken,
+    NodeStatus,
+    OpResult,
+    Outcome,
+    Page,
+    RangeDeleted,
+    Role,
+    Token,
+    TxnResult,
+    User,
+    UserChange,
+    UsersMode,
+    UsersModeName,
+    Written,
+)
+from kvorum.client.request import (
+    Answer,
+    Call,
+    Query,
+    WireKeyValue,
+    decoded,
+    encode,
+    flag,
+    json_text,
+    lifetime_fields,
+    quoted,
+    selector,
+    value_fields,
+    write_id,
+)
+from kvorum.client.txn import Comparison, Operation, Write, many_of, wire_operation
+
+# --- writing
+
+T = TypeVar("T")
+
+
+def writing(
+    operation: str,
+    method: str,
+    path: str,
+    read: Callable[[Answer], T],
+    body: Mapping[str, object] | None = None,
+    *,
+    query: Query = (),
+    headers: Query = (),
+    request_id: str | None = None,
+    patience_s: float = 0.0,
+    forgive: Callable[[ClientError], T] | None = None,
+) -> Call[T]:
+    """Under a request id, so that it happens once; None: programs cannot choose it."""
+    return Call(
+        operation,
+        method,
+        path,
+        read,
+        query=query,
+        headers=headers,
+        content=None if body is None else encode(body),
+        request_id=write_id(request_id),
+        takes_request_id=request_id is not None,
+        patience_s=patience_s,
+        forgive=forgive,
+    )
+
+
+# --- keys:
+# Calls about single keys, and what became of a request.
+
+
+class _Written(Struct, rename="camel"):
+    revision: int
+    request_id: str
+    previous: WireKeyValue | UnsetType | None = UNSET
+
+
+class _Forgetful(Written, frozen=True):
+    """In place of a result whose ``previous`` no node knows any more: whoever looks is told."""
+
+    @property  # type: ignore[misc]  # in place of a field
+    def previous(self) -> NoReturn:
+        raise ClientError(
+            "the write was carried out, but what the key held before is forgotten by now"
+        )
+
+
+class _Command(Struct):
+    info: Outcome
+
+
+def key_path(key: str) -> str:
+    return f"/key/{quoted(key, 'key')}"
+
+
+def get(key: str, *, revision: int = 0, stale: bool = False) -> Call[KeyValue]:
+    """``revision`` 0: now."""
+
+    def read(answer: Answer) -> KeyValue:
+        return decoded(answer, WireKeyValue).item(key)
+
+    return reading("get", key_path(key), read, revision=revision, stale=stale)
+
+
+def reading(
+    operation: str,
+    path: str,
+    read: Callable[[Answer], T],
+    query: Query = (),
+    *,
+    revision: int = 0,
+    stale: bool = False,
+) -> Call[T]:
+    """Linearizable is the default of the nodes."""
+    if revision:
+        query += (("revision", str(revision)),)
+    if stale:
+        query += (("consistency", "stale"),)
+    return Call(operation, "GET", path, read, query=query, prefers_leader=not stale)
+
+
+def put(
+    key: str,
+    value: Json | bytes,
+    *,
+    content_type: str = "",
+    ttl_s: float | None = None,
+    lease: Leased | str = "",
+    if_revision: int | None = None,
+    if_absent: bool = False,
+    previous: bool = False,
+    request_id: str = "",
+) -> Call[Written]:
+    """Set ``key``, by POST: proxies repeat a PUT by themselves, and then tell of its end only."""
+    return writing(
+        "put",
+        "POST",
+        key_path(key),
+        _read_written(key, previous=previous),
+        value_fields(value, content_type) | lifetime_fields(ttl_s, lease),
+        query=flag("previous", previous),
+        headers=_conditions(if_revision, if_absent),
+        request_id=request_id,
+    )
+
+
+def delete(
+    key: str,
+    *,
+    if_revision: int | None = None,
+    missing_ok: bool = False,
+    previous: bool = False,
+    request_id: str = "",
+) -> Call[Written]:
+    """Remove ``key``."""
+    return writing(
+        "delete",
+        "DELETE",
+        key_path(key),
+        _read_written(key, previous=previous),
+        query=flag("previous", previous),
+        headers=_conditions(if_revision, if_absent=False),
+        request_id=request_id,
+        forgive=_nothing_there if missing_ok else None,
+    )
+
+
+def cas(key: str, old: Json, new: Json, *, request_id: str = "") -> Call[Written]:
+    """Set ``key`` to ``new`` if it holds ``old``."""
+    body = {"oldValue": Raw(json_text(old)), "newValue": Raw(json_text(new))}
+    read = _read_written(key)
+    return writing("cas", "PATCH", key_path(key), read, body, request_id=request_id)
+
+
+def _conditions(if_revision: int | None, if_absent: bool) -> Query:
+    """If-Match and If-None-Match (RFC 9110 §13.1)."""
+    if if_revision is not None and if_absent:
+        raise InvalidRequest("if_revision and if_absent contradict each other")
+    if if_absent or if_revision == 0:  # a key that does not exist has revision 0
+        return (("if-none-match", "*"),)
+    return () if if_revision is None else (("if-match", f'"{if_revision}"'),)
+
+
+def _read_written(key: str, *, previous: bool = False) -> Callable[[Answer], Written]:
+    """``previous``: whether that was asked for."""
+
+    def read(answer: Answer) -> Written:
+        said = decoded(answer, _Written)
+        if previous and said.previous is UNSET:
+            return _Forgetful(said.revision, said.request_id, replayed=answer.is_replay)
+        before = said.previous.item(key) if said.previous else None
+        return Written(said.revision, said.request_id, previous=before, replayed=answer.is_replay)
+
+    return read
+
+
+def _nothing_there(error: ClientError) -> Written:
+    if not isinstance(error, NotFound) or error.problem is None:
+        raise error
+    problem = error.problem
+    return Written(
+        problem.number("revision"), problem.request_id, changed=False, replayed=error.replayed
+    )
+
+
+def outcome(request_id: str) -> Call[Outcome]:
+    """What became of a write under this id."""
+
+    def read(answer: Answer) -> Outcome:
+        return decoded(answer, _Command).info
+
+    return Call("outcome", "GET", f"/command/{quoted(request_id, 'request id')}", read)
+
+
+# --- ranges:
+# Calls about ranges of keys, and transactions.
+
+
+class Range(Struct, frozen=True, kw_only=True):
+    """What a range read asks for; see :meth:`kvorum.client.Client.range`."""
+
+    prefix: str | None = None
+    start: str | None = None
+    end: str | None = None
+    reverse: bool = False
+    keys_only: bool = False
+    revision: int = 0
+    stale: bool = False
+
+    @property
+    def selected(self) -> Query:
+        return tuple(selector(prefix=self.prefix, start=self.start, end=self.end).items())
+
+    def page(self, cursor: str, limit: int) -> Call[Page[KeyValue]]:
+        """The cursor of the page before it stands for range, direction and revision."""
+        query = (("limit", str(limit)), *flag("keysOnly", self.keys_only))
+        if cursor:
+            query += (("cursor", cursor),)
+        else:
+            query += (*self.selected, *flag("reverse", self.reverse))
+
+        def read(answer: Answer) -> Page[KeyValue]:
+            said = decoded(answer, _Page)
+            return Page(
+                tuple(item.item() for item in said.items),
+                said.cursor if said.more else "",
+                said.revision,
+            )
+
+        revision = 0 if cursor else self.revision
+        return reading("range", "/keys", read, query, revision=revision, stale=self.stale)
+
+
+class _Page(Struct, rename="camel"):
+    revision: int
+    items: tuple[WireKeyValue, ...]
+    more: bool = False
+    cursor: str = ""
+
+
+class _Count(Struct):
+    count: int
+
+
+class _Deleted(Struct, rename="camel"):
+    revision: int
+    deleted: int
+    more: bool = False
+    request_id: str = ""
+
+
+class _OpResult(Struct):
+    items: tuple[WireKeyValue, ...] = ()
+    more: bool = False
+    deleted: int = 0
+
+
+class _Txn(Struct, rename="camel"):
+    succeeded: bool
+    revision: int
+    results: tuple[dict[str, _OpResult], ...] | None = None
+    request_id: str = ""
+
+
+class _Batch(Struct, rename="camel"):
+    revision: int
+    changed: int
+    request_id: str = ""
+
+
+def count(asked: Range) -> Call[int]:
+    """How many keys there are."""
+
+    def read(answer: Answer) -> int:
+        return decoded(answer, _Count).count
+
+    query = (*asked.selected, ("countOnly", "true"))
+    return reading("count", "/keys", read, query, revision=asked.revision, stale=asked.stale)
+
+
+def delete_range(
+    *,
+    prefix: str | None,
+    start: str | None,
+    end: str | None,
+    limit: int | None,
+    everything: bool,
+    request_id: str = "",
+) -> Call[RangeDeleted]:
+    """Remove the keys of a range; the whole store only with ``everything``."""
+    chosen = tuple(selector(prefix=prefix, start=start, end=end).items())
+    is_whole = chosen == (("prefix", ""),)
+    if is_whole is not everything:
+        raise InvalidRequest(
+            "this would delete every key: say everything=True if that is meant"
+            if is_whole
+            else "everything=True allows no choice of keys beside it"
+        )
+    query = flag("all", True) if everything else chosen
+    if limit is not None:
+        query += (("limit", str(limit)),)
+
+    def read(answer: Answer) -> RangeDeleted:
+        said = decoded(answer, _Deleted)
+        return RangeDeleted(
+            said.revision, said.request_id, said.deleted, said.more, answer.is_replay
+        )
+
+    return writing("delete_range", "DELETE", "/keys", read, query=query, request_id=request_id)
+
+
+class _Forgotten(tuple[OpResult, ...]):
+    """In place of results that the nodes did not send: whoever looks at them is told."""
+
+    __slots__ = ()
+
+    def _tell(self, *_: object) -> NoReturn:
+        raise ClientError(
+            "the transaction was carried out, but what it read is forgotten by now, or too large "
+            "for one answer: read again what you need"
+        )
+
+    __getitem__ = __iter__ = __len__ = _tell
+
+
+def txn(
+    when: Comparison | Iterable[Comparison],
+    then: Operation | Iterable[Operation],
+    otherwise: Operation | Iterable[Operation],
+    *,
+    request_id: str = "",
+) -> Call[TxnResult]:
+    """Compare, then one branch or the other."""
+    body = {
+        "compare": [condition.fields for condition in many_of(Comparison, when)],
+        "then": [wire_operation(operation) for operation in many_of(Operation, then)],
+        "else": [wire_operation(operation) for operation in many_of(Operation, otherwise)],
+    }
+
+    def read(answer: Answer) -> TxnResult:
+        said = decoded(answer, _Txn)
+        if said.results is None:
+            results: tuple[OpResult, ...] = _Forgotten()
+        else:
+            results = tuple(_op_result(result) for result in said.results)
+        return TxnResult(said.succeeded, said.revision, said.request_id, results, answer.is_replay)
+
+    return writing("txn", "POST", "/txn", read, body, request_id=request_id)
+
+
+def _op_result(result: dict[str, _OpResult]) -> OpResult:
+    for said in result.values():
+        return OpResult(tuple(item.item() for item in said.items), said.more, said.deleted)
+    return OpResult()
+
+
+def batch(operations: Write | Iterable[Write], *, request_id: str = "") -> Call[BatchResult]:
+    """Writes that are done together or not at all."""
+    body = {"operations": [wire_operation(operation) for operation in many_of(Write, operations)]}
+
+    def read(answer: Answer) -> BatchResult:
+        said = decoded(answer, _Batch)
+        return BatchResult(said.revision, said.request_id, said.changed, answer.is_replay)
+
+    return writing("batch", "POST", "/batch", read, body, request_id=request_id)
+
+
+# --- leases:
+# Calls about leases.
+
+
+class _Lease(Struct, rename="camel"):
+    id: str
+    ttl_seconds: float = 0.0
+    remaining_seconds: float = 0.0
+    key_count: int = 0
+    keys: tuple[str, ...] = ()
+
+    def info(self) -> LeaseInfo:
+        return LeaseInfo(
+            self.id, self.ttl_seconds, self.remaining_seconds, self.key_count, self.keys
+        )
+
+
+class _Leases(Struct):
+    leases: tuple[_Lease, ...]
+    more: bool = False
+
+
+class _Revoked(Struct):
+    deleted: int = 0
+
+
+def _read_lease(answer: Answer) -> LeaseInfo:
+    return decoded(answer, _Lease).info()
+
+
+def grant_lease(ttl_s: float, lease: str = "", *, request_id: str | None = None) -> Call[LeaseInfo]:
+    """``lease`` "": the node makes an id. ``request_id`` None: programs cannot choose it."""
+    body: dict[str, object] = {"ttlSeconds": ttl_s}
+    if lease:
+        body["id"] = lease
+
+    def read(answer: Answer) -> LeaseInfo:
+        said = decoded(answer, _Lease)
+        return LeaseInfo(said.id, said.ttl_seconds, said.ttl_seconds)
+
+    return writing("lease_grant", "POST", "/leases", read, body, request_id=request_id)
+
+
+def keep_alive(lease: str) -> Call[LeaseInfo]:
+    """Its time begins anew; doing it twice does no harm."""
+    path = f"/leases/{quoted(lease, 'lease')}/keepalive"
+    return writing("lease_keepalive", "POST", path, _read_lease, {})
+
+
+def show_lease(lease: str, *, keys: bool = False) -> Call[LeaseInfo]:
+    return Call(
+        "lease_show",
+        "GET",
+        f"/leases/{quoted(lease, 'lease')}",
+        _read_lease,
+        query=flag("keys", keys),
+    )
+
+
+def list_leases(after: str, limit: int) -> Call[Page[LeaseInfo]]:
+    """Leases whose ids come after ``after``."""
+
+    def read(answer: Answer) -> Page[LeaseInfo]:
+        said = decoded(answer, _Leases)
+        found = tuple(lease.info() for lease in said.leases)
+        return Page(found, found[-1].id if said.more and found else "")
+
+    query = (("after", after),) if after else ()
+    return Call("lease_list", "GET", "/leases", read, query=(*query, ("limit", str(limit))))
+
+
+def revoke_lease(lease: str, *, request_id: str | None = None) -> Call[int]:
+    """End it now; how many keys went with it at once. ``request_id`` as for :func:`grant`."""
+
+    def read(answer: Answer) -> int:
+        return decoded(answer, _Revoked).deleted
+
+    path = f"/leases/{quoted(lease, 'lease')}"
+    return writing("lease_revoke", "DELETE", path, read, request_id=request_id)
+
+
+# --- claims:
+# Calls about locks and elections: queues for something that one lease holds at a time.
+
+
+class Kind(Enum):
+    """What is claimed; the value begins its path."""
+
+    LOCK = "locks"
+    ELECTION = "elections"
+
+    @property
+    def noun(self) -> str:
+        return "lock" if self is Kind.LOCK else "election"
+
+
+class _Queue(Struct):
+    name: str = ""
+    holder: Claim | None = None
+    leader: Claim | None = None
+    queue: tuple[Claim, ...] = ()
+    more: bool = False
+
+
+class _Names(Struct):
+    names: tuple[str, ...]
+    more: bool = False
+
+
+class _Released(Struct):
+    released: bool = True
+
+
+def claim_path(kind: Kind, name: str) -> str:
+    return f"/{kind.value}/{quoted(name, 'name')}"
+
+
+def acquire(
+    kind: Kind, name: str, lease: str, *, value: Json = None, wait_s: float, queue: bool
+) -> Call[Claim]:
+    """Queue up with ``lease``, and wait for at most ``wait_s`` (≤ 60) to hold it.
+
+    Again with the same lease: the same place in the queue. Not ``queue``: hold it now or raise
+    :class:`Taken`.
+    """
+    body = {
+        "lease": lease,
+        "value": Raw(json_text(value)),
+        "waitSeconds": wait_s,
+        "queue": queue,
+    }
+
+    def read(answer: Answer) -> Claim:
+        return decoded(answer, Claim)
+
+    return writing(
+        f"{kind.noun}_acquire",
+        "POST",
+        claim_path(kind, name),
+        read,
+        body,
+        patience_s=wait_s,
+        forgive=_taken,
+    )
+
+
+def _taken(error: ClientError) -> Claim:
+    if isinstance(error, Conflict) and not isinstance(error, ValueMismatch):
+        raise Taken(error.detail, problem=error.problem) from error
+    raise error
+
+
+def show_queue(kind: Kind, name: str) -> Call[ClaimQueue]:
+    """Who holds it, and who waits."""
+
+    def read(answer: Answer) -> ClaimQueue:
+        said = decoded(answer, _Queue)
+        first = said.holder or said.leader
+        holder = structs.replace(first, held=True) if first else None
+        return ClaimQueue(name, holder, said.queue, said.more)
+
+    return Call(
+        f"{kind.noun}_show", "GET", claim_path(kind, name), read, query=(("limit", "1000"),)
+    )
+
+
+def list_queues(kind: Kind, after: str, limit: int) -> Call[Page[str]]:
+    """Names that somebody holds or waits for, behind ``after``."""
+
+    def read(answer: Answer) -> Page[str]:
+        said = decoded(answer, _Names)
+        return Page(said.names, said.names[-1] if said.more and said.names else "")
+
+    query = (("after", after),) if after else ()
+    return Call(
+        f"{kind.noun}_list",
+        "GET",
+        f"/{kind.value}",
+        read,
+        query=(*query, ("limit", str(limit))),
+    )
+
+
+def release(kind: Kind, name: str, lease: str) -> Call[bool]:
+    """Give it up, or leave the queue; whether there was a claim."""
+
+    def read(answer: Answer) -> bool:
+        return decoded(answer, _Released).released
+
+    query = (("lease", lease),)
+    return writing(f"{kind.noun}_release", "DELETE", claim_path(kind, name), read, query=query)
+
+
+def proclaim(name: str, lease: str, value: Json) -> Call[None]:
+    """Change what the leader says; :class:`Conflict` unless ``lease`` leads."""
+    body = {"lease": lease, "value": Raw(json_text(value))}
+    path = claim_path(Kind.ELECTION, name)
+    return writing("election_proclaim", "PUT", path, _proclaimed, body)
+
+
+def _proclaimed(answer: Answer) -> None:
+    decoded(answer, Claim)  # a proxy may have answered
+
+
+# --- cluster:
+# Calls about the cluster itself: its state, its members, its history, its backup.
+
+_MEMBERS = "/cluster/members"
+
+_SILENCE_S = 60.0
+"""Without a byte for so long a backup has broken off."""
+
+
+class _Info(Struct, rename="camel"):
+    is_leader: bool
+    leader_id: str
+    info: Mapping[str, Any]
+    store: Mapping[str, Any] = {}
+
+
+class _Leadership(Struct, rename="camel"):
+    leader_id: str
+
+
+class _Compacted(Struct, rename="camel"):
+    compacted_revision: int
+
+
+def node_status() -> Call[NodeStatus]:
+    """Where the node that answers stands."""
+
+    def read(answer: Answer) -> NodeStatus:
+        said = decoded(answer, _Info)
+        return NodeStatus(
+            answer.endpoint,
+            is_leader=said.is_leader,
+            leader_id=said.leader_id,
+            info=said.info,
+            store=said.store or said.info.get("store", {}),
+        )
+
+    return Call("status", "GET", "/cluster/info", read, prefers_leader=False)
+
+
+def members() -> Call[Members]:
+    """Preferably as the leader sees them: it knows how far the others are."""
+    return Call("members", "GET", _MEMBERS, _read_members)
+
+
+def _read_members(answer: Answer) -> Members:
+    return decoded(answer, Members)
+
+
+# Changes of members and leadership have no request id, so none is sent again.
+
+
+def add_member(address: str) -> Call[Members]:
+    """A new learner at this peer address."""
+    content = encode({"address": address})
+    return Call("member_add", "POST", _MEMBERS, _read_members, content=content)
+
+
+def promote_member(member: str) -> Call[Members]:
+    """A learner that has caught up becomes a voter."""
+    return Call("member_promote", "POST", f"{_member_path(member)}/promote", _read_members)
+
+
+def remove_member(member: str) -> Call[Members]:
+    """For good."""
+    return Call("member_remove", "DELETE", _member_path(member), _read_members)
+
+
+def drain_member(member: str, seconds: float) -> Call[Members]:
+    """To be sent to that member itself, which is not ready for so long."""
+    content = encode({"seconds": seconds})
+    return Call(
+        "member_drain", "POST", f"{_member_path(member)}/drain", _read_members, content=content
+    )
+
+
+def transfer_leadership(member: str | None) -> Call[str]:
+    """Another node leads, None: whichever has the most of the log; the name of the new leader."""
+
+    def read(answer: Answer) -> str:
+        return decoded(answer, _Leadership).leader_id
+
+    return Call("transfer", "POST", "/cluster/transfer", read, content=encode({"target": member}))
+
+
+def _member_path(member: str) -> str:
+    return f"{_MEMBERS}/{quoted(member, 'member')}"
+
+
+def compact(
+    revision: int | None = None, *, keep_revisions: int | None = None, request_id: str = ""
+) -> Call[int]:
+    """Forget what came before ``revision``; the oldest that is left."""
+    if (revision is None) is (keep_revisions is None):
+        raise InvalidRequest("say either which revision to compact to, or how many to keep")
+    body = {"keepRevisions": keep_revisions} if revision is None else {"revision": revision}
+
+    def read(answer: Answer) -> int:
+        return decoded(answer, _Compacted).compacted_revision
+
+    return writing("compact", "POST", "/compact", read, body, request_id=request_id)
+
+
+def snapshot(work_s: float, *, stale: bool = False) -> Call[Answer]:
+    """A backup, as a stream; the answer is its head, for which a node may work so long."""
+    return Call(
+        "snapshot",
+        "GET",
+        "/snapshot",
+        _itself,
+        query=(("consistency", "stale"),) if stale else (),
+        headers=(("accept-encoding", "identity"),),
+        is_stream=True,
+        work_s=work_s,
+        silence_s=_SILENCE_S,
+        prefers_leader=False,
+    )
+
+
+def _itself(answer: Answer) -> Answer:
+    return answer
+
+
+# --- users:
+# Calls about users, roles and tokens, and whether they count.
+
+
+class _Users(Struct):
+    users: tuple[User, ...]
+
+
+class _Roles(Struct):
+    roles: tuple[Role, ...]
+
+
+class _Tokens(Struct):
+    tokens: tuple[Token, ...]
+
+
+# --- whether users count -------------------------------------------------------------------
+
+
+def me() -> Call[Me]:
+    return _view("/auth/me", _as(Me))
+
+
+def mode() -> Call[UsersMode]:
+    return _view("/auth/mode", _as(UsersMode))
+
+
+def set_mode(wanted: UsersModeName, root_password: str | None) -> Call[UserChange]:
+    body = {"mode": wanted} | _given(password=root_password)
+    return _change("PUT", "/auth/mode", _as(UserChange), body)
+
+
+# --- users ---------------------------------------------------------------------------------
+
+
+def users() -> Call[tuple[User, ...]]:
+    return _view("/auth/users", lambda answer: decoded(answer, _Users).users)
+
+
+def user(name: str) -> Call[User]:
+    return _view(_user(name), _as(User))
+
+
+def add_user(name: str, password: str | None, roles: Iterable[str]) -> Call[User]:
+    body = {"roles": list(roles)} | _given(password=password)
+    return _change("PUT", _user(name), _as(User), body)
+
+
+def delete_user(name: str) -> Call[UserChange]:
+    return _change("DELETE", _user(name), _as(UserChange))
+
+
+def set_password(name: str, password: str, current: str | None) -> Call[UserChange]:
+    body = {"password": password} | _given(currentPassword=current)
+    return _change("PATCH", _user(name), _as(UserChange), body)
+
+
+def grant_role(name: str, role: str) -> Call[UserChange]:
+    return _change("PUT", _role_of(name, role), _as(UserChange))
+
+
+def revoke_role(name: str, role: str) -> Call[UserChange]:
+    return _change("DELETE", _role_of(name, role), _as(UserChange))
+
+
+# --- roles ---------------------------------------------------------------------------------
+
+
+def roles() -> Call[tuple[Role, ...]]:
+    return _view("/auth/roles", lambda answer: decoded(answer, _Roles).roles)
+
+
+def role(name: str) -> Call[Role]:
+    return _view(_role(name), _as(Role))
+
+
+def add_role(name: str) -> Call[Role]:
+    return _change("PUT", _role(name), _as(Role))
+
+
+def delete_role(name: str) -> Call[UserChange]:
+    return _change("DELETE", _role(name), _as(UserChange))
+
+
+def grant_permission(name: str, access: Access, keys: Mapping[str, str]) -> Call[Role]:
+    return _change("POST", f"{_role(name)}/permissions", _as(Role), {"access": access, **keys})
+
+
+def revoke_permission(name: str, keys: Mapping[str, str]) -> Call[Role]:
+    return _change("DELETE", f"{_role(name)}/permissions", _as(Role), query=tuple(keys.items()))
+
+
+def named_keys(
+    key: str | None, prefix: str | None, start: str | None, end: str | None
+) -> Mapping[str, str]:
+    """Those of a permission: all of them only if somebody says so."""
+    if key is prefix is start is end is None:
+        raise InvalidRequest('say which keys: key, prefix, or start and end; prefix="" means all')
+    return selector(key=key, prefix=prefix, start=start, end=end)
+
+
+# --- tokens --------------------------------------------------------------------------------
+
+# A secret is told only once, so a call that makes one is not sent again.
+
+
+def login(name: str, password: str, purpose: str) -> Call[NewToken]:
+    return _secret("/auth/login", {"user": name, "password": password, "name": purpose})
+
+
+def logout() -> Call[UserChange]:
+    return _change("POST", "/auth/logout", _as(UserChange))
+
+
+def tokens(owner: str) -> Call[tuple[Token, ...]]:
+    query = (("user", owner),) if owner else ()
+    return _view("/auth/tokens", lambda answer: decoded(answer, _Tokens).tokens, query)
+
+
+def create_token(name: str, owner: str, lasts_s: int | None) -> Call[NewToken]:
+    return _secret(
+        "/auth/tokens", {"name": name} | _given(user=owner or None, lastsSeconds=lasts_s)
+    )
+
+
+def rotate_token(token_id: str, overlap_s: int, lasts_s: int) -> Call[NewToken]:
+    body = {"overlapSeconds": overlap_s, "lastsSeconds": lasts_s}
+    return _secret(f"{_token(token_id)}/rotate", body)
+
+
+def revoke_token(token_id: str) -> Call[UserChange]:
+    return _change("DELETE", _token(token_id), _as(UserChange))
+
+
+def revoke_tokens(owner: str, *, everybody: bool) -> Call[UserChange]:
+    if bool(owner) is everybody:
+        raise InvalidRequest("say whose tokens end: those of a user, or everybody's")
+    query = (("user", owner),) if owner else (("all", "true"),)
+    return _change("DELETE", "/auth/tokens", _as(UserChange), query=query)
+
+
+# --- parts ---------------------------------------------------------------------------------
+
+
+def _user(name: str) -> str:
+    return f"/auth/users/{quoted(name, 'name of the user')}"
+
+
+def _role(name: str) -> str:
+    return f"/auth/roles/{quoted(name, 'name of the role')}"
+
+
+def _role_of(name: str, role: str) -> str:
+    return f"{_user(name)}/roles/{quoted(role, 'name of the role')}"
+
+
+def _token(token_id: str) -> str:
+    return f"/auth/tokens/{quoted(token_id, 'id of the token')}"
+
+
+def _given(**fields: object) -> dict[str, object]:
+    """Those that are not None."""
+    return {name: value for name, value in fields.items() if value is not None}
+
+
+def _as(shape: type[T]) -> Callable[[Answer], T]:
+    return lambda answer: decoded(answer, shape)
+
+
+def _view(path: str, read: Callable[[Answer], T], query: Query = ()) -> Call[T]:
+    return Call("auth_view", "GET", path, read, query=query)
+
+
+def _change(
+    method: str,
+    path: str,
+    read: Callable[[Answer], T],
+    body: Mapping[str, object] | None = None,
+    query: Query = (),
+) -> Call[T]:
+    return writing("auth_change", method, path, read, body, query=query)
+
+
+def _secret(path: str, body: Mapping[str, object]) -> Call[NewToken]:
+    return Call("auth_secret", "POST", path, _as(NewToken), content=encode(body))

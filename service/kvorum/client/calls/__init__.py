@@ -1,1 +1,0 @@
-"""Every operation as a ``Call``: what to send, and how to read the answer."""

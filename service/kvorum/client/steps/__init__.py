@@ -1,1 +1,0 @@
-"""Calls that go on: streams, pages, leases, locks. No I/O."""

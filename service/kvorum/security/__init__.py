@@ -1,1 +1,0 @@
-"""Who may do what, and how users, passwords and tokens look: pure functions, no I/O."""
