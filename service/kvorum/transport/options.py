@@ -29,7 +29,8 @@ class TransportOptions(Struct, frozen=True, kw_only=True):
     are members; ``watch_streams_max`` clients that watch, beyond the ``concurrent_rpcs_max`` other
     calls. Whoever left is served for another ``leave_grace_ms``. Links ping their peers at
     ``keepalive_interval_ms``; callers are pinged at ``caller_keepalive_ms`` only, since clients
-    that watch are many.
+    that watch are many. A lost peer is redialled at its last IP address for ``lookup_delay_ms``
+    before its name is resolved again (see ``peers.dialler``).
     """
 
     self_address: str
@@ -60,6 +61,7 @@ class TransportOptions(Struct, frozen=True, kw_only=True):
     reconnect_min_ms: int = 50
     reconnect_max_ms: int = 1000
     refused_retry_ms: int = 2000
+    lookup_delay_ms: int = 10_000
     keepalive_interval_ms: int = 1000
     keepalive_timeout_ms: int = 3000
     caller_keepalive_ms: int = 60_000

@@ -4,6 +4,7 @@ import asyncio
 import logging
 import time
 from collections.abc import Mapping, Sequence
+from itertools import islice
 from random import Random
 
 from kvorum.http2.calls import StreamHandler
@@ -25,6 +26,9 @@ from kvorum.transport.peers.outgoing_link import OutgoingLink
 from kvorum.transport.peers.repeated_warnings import RepeatedWarnings
 from kvorum.transport.peers.unary_calls import UnaryCalls, UnaryService
 from kvorum.transport.server import PeerServer
+
+_MEMBER_HOSTS_MAX = 64
+"""Keeps the reply to a hello within its size limit."""
 
 
 class Transport:
@@ -73,6 +77,7 @@ class Transport:
             observer=self._observer,
             warnings=self._warnings,
             on_caller=self._on_caller,
+            member_hosts=self._member_hosts,
             admission=self._admission,
             traces=traces,
         )
@@ -192,10 +197,24 @@ class Transport:
     def _keep_links(self) -> None:
         self._links.keep(dict.fromkeys((*self._known.peers, *self._incoming.guests)))
 
-    def _on_caller(self, member: NodeId) -> None:
+    def _on_caller(self, member: NodeId, hint: str) -> None:
         """A peer that calls us can be called; a guest gets answers that way."""
         self._keep_links()
-        self._links.by_member[member].retry_soon()
+        self._links.by_member[member].retry_soon(hint)
+
+    def _member_hosts(self) -> dict[str, str]:
+        hints = ((member, link.hint) for member, link in self._links.by_member.items() if link.hint)
+        return dict(islice(hints, _MEMBER_HOSTS_MAX))
+
+    def _on_member_hosts(self, hosts: Mapping[str, str]) -> None:
+        """Use a peer's hints for the members whose IP address this node does not know."""
+        if self._admission.metadata and not self._admission.needs_certificate:
+            # On this node's network the address may belong to an unrelated host, which would
+            # receive the cluster secret.
+            return
+        for member, link in self._links.by_member.items():
+            if member in hosts and not link.hint and not link.is_connected:
+                link.retry_soon(hosts[member])
 
     # --- parts -------------------------------------------------------------------------
 
@@ -217,6 +236,7 @@ class Transport:
             random=self._random,
             wire=self._wire,
             frames=self._frames,
+            on_member_hosts=self._on_member_hosts,
             metadata=self._admission.metadata,
             traces=self._traces,
         )

@@ -1,10 +1,19 @@
 """Fixtures of the transport's integration tests."""
 
+import asyncio
+import time
 from collections.abc import AsyncIterator
+from pathlib import Path
 
 import pytest
 
-from tests.integration.transport.harness import Cluster
+from kvorum.tls.certificates import Certificates
+from kvorum.tls.files import Files
+from kvorum.tls.gate import Gate, Rules
+from kvorum.tls.handshakes import Handshakes
+from kvorum.transport.connections import PeerTls
+from tests.integration.transport.harness import Cluster, MakeTls
+from tests.support.certificates import Authority
 
 
 @pytest.fixture
@@ -12,3 +21,27 @@ async def cluster() -> AsyncIterator[Cluster]:
     cluster = Cluster()
     yield cluster
     await cluster.stop()
+
+
+@pytest.fixture
+def tls(tmp_path: Path) -> MakeTls:
+    """Return a function that builds a node's TLS configuration for the given hosts."""
+    authority = Authority(tmp_path)
+
+    def make(*hosts: str) -> PeerTls:
+        pair = authority.node("-".join(hosts), hosts=hosts)
+        files = Files(
+            prefix="PEER_TLS",
+            certificate=pair.certificate,
+            key=pair.key,
+            authorities=authority.ca,
+            authorities_variable="PEER_TLS_CA_FILE",
+            proves=True,
+            host=hosts[0],
+        )
+        certificates = Certificates(files, [["h2"]])
+        rules = Rules(lambda: certificates.context(0), refusal=b"", counted=lambda _: None)
+        handshakes = Handshakes(asyncio.get_running_loop().call_later, time.perf_counter)
+        return PeerTls(certificates, Gate(rules, handshakes), is_required=True)
+
+    return make

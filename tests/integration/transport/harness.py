@@ -24,6 +24,7 @@ from tests.support.ports import free_port
 from tests.unit.transport.fakes import FakeOwnFacts
 
 DEADLINE_S = 60.0
+MakeTls = Callable[..., PeerTls]
 
 
 def free_addresses(count: int) -> list[str]:

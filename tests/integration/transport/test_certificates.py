@@ -1,51 +1,22 @@
 """What a certificate of the nodes' authority is good for that is valid for its own host alone."""
 
-import asyncio
-import time
-from collections.abc import Callable
-from pathlib import Path
-
 import pytest
 
 from kvorum.raft.types import Index, NodeId
-from kvorum.tls.certificates import Certificates
-from kvorum.tls.files import Files
-from kvorum.tls.gate import Gate, Rules
-from kvorum.tls.handshakes import Handshakes
-from kvorum.transport.connections import PeerTls
 from kvorum.transport.handshake.hello import RefusalKind
 from kvorum.transport.options import TransportOptions
-from tests.integration.transport.harness import Cluster, Node, ack, eventually, node_options
-from tests.support.certificates import Authority
+from tests.integration.transport.harness import (
+    Cluster,
+    MakeTls,
+    Node,
+    ack,
+    eventually,
+    node_options,
+)
 from tests.support.ports import free_port
 from tests.unit.transport.fakes import FakeOwnFacts
 
 HOSTS = [f"127.0.0.{number}" for number in range(1, 5)]
-MakeTls = Callable[..., PeerTls]
-
-
-@pytest.fixture
-def tls(tmp_path: Path) -> MakeTls:
-    """Makes what a node needs who is at these hosts."""
-    authority = Authority(tmp_path)
-
-    def make(*hosts: str) -> PeerTls:
-        pair = authority.node("-".join(hosts), hosts=hosts)
-        files = Files(
-            prefix="PEER_TLS",
-            certificate=pair.certificate,
-            key=pair.key,
-            authorities=authority.ca,
-            authorities_variable="PEER_TLS_CA_FILE",
-            proves=True,
-            host=hosts[0],
-        )
-        certificates = Certificates(files, [["h2"]])
-        rules = Rules(lambda: certificates.context(0), refusal=b"", counted=lambda _: None)
-        handshakes = Handshakes(asyncio.get_running_loop().call_later, time.perf_counter)
-        return PeerTls(certificates, Gate(rules, handshakes), is_required=True)
-
-    return make
 
 
 def addresses() -> list[str]:

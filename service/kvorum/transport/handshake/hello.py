@@ -16,6 +16,7 @@ class Hello(Struct, frozen=True, kw_only=True, rename="camel"):
     ``receiver_vacant``: ``receiver_member`` is an id that a node with an empty data directory
     may take. ``level_max``: the newest format level that the caller's program knows.
     ``asks_to_join``: it is a read replica, and would like to be added if it is no member.
+    ``direct_host``: the caller's IP address on this connection if it accepts peers there, or "".
     """
 
     protocol_version: int
@@ -33,6 +34,7 @@ class Hello(Struct, frozen=True, kw_only=True, rename="camel"):
     executed_commands_key: str
     level_max: int = FIRST_LEVEL
     asks_to_join: bool = False
+    direct_host: str = ""
 
 
 class HelloReply(Struct, frozen=True, kw_only=True, rename="camel"):
@@ -41,7 +43,7 @@ class HelloReply(Struct, frozen=True, kw_only=True, rename="camel"):
     ``reason`` explains a refusal to people, ``refusal`` (a :class:`RefusalKind`, or one of a
     later release) to programs. ``assigned`` is the id that the caller has to take, or "".
     ``etcd_address``: where its giver serves etcd's API, or "". ``release``: of its program, ""
-    if that is too old to say so.
+    if that is too old to say so. ``member_hosts``: IP addresses of other members, by member id.
     """
 
     accepted: bool
@@ -59,6 +61,7 @@ class HelloReply(Struct, frozen=True, kw_only=True, rename="camel"):
     level_max: int = FIRST_LEVEL
     etcd_address: str = ""
     release: str = ""
+    member_hosts: dict[str, str] = {}
 
 
 class RefusalKind(StrEnum):

@@ -50,4 +50,6 @@ def _told(kind: type[_Told], wire: pb.Hello | pb.HelloReply) -> _Told:
     log_index(wire.membershipIndex)
     found = {name: getattr(wire, name) for name in kind.__struct_encode_fields__}
     found |= {"members": tuple(wire.members), "levelMax": wire.levelMax or FIRST_LEVEL}
+    if isinstance(wire, pb.HelloReply):
+        found["memberHosts"] = dict(wire.memberHosts)
     return convert(found, kind)

@@ -209,6 +209,8 @@ class ReplyEffects:
         """
         if not reply.has_empty_log or self._known.at(address_of(peer)) != peer:
             return False
+        if address_of(NodeId(reply.member)) != address_of(peer):
+            return False  # A stale DNS record led to another node that now has the IP address.
         ours = {self._options.self_address, *map(address_of, self._known.members)}
         named = set(map(address_of, map(NodeId, reply.members))) - {address_of(peer)}
         return (is_ours or bool(ours & named)) and self._disks.is_other(peer, reply.uid)

@@ -655,6 +655,7 @@ class Hello(_message.Message):
     RECEIVERVACANT_FIELD_NUMBER: _builtins.int
     LEVELMAX_FIELD_NUMBER: _builtins.int
     ASKSTOJOIN_FIELD_NUMBER: _builtins.int
+    DIRECTHOST_FIELD_NUMBER: _builtins.int
     protocolVersion: _builtins.int
     clusterId: _builtins.str
     """must be the receiver's own"""
@@ -681,6 +682,10 @@ class Hello(_message.Message):
     """newest format level that the caller's program knows; 0: 3"""
     asksToJoin: _builtins.bool
     """a read replica that would like to be added"""
+    directHost: _builtins.str
+    """The caller's own IP address on this connection, if it accepts peers there on the port of
+    senderAddress. Ignored unless the receiver sees the connection come from that address.
+    """
     @_builtins.property
     def members(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
         """the caller's view; shown to people, not compared"""
@@ -703,10 +708,11 @@ class Hello(_message.Message):
         receiverVacant: _builtins.bool = ...,
         levelMax: _builtins.int = ...,
         asksToJoin: _builtins.bool = ...,
+        directHost: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["asksToJoin", b"asksToJoin", "clusterId", b"clusterId", "executedCommandsKey", b"executedCommandsKey", "hasEmptyLog", b"hasEmptyLog", "levelMax", b"levelMax", "member", b"member", "members", b"members", "membershipIndex", b"membershipIndex", "nodeId", b"nodeId", "protocolVersion", b"protocolVersion", "receiverAddress", b"receiverAddress", "receiverMember", b"receiverMember", "receiverVacant", b"receiverVacant", "senderAddress", b"senderAddress", "uid", b"uid"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["asksToJoin", b"asksToJoin", "clusterId", b"clusterId", "directHost", b"directHost", "executedCommandsKey", b"executedCommandsKey", "hasEmptyLog", b"hasEmptyLog", "levelMax", b"levelMax", "member", b"member", "members", b"members", "membershipIndex", b"membershipIndex", "nodeId", b"nodeId", "protocolVersion", b"protocolVersion", "receiverAddress", b"receiverAddress", "receiverMember", b"receiverMember", "receiverVacant", b"receiverVacant", "senderAddress", b"senderAddress", "uid", b"uid"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -715,6 +721,26 @@ Global___Hello: _TypeAlias = Hello  # noqa: Y015
 @_typing.final
 class HelloReply(_message.Message):
     DESCRIPTOR: _descriptor.Descriptor
+
+    @_typing.final
+    class MemberHostsEntry(_message.Message):
+        DESCRIPTOR: _descriptor.Descriptor
+
+        KEY_FIELD_NUMBER: _builtins.int
+        VALUE_FIELD_NUMBER: _builtins.int
+        key: _builtins.str
+        value: _builtins.str
+        def __init__(
+            self,
+            *,
+            key: _builtins.str = ...,
+            value: _builtins.str = ...,
+        ) -> None: ...
+        _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+        def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["key", b"key", "value", b"value"]  # noqa: Y015
+        def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+        def WhichOneof(self, oneof_group: _Never) -> None: ...
 
     ACCEPTED_FIELD_NUMBER: _builtins.int
     REASON_FIELD_NUMBER: _builtins.int
@@ -731,6 +757,7 @@ class HelloReply(_message.Message):
     LEVELMAX_FIELD_NUMBER: _builtins.int
     ETCDADDRESS_FIELD_NUMBER: _builtins.int
     RELEASE_FIELD_NUMBER: _builtins.int
+    MEMBERHOSTS_FIELD_NUMBER: _builtins.int
     accepted: _builtins.bool
     reason: _builtins.str
     """for people; empty if accepted"""
@@ -755,6 +782,10 @@ class HelloReply(_message.Message):
     """of the receiver's program; empty: 0.2.0 or older"""
     @_builtins.property
     def members(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]: ...
+    @_builtins.property
+    def memberHosts(self) -> _containers.ScalarMap[_builtins.str, _builtins.str]:
+        """Member id -> directHost, as far as the receiver knows. Only sent to accepted callers."""
+
     def __init__(
         self,
         *,
@@ -773,10 +804,11 @@ class HelloReply(_message.Message):
         levelMax: _builtins.int = ...,
         etcdAddress: _builtins.str = ...,
         release: _builtins.str = ...,
+        memberHosts: _abc.Mapping[_builtins.str, _builtins.str] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["accepted", b"accepted", "assigned", b"assigned", "clusterId", b"clusterId", "etcdAddress", b"etcdAddress", "hasEmptyLog", b"hasEmptyLog", "levelMax", b"levelMax", "member", b"member", "members", b"members", "membershipIndex", b"membershipIndex", "nodeId", b"nodeId", "protocolVersion", b"protocolVersion", "reason", b"reason", "refusal", b"refusal", "release", b"release", "uid", b"uid"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["accepted", b"accepted", "assigned", b"assigned", "clusterId", b"clusterId", "etcdAddress", b"etcdAddress", "hasEmptyLog", b"hasEmptyLog", "levelMax", b"levelMax", "member", b"member", "memberHosts", b"memberHosts", "members", b"members", "membershipIndex", b"membershipIndex", "nodeId", b"nodeId", "protocolVersion", b"protocolVersion", "reason", b"reason", "refusal", b"refusal", "release", b"release", "uid", b"uid"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -1,57 +1,102 @@
-"""Connects to one peer, whose name may stand for other addresses each time."""
+"""Connect to one peer, by its DNS name or at an IP address that it is known to have.
+
+DNS caches keep returning the old address of a peer that has moved, on Kubernetes usually for 30 s.
+Nodes therefore exchange *hints*:
+
+- A caller states its own IP address in the handshake. If the caller is accepted and the connection
+  comes from that address, so that no proxy or NAT is in between, the receiver dials it there.
+- The reply to an accepted caller lists the receiver's hints for the other members. One current DNS
+  record is thus enough to connect the whole cluster.
+
+A hint only replaces the lookup: the certificate is still verified against the peer's name, and the
+handshake is the same. A hint that fails is dropped, and the next attempt uses DNS.
+
+The exception is a hint that worked until the peer went away. It is retried for a while, because a
+lookup at that moment would put the old address into a cache that other nodes share. A peer that
+returns at a new address calls this node, which ends the wait.
+"""
 
 import asyncio
 import socket
 import ssl
+import time
 from asyncio import Future
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
+from ipaddress import ip_address
 from threading import Thread
 
-from kvorum.addresses import split_address
+from kvorum.addresses import is_wildcard, split_address
 from kvorum.transport.connections import Protocol, Wire
 
 
 class Dialler:
     """Has one look-up of the name under way at most, however long name servers are silent."""
 
-    def __init__(self, address: str, wire: Wire) -> None:
+    def __init__(self, address: str, wire: Wire, *, lookup_delay_s: float = 0.0) -> None:
         self._host, self._port = split_address(address)
         self._wire = wire
         self._is_plain = False  # while there is a choice
         self._is_absent = False  # nobody was there to choose for
         self._found: Future[list[str]] | None = None
+        self._lookup_delay_s = lookup_delay_s
+        self._hint = ""
+        self._hint_expires_s: float | None = None  # set while the peer is absent from the hint
+        self._attempt: asyncio.Timeout | None = None
+        self._dialled = ""  # IP address of the current or last attempt
+        self._reached = ""  # IP address at which the peer last responded
+        self.is_hinted = False
+        """Whether the current or last attempt used a hint instead of DNS."""
         self.distrust = ""
         """Why the last attempt by TLS found a certificate that is not trusted; "" if it did not."""
 
+    @property
+    def hint(self) -> str:
+        """The peer's IP address, or "" if it is unknown or has stopped responding."""
+        return self._hint if self._hint_expires_s is None else ""
+
+    def set_hint(self, host: str) -> None:
+        """Dial ``host`` from now on, or use DNS if it is not an IP address.
+
+        An attempt at another address is aborted: a stale address usually takes the whole timeout.
+        """
+        self._hint, self._hint_expires_s = host if _is_ip_address(host) else "", None
+        attempt = self._attempt
+        if attempt is not None and not attempt.expired() and self._hint not in ("", self._dialled):
+            attempt.reschedule(0)
+
     async def dial(self, make: Callable[[], Protocol], *, within_s: float) -> Protocol:
-        """Tries the name's addresses in turn. Raises OSError."""
+        """Try the hint if there is one, otherwise each address of the name. Raises OSError."""
         if not self._is_plain:
             self.distrust = ""
         self._is_absent = False
+        self.is_hinted, self._dialled = bool(self._hint), ""
         try:
-            return await self._dial(make, within_s)
+            async with asyncio.timeout(within_s) as self._attempt:
+                return await self._dial(make, within_s)
         except OSError as error:
             self._is_absent = _is_absence(error)
             raise
+        finally:
+            self._attempt = None
 
     async def _dial(self, make: Callable[[], Protocol], within_s: float) -> Protocol:
-        async with asyncio.timeout(within_s):
-            hosts = await self._look_up()
-            failure: OSError = ConnectionRefusedError(f"{self._host} has no address")
-            for host in hosts:
-                try:
-                    async with asyncio.timeout(within_s / len(hosts)):
-                        return await self._wire.connect(
-                            make, host, self._port, name=self._host, plain=self._is_plain
-                        )
-                except OSError as error:
-                    if _is_absence(failure) or not _is_absence(error):
-                        failure = error
-            if isinstance(failure, ssl.SSLCertVerificationError):
-                self.distrust = failure.verify_message
-            raise failure
+        hosts = [self._hint] if self._hint else await self._look_up()
+        failure: OSError = ConnectionRefusedError(f"{self._host} has no address")
+        for host in hosts:
+            self._dialled = host
+            try:
+                async with asyncio.timeout(within_s / len(hosts)):
+                    return await self._wire.connect(
+                        make, host, self._port, name=self._host, plain=self._is_plain
+                    )
+            except OSError as error:
+                if _is_absence(failure) or not _is_absence(error):
+                    failure = error
+        if isinstance(failure, ssl.SSLCertVerificationError):
+            self.distrust = failure.verify_message
+        raise failure
 
     def learn(self, *, has_answered: bool) -> None:
         """Whether the peer talked: if not, the other way comes next, as long as there are two.
@@ -60,6 +105,17 @@ class Dialler:
         """
         is_settled = has_answered or self._is_absent or self._is_plain
         self._is_plain = not is_settled and self._wire.has_choice
+        if has_answered:
+            self._reached, self._hint_expires_s = self._dialled, None
+        elif self.is_hinted and self._hint == self._dialled and not self._is_plain:
+            self._hint_failed()
+
+    def _hint_failed(self) -> None:
+        now_s = time.monotonic()
+        if self._hint_expires_s is None:
+            self._hint_expires_s = now_s + self._lookup_delay_s
+        if not self._is_absent or self._hint != self._reached or now_s >= self._hint_expires_s:
+            self.set_hint("")
 
     async def _look_up(self) -> list[str]:
         if self._found is None:
@@ -71,6 +127,26 @@ class Dialler:
             if found.done():
                 self._found = None
         return found.result()
+
+
+def direct_host(local_host: str, self_address: str, listen_address: str) -> str:
+    """Return ``local_host`` if it is a useful hint for this node, otherwise "".
+
+    It is useful if peers know this node by a name, and it listens on ``local_host`` at the
+    advertised port.
+    """
+    name, port = split_address(self_address)
+    listen_host, listen_port = split_address(listen_address)
+    listens = listen_port == port and (is_wildcard(listen_host) or listen_host == local_host)
+    return local_host if listens and not _is_ip_address(name) else ""
+
+
+def _is_ip_address(host: str) -> bool:
+    try:
+        ip_address(host)
+    except ValueError:
+        return False
+    return True
 
 
 def _is_absence(error: OSError) -> bool:

@@ -6,8 +6,9 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Final, Protocol
 
 from msgspec import Struct, field
+from msgspec.structs import replace
 
-from kvorum.http2.calls import CallFailed, Status
+from kvorum.http2.calls import CallFailed, Status, host_of
 from kvorum.raft.membership import address_of
 from kvorum.raft.messages import Message
 from kvorum.raft.types import NodeId
@@ -38,7 +39,7 @@ class PeerCall(Protocol):
 
     @property
     def peer(self) -> str:
-        """Its address, for people."""
+        """The ``host:port`` that the connection comes from."""
 
     @property
     def certificate(self) -> PeerCertificate | None:
@@ -86,10 +87,15 @@ class IncomingStreams:
         deliver: Deliver,
         observer: TransportObserver,
         warnings: RepeatedWarnings,
-        on_caller: Callable[[NodeId], None],
+        on_caller: Callable[[NodeId, str], None],
+        member_hosts: Callable[[], dict[str, str]],
         admission: Admission,
         traces: FrameTraces | None = None,
     ) -> None:
+        """``on_caller`` receives each accepted member and its verified IP address, or "".
+
+        ``member_hosts`` returns the IP addresses that are passed on to accepted callers.
+        """
         self._handshake = handshake
         self._options = handshake.options
         self._known = handshake.known
@@ -97,6 +103,7 @@ class IncomingStreams:
         self._observer = observer
         self._warnings = warnings
         self._on_caller = on_caller
+        self._member_hosts = member_hosts
         self._admission = admission
         self._traces = traces
         self._self = handshake.options.member_id
@@ -139,7 +146,8 @@ class IncomingStreams:
             return
         caller = _Caller(hello, call)
         self._callers[caller.address] = caller
-        self._on_caller(caller.member)
+        is_direct = hello.direct_host == host_of(call.peer)  # no proxy or NAT in between
+        self._on_caller(caller.member, hello.direct_host if is_direct else "")
         try:
             await call.receive_all(lambda raw: self._take(caller, raw))
         finally:
@@ -155,12 +163,14 @@ class IncomingStreams:
         refusal = self._admission.judge(call.certificate, call.metadata, address) or self._judge(
             hello, call.certificate
         )
+        reply = self._handshake.reply(refusal)
         if refusal is None:
             self._handshake.names.learn(hello.member, hello.node_id)
+            reply = replace(reply, member_hosts=self._member_hosts())
         else:
             self._complain(hello, refusal)
         try:
-            await call.send(encode_reply(self._handshake.reply(refusal)))
+            await call.send(encode_reply(reply))
         finally:  # the caller may have hung up
             if refusal is not None:
                 self._handshake.take_id(hello, refusal)

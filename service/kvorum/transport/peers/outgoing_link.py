@@ -3,9 +3,11 @@
 import asyncio
 import logging
 import time
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 from contextlib import asynccontextmanager, contextmanager
 from random import Random
+
+from msgspec.structs import replace
 
 from kvorum.http2.calls import CallFailed, Metadata
 from kvorum.http2.client import Client
@@ -16,14 +18,14 @@ from kvorum.raft.types import NodeId
 from kvorum.telemetry.spans import FrameTraces
 from kvorum.transport.connections import SCHEME, Wire
 from kvorum.transport.handshake.handshake import Handshake
-from kvorum.transport.handshake.hello import Refusal, RefusalKind
+from kvorum.transport.handshake.hello import HelloReply, Refusal, RefusalKind
 from kvorum.transport.handshake.hello_codec import decode_reply, encode_hello
 from kvorum.transport.messages.frame_encoder import FrameEncoder
 from kvorum.transport.messages.parsing import REASON_CHARACTERS_MAX, MalformedMessage, shown
 from kvorum.transport.observer import DropReason, TransportObserver
 from kvorum.transport.options import patience, stream_limits
 from kvorum.transport.peers.backoff import Backoff
-from kvorum.transport.peers.dialler import Dialler
+from kvorum.transport.peers.dialler import Dialler, direct_host
 from kvorum.transport.peers.incoming_streams import STREAM_METHOD
 from kvorum.transport.peers.outbox import Outbox
 from kvorum.transport.peers.repeated_warnings import RepeatedWarnings
@@ -56,7 +58,7 @@ class _Refused(Exception):
 class OutgoingLink:
     """Everything this node sends to ``peer``. Runs until it is retired or cancelled.
 
-    Each attempt makes a new connection and resolves the peer's name anew.
+    Each attempt makes a new connection, to an address that the :class:`Dialler` chooses.
     """
 
     def __init__(
@@ -70,13 +72,20 @@ class OutgoingLink:
         random: Random,
         wire: Wire,
         frames: FrameEncoder,
+        on_member_hosts: Callable[[Mapping[str, str]], None],
         metadata: Metadata = (),
         traces: FrameTraces | None = None,
     ) -> None:
-        """``metadata`` goes with the call, and may prove who this is."""
+        """``metadata`` goes with the call, and may prove who this is.
+
+        ``on_member_hosts`` receives the peer's hints for other members after each handshake.
+        """
         self._peer = peer
         self._address = address_of(peer)
-        self._dialler = Dialler(self._address, wire)
+        self._dialler = Dialler(
+            self._address, wire, lookup_delay_s=handshake.options.lookup_delay_ms / 1000
+        )
+        self._on_member_hosts = on_member_hosts
         self._metadata = metadata
         self._handshake = handshake
         self._names = handshake.names
@@ -115,8 +124,18 @@ class OutgoingLink:
         if reason is not None:
             self._dropped(1, reason)
 
-    def retry_soon(self) -> None:
-        """The peer was heard of: do not wait for the back-off to end."""
+    @property
+    def is_connected(self) -> bool:
+        return self._outbox.is_open
+
+    @property
+    def hint(self) -> str:
+        """The peer's IP address, or "" if it is not known."""
+        return self._dialler.hint
+
+    def retry_soon(self, hint: str) -> None:
+        """The peer is up: skip the back-off, and dial the IP address ``hint``, or DNS if ""."""
+        self._dialler.set_hint(hint)
         self._retry.set()
 
     def retire(self) -> bool:
@@ -156,9 +175,10 @@ class OutgoingLink:
         """One attempt, from the dial to the end of the stream; whether it was refused."""
         self._observer.dialled(self._peer)
         try:
-            async with self._dialled() as (call, flush):
-                await self._greet(call)
-                await self._serve(call, flush)
+            async with self._dialled() as (call, client):
+                local = client.transport.get_extra_info("sockname")  # None if already closed
+                await self._greet(call, local[0] if local else "")
+                await self._serve(call, client.flush)
         except _Refused as refused:
             self._complain(refused.refusal)
             return True
@@ -193,7 +213,7 @@ class OutgoingLink:
         return is_new and not is_long and self._handshake.own_node.is_learner(self._peer)
 
     @asynccontextmanager
-    async def _dialled(self) -> AsyncIterator[tuple[ClientCall, Flush]]:
+    async def _dialled(self) -> AsyncIterator[tuple[ClientCall, Client]]:
         options = self._options
         limits, wait = stream_limits(options), patience(options, options.keepalive_interval_ms)
         try:
@@ -207,27 +227,40 @@ class OutgoingLink:
             with _ending():
                 self._call = call = client.stream(STREAM_METHOD, metadata=self._metadata)
             call.on_end(self._outbox.wake)
-            yield call, client.flush
+            yield call, client
         finally:
             self._call = self._idle_call = self._uid = None
             self.level_max = 0
             client.transport.abort()  # the peer may have stopped reading
             await client.close()
 
-    async def _greet(self, call: ClientCall) -> None:
+    async def _greet(self, call: ClientCall, local_host: str) -> None:
         """Handshake: returns when both sides agree. Raises _Refused, _Ended, TimeoutError."""
-        async with asyncio.timeout(self._options.handshake_timeout_ms / 1000):
-            await call.send(encode_hello(self._handshake.hello(self._peer, self._address)))
+        options = self._options
+        hello = replace(
+            self._handshake.hello(self._peer, self._address),
+            direct_host=direct_host(local_host, options.self_address, options.listen_address),
+        )
+        async with asyncio.timeout(options.handshake_timeout_ms / 1000):
+            await call.send(encode_hello(hello))
             reply = decode_reply(await _read(call))
+        if self._dialler.is_hinted and not self._is_from_peer(reply):
+            # Only the node that DNS names may cause a member to be replaced or removed.
+            raise _Ended("another node responded at its last known IP address")
         refusal = self._handshake.conclude(self._peer, reply)
         if refusal is None:
             self._uid, self.level_max = reply.uid, reply.level_max
             self.etcd_address, self.release = reply.etcd_address, reply.release
             self._names.learn(self._peer, reply.node_id)
+            self._on_member_hosts(reply.member_hosts)
         elif refusal.kind in _PASSING:
             raise _NotYet(refusal.text)
         else:
             raise _Refused(refusal)
+
+    def _is_from_peer(self, reply: HelloReply) -> bool:
+        uid = self._handshake.own_node.uid_of(self._peer)
+        return reply.member == self._peer and uid in (None, reply.uid)
 
     async def _serve(self, call: ClientCall, flush: Flush) -> None:
         """Send until the stream ends."""
@@ -236,7 +269,8 @@ class OutgoingLink:
         self._dialler.learn(has_answered=True)
         self._warnings.settle(("dial", self._peer))
         self._warnings.settle(("unreachable", self._peer))
-        self._logger.info("connected to peer %s", self._who())
+        where = f" at {self.hint}, without a DNS lookup" if self._dialler.is_hinted else ""
+        self._logger.info("connected to peer %s%s", self._who(), where)
         self._tell_of_distrust()
         self._retry.clear()
         self._outbox.open()

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from kvorum.transport.connections import Wire
-from kvorum.transport.peers.dialler import Dialler
+from kvorum.transport.peers.dialler import Dialler, direct_host
 from tests.support.wait import soon
 
 
@@ -158,3 +158,90 @@ async def test_a_peer_that_ends_the_handshake_is_asked_in_plain_text(
         await dialler.dial(asyncio.Protocol, within_s=60)
     dialler.learn(has_answered=False)
     await dialler.dial(asyncio.Protocol, within_s=60)
+
+
+class Network(Wire):
+    """Hosts in ``up`` accept connections, those in ``silent`` hang, and the rest refuse."""
+
+    def __init__(self, *up: str, silent: str = "") -> None:
+        super().__init__()
+        self.up, self.silent = set(up), silent
+        self.dialled: list[str] = []
+
+    async def connect(
+        self, make: Callable[[], Any], host: str, port: int, *, name: str, plain: bool = False
+    ) -> Any:
+        assert name == "peer", "certificates are verified against the name"
+        self.dialled.append(host)
+        if host == self.silent:
+            await asyncio.Event().wait()
+        if host not in self.up:
+            raise ConnectionRefusedError
+        return make()
+
+
+async def attempt(dialler: Dialler) -> bool:
+    try:
+        await dialler.dial(asyncio.Protocol, within_s=3600)
+    except OSError:
+        dialler.learn(has_answered=False)
+        return False
+    dialler.learn(has_answered=True)
+    return True
+
+
+async def test_a_hint_aborts_an_attempt_at_a_stale_address(names: Names) -> None:
+    names.answers.set()
+    names.hosts = ("127.0.0.2",)
+    network = Network("127.0.0.3", silent="127.0.0.2")
+    dialler = Dialler("peer:8001", network)
+    stale = asyncio.create_task(attempt(dialler))
+    await soon(lambda: network.dialled)
+    dialler.set_hint("127.0.0.3")
+    await soon(stale.done)
+    assert await attempt(dialler)
+    assert network.dialled == ["127.0.0.2", "127.0.0.3"]
+
+
+@pytest.mark.parametrize(
+    ("hint", "dialled"),
+    [("127.0.0.3", ["127.0.0.3", "127.0.0.2"]), ("not-an-ip-address", ["127.0.0.2"])],
+)
+async def test_a_wrong_hint_falls_back_to_dns(names: Names, hint: str, dialled: list[str]) -> None:
+    names.answers.set()
+    names.hosts = ("127.0.0.2",)
+    network = Network("127.0.0.2")
+    dialler = Dialler("peer:8001", network, lookup_delay_s=3600)
+    dialler.set_hint(hint)
+    outcomes = [await attempt(dialler) for _ in dialled]
+    assert (network.dialled, outcomes[-1]) == (dialled, True)
+
+
+@pytest.mark.parametrize(("delay_s", "lookups"), [(3600, 0), (0, 2)])
+async def test_lookups_of_a_lost_peer_are_delayed(names: Names, delay_s: int, lookups: int) -> None:
+    names.answers.set()
+    network = Network("127.0.0.3")
+    dialler = Dialler("peer:8001", network, lookup_delay_s=delay_s)
+    dialler.set_hint("127.0.0.3")
+    assert await attempt(dialler)
+    network.up.clear()
+    for _ in range(3):
+        assert not await attempt(dialler)
+    assert names.asked == lookups
+    assert not dialler.hint, "an address that does not respond is not passed on"
+
+
+@pytest.mark.parametrize(
+    ("self_address", "listen_address", "expected"),
+    [
+        ("node:8001", "0.0.0.0:8001", "10.0.0.7"),
+        ("node:8001", "10.0.0.7:8001", "10.0.0.7"),
+        ("node:8001", "10.1.0.7:8001", ""),  # another interface
+        ("node:9001", "0.0.0.0:8001", ""),  # a forwarded port
+        ("10.2.0.7:8001", "0.0.0.0:8001", ""),  # no DNS involved
+    ],
+)
+def test_a_node_only_states_an_address_that_it_listens_on(
+    self_address: str, listen_address: str, expected: str
+) -> None:
+    assert direct_host("10.0.0.7", self_address, listen_address) == expected
