@@ -58,6 +58,10 @@ def raise_alarm(address: str) -> None:
         assert answer.json()["alarms"], answer.text
 
 
+def is_advertised(node: OneNode) -> bool:
+    return '"advertise"' in node.request("GET", "/cluster/log").text
+
+
 def write(node: OneNode, directory: Path) -> None:
     """The node is killed in the end."""
     data_dir = Path(node.environ["DATA_DIR"])
@@ -65,6 +69,7 @@ def write(node: OneNode, directory: Path) -> None:
     node.start(**SMALL)
     eventually("the newest level is in force", lambda: level(node) == NEWEST_LEVEL)
     node.put("first", 1)
+    eventually("the client address is in the log", lambda: is_advertised(node))
     node.stop(SIGKILL)
     change_users(data_dir, FIRST)
     node.start(**SMALL)
@@ -75,6 +80,7 @@ def write(node: OneNode, directory: Path) -> None:
         assert locked.json()["held"], locked.text
     node.stop(SIGKILL)
     change_users(data_dir, LATER)
+    node.environ["ETCD_ADDRESS"] = f"localhost:{free_port()}"  # Advertised after the last snapshot.
     node.start(**SMALL)
     with Client(endpoint) as client:
         for number in range(5):

@@ -10,6 +10,7 @@ from msgspec import Struct
 from kvorum.mvcc.command import (
     REPEATABLE,
     UNSTAMPED,
+    Advertise,
     Begin,
     ChangeUsers,
     Command,
@@ -152,7 +153,7 @@ class Model:
                 return Status.SUCCESS, 0
             case Introduce():
                 return self.introduce(command), 0
-            case ChangeUsers() | Begin() | SetAlarm():
+            case ChangeUsers() | Begin() | SetAlarm() | Advertise():
                 raise AssertionError("this model knows nothing of that")
             case _:
                 return Status.SUCCESS, self.change_lease(command)

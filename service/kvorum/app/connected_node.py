@@ -110,6 +110,13 @@ class Node:
         metrics.peers.name_by(lambda members: labels_of(members, self._name_of))
         show_member(self.member, metrics.member, self._name_of)
 
+    def etcd_address_of(self, member: str) -> str:
+        """Return where a member serves etcd's API, or "" if that is unknown.
+
+        The handshake is more recent than the log, which also covers members that are down.
+        """
+        return self.transport.etcd_address_of(member) or self.member.machine.etcd_address_of(member)
+
     def announce_stop(self) -> None:
         """Clients are to go elsewhere from now on; watchers are told where to go on."""
         self.service.readiness.announce_stop()

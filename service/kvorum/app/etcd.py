@@ -64,7 +64,7 @@ class EtcdServer:
             self._promotions,
             cluster_id=identity.cluster_id,
             member=identity.member_id,
-            etcd_address_of=node.transport.etcd_address_of,
+            etcd_address_of=node.etcd_address_of,
             progress_s=settings.etcd_progress_interval_s,
             ttl_s_min=ttl_s_min(settings.max_election_timeout_ms),
         )

@@ -67,6 +67,7 @@ def node_options(settings: Settings, identity: Identity, *, has_open_peers: bool
         begins_with_users=settings.auth_setup_dir is not None,
         has_open_peers=has_open_peers,
         begins_at_one=bool(settings.etcd_address),
+        etcd_address=_advertised_address(settings),
         is_read_replica=settings.read_replica,
     )
 

@@ -256,6 +256,18 @@ class SetAlarm(Row, frozen=True, tag=12):
     after_index: int = FIRST_ATTEMPT
 
 
+class Advertise(Row, frozen=True, tag=13):
+    """Record the address at which ``member`` serves etcd's API, or "" if it no longer does.
+
+    Each member proposes this for itself. It has no effect unless the member has introduced itself.
+    """
+
+    request_id: str
+    member: str
+    etcd_address: str
+    after_index: int = FIRST_ATTEMPT
+
+
 Command = (
     Put
     | CompareAndSet
@@ -269,10 +281,11 @@ Command = (
     | ChangeUsers
     | Begin
     | SetAlarm
+    | Advertise
 )
 
 
-REPEATABLE = frozenset((Introduce, LeaseKeepAlive, Begin))
+REPEATABLE = frozenset((Introduce, LeaseKeepAlive, Begin, Advertise))
 """Doing them twice does no harm, so their outcomes are not kept."""
 
 

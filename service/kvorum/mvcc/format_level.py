@@ -12,19 +12,21 @@ level  what it adds
 5      users, roles and tokens (:mod:`kvorum.mvcc.users`)
 6      stores that begin at revision 1 (:class:`kvorum.mvcc.command.Begin`), and alarms
        (:class:`kvorum.mvcc.command.SetAlarm`)
+7      client addresses of members (:class:`kvorum.mvcc.command.Advertise`)
 =====  ===========================================================================
 """
 
 from typing import Final
 
 FIRST_LEVEL: Final = 3
-NEWEST_LEVEL: Final = 6
+NEWEST_LEVEL: Final = 7
 """The highest one that this program knows."""
 
 OUTCOMES_BYTES_LEVEL: Final = 4
 USERS_LEVEL: Final = 5
 BEGIN_LEVEL: Final = 6
 ALARMS_LEVEL: Final = 6
+CLIENT_ADDRESSES_LEVEL: Final = 7
 
 
 def encode_level(level: int) -> bytes:

@@ -23,9 +23,14 @@ class Introduction(Row, frozen=True):
 class Introductions:
     """Introductions by member id. The first uid of an id stays for as long as the member does."""
 
-    __slots__ = ("_introductions", "digest")
+    __slots__ = ("_etcd_addresses", "_introductions", "digest")
 
-    def __init__(self, introductions: Mapping[str, Introduction] | None = None) -> None:
+    def __init__(
+        self,
+        introductions: Mapping[str, Introduction] | None = None,
+        etcd_addresses: Mapping[str, str] | None = None,
+    ) -> None:
+        self._etcd_addresses = dict(etcd_addresses or {})
         self._introductions = dict(introductions or {})
         self.digest = 0
         self._count_anew()
@@ -33,6 +38,19 @@ class Introductions:
     @property
     def introductions(self) -> Mapping[str, Introduction]:
         return self._introductions
+
+    @property
+    def etcd_addresses(self) -> Mapping[str, str]:
+        """The advertised addresses of the members that serve etcd's API."""
+        return self._etcd_addresses
+
+    def advertise(self, member: str, etcd_address: str) -> None:
+        """Set or, with "", clear the address of a member. Unknown members are ignored."""
+        if etcd_address and member in self._introductions:
+            self._etcd_addresses[member] = etcd_address
+        else:
+            self._etcd_addresses.pop(member, None)
+        self._count_anew()
 
     def introduce(self, member: str, introduction: Introduction) -> bool:
         """Whether the id is this uid's, now or already; a new name replaces the old one."""
@@ -51,7 +69,12 @@ class Introductions:
             for member, introduction in self._introductions.items()
             if member in members
         }
+        self._etcd_addresses = {
+            member: address for member, address in self._etcd_addresses.items() if member in members
+        }
         self._count_anew()
 
     def _count_anew(self) -> None:
         self.digest = crc32(_encode(sorted(self._introductions.items())))
+        if self._etcd_addresses:  # Without addresses, the digest equals that of formats 3 to 6.
+            self.digest = crc32(_encode(sorted(self._etcd_addresses.items())), self.digest)

@@ -7,6 +7,7 @@ from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc.format_level import (
     ALARMS_LEVEL,
     BEGIN_LEVEL,
+    CLIENT_ADDRESSES_LEVEL,
     FIRST_LEVEL,
     USERS_LEVEL,
     decode_level,
@@ -17,6 +18,7 @@ from kvorum.mvcc.outcome import SUCCESS_MESSAGE, Outcome
 from kvorum.mvcc.outcome_table import OutcomeTable
 from kvorum.mvcc.restore_store import StoreRestore
 from kvorum.mvcc.snapshot import (
+    AddressBlock,
     AlarmBlock,
     Block,
     EventBlock,
@@ -42,6 +44,7 @@ class Restore:
 
     __slots__ = (
         "_alarms",
+        "_etcd_addresses",
         "_head",
         "_leases",
         "_level",
@@ -62,6 +65,7 @@ class Restore:
         self._store = StoreRestore(Store(), self._leases)
         self._users = UsersTable()
         self._alarms: Sequence[int] = ()
+        self._etcd_addresses: dict[str, str] = {}
 
     def add(self, block: bytes) -> None:
         """Load one block, in a millisecond or two."""
@@ -94,7 +98,7 @@ class Restore:
             level=self._level,
             store=store,
             outcomes=self._outcomes,
-            members=Introductions(head.members),
+            members=Introductions(head.members, self._etcd_addresses),
             leases=self._leases,
             users=self._users,
             is_full=head.is_full,
@@ -123,11 +127,7 @@ class Restore:
                 for row in rows:
                     self._add_outcome(row)
             case LeaseBlock(lease_rows):
-                for lease in lease_rows:
-                    if lease[0] <= self._newest_id:
-                        raise ValueError("leases are not in order")
-                    self._newest_id = lease[0]
-                    self._leases.load(lease)
+                self._add_leases(lease_rows)
             case RecordBlock(keys, records):
                 self._store.add_records(keys, records)
             case EventBlock(event_rows):
@@ -136,8 +136,17 @@ class Restore:
                 self._add_users(block)
             case AlarmBlock():
                 self._add_alarms(block)
+            case AddressBlock():
+                self._add_addresses(block)
             case _:
                 assert_never(block)
+
+    def _add_leases(self, rows: Sequence[tuple[str, int, int]]) -> None:
+        for lease in rows:
+            if lease[0] <= self._newest_id:
+                raise ValueError("leases are not in order")
+            self._newest_id = lease[0]
+            self._leases.load(lease)
 
     def _add_users(self, block: UsersBlock) -> None:
         if self._level < USERS_LEVEL:
@@ -149,6 +158,11 @@ class Restore:
         if self._level < ALARMS_LEVEL:
             raise ValueError(f"there are alarms at format level {self._level}")
         self._alarms = block.members
+
+    def _add_addresses(self, block: AddressBlock) -> None:
+        if self._level < CLIENT_ADDRESSES_LEVEL:
+            raise ValueError(f"there are client addresses at format level {self._level}")
+        self._etcd_addresses = block.etcd_addresses
 
     def _add_outcome(self, row: OutcomeRow) -> None:
         request_id, status, message, revision, time_ms, changed, index = row

@@ -2,11 +2,12 @@
 
 A sequence of MessagePack arrays with a byte before the first::
 
-    u8 level (3 to 6), [0, applied_index, revision, compacted_revision, time_ms, forgotten_index,
+    u8 level (3 to 7), [0, applied_index, revision, compacted_revision, time_ms, forgotten_index,
                         key_count, size_bytes, outcome_count, lease_count, is_full, state_hash,
                         {member: [uid, name]}]
     [5, counters, [user, ...], [role, ...], [token, ...]]                    as they came
     [6, [member, ...]]                                                            in order
+    [7, {member: etcd_address}]                                                   by member
     [1, [[request_id, status, message, revision, time_ms, changed, index], ...]]  oldest first
     [2, [[id, ttl_ms, deadline_ms], ...]]                                         by id
     [3, [key, ...], [record, ...]]                                                by key
@@ -17,6 +18,7 @@ A sequence of MessagePack arrays with a byte before the first::
 
 Blocks of users (5) come only once users have been changed, at level 5 then. Their counters are
 the same in all of them. The block of alarms (6) comes only if there are any, at level 6 then.
+The block of client addresses (7) is present only if a member has advertised one, from level 7 on.
 
 Events do not repeat what is there already. Kind 1 is a put whose record is the present one of its
 key, kind 2 any other put, whose record is told, kind 0 a delete; what is not told is nil. The
@@ -119,7 +121,13 @@ class AlarmBlock(Row, frozen=True, tag=6):
     members: Sequence[_Count]
 
 
-Block = OutcomeBlock | LeaseBlock | RecordBlock | EventBlock | UsersBlock | AlarmBlock
+class AddressBlock(Row, frozen=True, tag=7):
+    etcd_addresses: dict[str, str]
+
+
+Block = (
+    OutcomeBlock | LeaseBlock | RecordBlock | EventBlock | UsersBlock | AlarmBlock | AddressBlock
+)
 
 _encode = msgspec.msgpack.Encoder().encode
 _head_decoder = msgspec.msgpack.Decoder(Head)
@@ -162,6 +170,7 @@ class FrozenState:
         *,
         users: UsersView | None,
         alarms: Sequence[int],
+        etcd_addresses: dict[str, str],
         with_past: bool,
     ) -> None:
         self._head = head
@@ -170,7 +179,7 @@ class FrozenState:
         self._store = store
         self._view = store.freeze(with_past=with_past)
         rest = _blocks(outcomes, self._leases_view.rows(), self._view)
-        self._blocks = chain(_first_blocks(level, head, users, alarms), rest)
+        self._blocks = chain(_first_blocks(level, head, users, alarms, etcd_addresses), rest)
         self._closed = False
 
     @property
@@ -195,13 +204,19 @@ class FrozenState:
 
 
 def _first_blocks(
-    level: int, head: Head, users: UsersView | None, alarms: Sequence[int]
+    level: int,
+    head: Head,
+    users: UsersView | None,
+    alarms: Sequence[int],
+    etcd_addresses: dict[str, str],
 ) -> Iterator[bytes]:
     yield encode_level(level) + _encode(head)
     if users is not None:
         yield from map(_encode, _users_blocks(users))
     if alarms:
         yield _encode(AlarmBlock(alarms))
+    if etcd_addresses:
+        yield _encode(AddressBlock(etcd_addresses))
 
 
 def _blocks(

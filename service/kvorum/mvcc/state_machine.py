@@ -98,10 +98,15 @@ class StateMachine(StateReads):
     def state_hash(self) -> int:
         """64 bits, equal on all nodes that applied the same entries; in O(1)."""
         alarms = sorted(self._quota.alarms)
-        return self._hash(self._store.digest, self._outcomes, self._level, alarms)
+        return self._hash(self._store.digest, self._outcomes, self._members, self._level, alarms)
 
     def _hash(
-        self, store_digest: int, outcomes: OutcomeTable, level: int, alarms: Iterable[int]
+        self,
+        store_digest: int,
+        outcomes: OutcomeTable,
+        members: Introductions,
+        level: int,
+        alarms: Iterable[int],
     ) -> int:
         leases = self._leases
         return combine(
@@ -115,7 +120,7 @@ class StateMachine(StateReads):
             outcomes.digest,
             outcomes.now_ms,
             outcomes.forgotten_index,
-            self._members.digest,
+            members.digest,
             *((level,) if level > FIRST_LEVEL else ()),
             *(() if self.users.is_untouched else (self.users.digest,)),
             *alarms,
@@ -225,6 +230,7 @@ class StateMachine(StateReads):
         level = self._level if with_past else least_level
         store, outcomes = self._store, self._outcomes if with_past else self._forgotten()
         alarms = sorted(self._quota.alarms) if with_past else ()
+        members = self._members if with_past else Introductions(self._members.introductions)
         head = Head(
             applied_index=self._applied_index,
             revision=store.revision,
@@ -237,7 +243,11 @@ class StateMachine(StateReads):
             lease_count=len(self._leases),
             is_full=self._quota.is_full,
             state_hash=self._hash(
-                store.digest if with_past else store.present_digest, outcomes, level, alarms
+                store.digest if with_past else store.present_digest,
+                outcomes,
+                members,
+                level,
+                alarms,
             ),
             members=dict(sorted(self._members.introductions.items())),
         )
@@ -250,6 +260,7 @@ class StateMachine(StateReads):
             store,
             users=users,
             alarms=alarms,
+            etcd_addresses=dict(sorted(members.etcd_addresses.items())),
             with_past=with_past,
         )
 

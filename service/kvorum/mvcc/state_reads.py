@@ -107,6 +107,10 @@ class StateReads:
         """Who introduced themselves, by member id; read it, do not keep it."""
         return self._members.introductions
 
+    def etcd_address_of(self, member: str) -> str:
+        """Return the address that a member last advertised for etcd's API, or ""."""
+        return self._members.etcd_addresses.get(member, "")
+
     def lease(self, lease_id: str) -> Lease | None:
         """None if it never was, or is dead; read it, do not keep it."""
         return self._leases.get(lease_id, self.time_ms)

@@ -60,6 +60,7 @@ class NodeOptions(Struct, frozen=True, kw_only=True):
     begins_with_users: bool = False  # a new cluster serves nobody until it has some
     has_open_peers: bool = False  # whoever reaches the nodes' own port is taken for one
     begins_at_one: bool = False  # a new store has a revision before anybody writes
+    etcd_address: str = ""  # advertised to clients; "" if etcd's API is not served
     inbox_max: int = 8192  # messages from peers waiting for the driver
 
     @property

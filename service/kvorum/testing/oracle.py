@@ -11,6 +11,7 @@ from msgspec import Struct
 
 from kvorum.mvcc.command import (
     UNSTAMPED,
+    Advertise,
     Begin,
     ChangeUsers,
     Command,
@@ -82,7 +83,7 @@ class Oracle:
 
     def _execute_once(self, command: Command, index: int) -> None:
         request_id = command.request_id
-        if isinstance(command, Introduce):  # of no consequence for keys
+        if isinstance(command, Introduce | Advertise):  # of no consequence for keys
             return
         if isinstance(command, LeaseKeepAlive | Begin):  # may be executed as often as it comes
             self.store.execute(command)

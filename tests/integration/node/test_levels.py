@@ -9,7 +9,7 @@ import logging
 import pytest
 from msgspec.structs import replace
 
-from kvorum.mvcc.format_level import FIRST_LEVEL, NEWEST_LEVEL, USERS_LEVEL
+from kvorum.mvcc.format_level import CLIENT_ADDRESSES_LEVEL, FIRST_LEVEL, NEWEST_LEVEL, USERS_LEVEL
 from kvorum.raft.membership import AddLearner
 from kvorum.raft.types import EntryKind, NodeId
 from tests.integration.node.clients import assert_same_state, write
@@ -75,6 +75,28 @@ async def test_a_new_member_learns_it_from_a_snapshot() -> None:
         cluster.join(new)
         await cluster.until(lambda: levels(cluster) == {NEWEST_LEVEL})
         assert cluster.disks[new].level == NEWEST_LEVEL, "its disk says so, too"
+
+
+@in_virtual_time
+async def test_client_addresses_are_recorded_once_every_member_supports_them() -> None:
+    def addresses() -> set[str]:
+        return {node.machine.etcd_address_of(dead) for node in cluster.running.values()}
+
+    old_level = CLIENT_ADDRESSES_LEVEL - 1
+    async with cluster_of(3, level_max=old_level, etcd_address="host:2379") as cluster:
+        dead = cluster.ids[0]
+        await asyncio.sleep(LONG_S)
+        assert (levels(cluster), addresses()) == ({old_level}, {""})
+        await cluster.crash(*cluster.ids)
+        cluster.options = replace(cluster.options, level_max=NEWEST_LEVEL)
+        cluster.start()
+        await cluster.until(lambda: addresses() == {"host:2379"})
+        await cluster.crash(*cluster.ids)
+        cluster.start(*cluster.others(dead))
+        await cluster.until(lambda: addresses() == {"host:2379"})
+        cluster.options = replace(cluster.options, etcd_address="")
+        cluster.start(dead)
+        await cluster.until(lambda: addresses() == {""})
 
 
 def told(caplog: pytest.LogCaptureFixture) -> list[int]:

@@ -26,12 +26,17 @@ REQUEST = b"GET /version HTTP/1.1\r\nhost: localhost\r\n\r\n"
 def server(
     listening: socket.socket, connections_max: int, service: FakeService | None = None
 ) -> EtcdServer:
-    transport = SimpleNamespace(etcd_address_of=lambda _: "", for_clients={})
+    transport = SimpleNamespace(for_clients={})
     service = service or FakeService()
     member = SimpleNamespace(guard=guarding(service))
     registry = CollectorRegistry()
     return EtcdServer(
-        cast("Any", SimpleNamespace(member=member, service=service, transport=transport)),
+        cast(
+            "Any",
+            SimpleNamespace(
+                member=member, service=service, transport=transport, etcd_address_of=lambda _: ""
+            ),
+        ),
         load_settings(None, {"SELF_ID": "Node-1", "OTHER_NODES": ""}),
         IDENTITY,
         registry,

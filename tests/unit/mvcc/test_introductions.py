@@ -2,9 +2,19 @@
 
 import pytest
 
-from kvorum.mvcc.command import Command, Introduce, Put, Stamp, encode_batch, encode_command
+from kvorum.mvcc.command import (
+    Advertise,
+    Command,
+    Introduce,
+    Put,
+    Stamp,
+    encode_batch,
+    encode_command,
+)
+from kvorum.mvcc.format_level import CLIENT_ADDRESSES_LEVEL, FIRST_LEVEL
 from kvorum.mvcc.introductions import Introduction, Introductions
 from kvorum.mvcc.outcome import MEMBER_TAKEN_MESSAGE, Outcome, Status
+from kvorum.mvcc.restore_state import Restore
 from kvorum.mvcc.state_machine import StateMachine
 
 STAMP = Stamp(5_000, 100, 60)
@@ -82,3 +92,35 @@ def test_introductions_are_in_the_hash_of_the_state(machine: StateMachine) -> No
     other = StateMachine()
     apply(other, Put("p", b"k", b"1"), Introduce("i", "a:1", "uid-a", "other name"))
     assert other.state_hash != machine.state_hash
+
+
+def restored(machine: StateMachine, *, with_past: bool) -> StateMachine:
+    restore, frozen = Restore(), machine.freeze(with_past=with_past)
+    for block in frozen.blocks():
+        restore.add(block)
+    frozen.close()
+    return restore.finish()
+
+
+def test_a_client_address_lasts_until_it_is_cleared_or_the_member_is_removed(
+    machine: StateMachine,
+) -> None:
+    apply(machine, Advertise("a", "a:1", "a:2379"), Advertise("b", "unknown:1", "b:2379"))
+    apply(machine, Introduce("j", "a:1", "uid-a", "renamed"))
+    assert (machine.etcd_address_of("a:1"), machine.etcd_address_of("unknown:1")) == ("a:2379", "")
+    apply(machine, Advertise("a", "a:1", ""))
+    assert machine.etcd_address_of("a:1") == ""
+    apply(machine, Advertise("a", "a:1", "a:2479"))
+    machine.apply_membership(machine.applied_index + 1, ["b:1"])
+    assert machine.etcd_address_of("a:1") == ""
+
+
+def test_client_addresses_are_in_snapshots_but_not_in_backups(machine: StateMachine) -> None:
+    machine.apply_level(machine.applied_index + 1, CLIENT_ADDRESSES_LEVEL)
+    other = restored(machine, with_past=True)
+    apply(machine, Advertise("a", "a:1", "a:2379"))
+    apply(other, Advertise("a", "a:1", "a:2479"))
+    assert other.state_hash != machine.state_hash
+    assert restored(machine, with_past=True).etcd_address_of("a:1") == "a:2379"
+    backup = restored(machine, with_past=False)
+    assert (backup.etcd_address_of("a:1"), backup.level) == ("", FIRST_LEVEL)

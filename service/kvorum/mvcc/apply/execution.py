@@ -8,6 +8,7 @@ from kvorum.mvcc.apply.transaction import Branch, Refusal
 from kvorum.mvcc.apply.writes import Writes
 from kvorum.mvcc.command import (
     DELETE_KEYS_MAX,
+    Advertise,
     Begin,
     ChangeUsers,
     Command,
@@ -105,9 +106,15 @@ class Execution:
                 return self._execute_rare(command, time_ms, index)
 
     def _execute_rare(
-        self, command: Compact | ChangeUsers | Begin | SetAlarm, time_ms: int, index: int
+        self,
+        command: Compact | ChangeUsers | Begin | SetAlarm | Advertise,
+        time_ms: int,
+        index: int,
     ) -> Outcome:
         match command:
+            case Advertise():
+                self._members.advertise(command.member, command.etcd_address)
+                return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
             case SetAlarm():
                 changed = self._quota.set_alarm(command.member, is_on=command.is_on)
                 return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms, int(changed))

@@ -1,5 +1,8 @@
 """A node makes itself known in the log: its member id, its data directory, its name.
 
+From format level 7 on, it also records its client address, so that every node can list that
+address while the member is down.
+
 From then on every member knows that this id belongs to this data directory. Should the
 directory be lost, whoever comes back in its place is not taken for this node, whose votes
 and acknowledgements it cannot remember (§3.8).
@@ -7,7 +10,8 @@ and acknowledgements it cannot remember (§3.8).
 
 from collections.abc import Iterable, Sequence
 
-from kvorum.mvcc.command import Command, Introduce, decode_batch
+from kvorum.mvcc.command import Advertise, Command, Introduce, decode_batch
+from kvorum.mvcc.format_level import CLIENT_ADDRESSES_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.cluster.own_writes import OwnWrites
 from kvorum.node.health.fence import Fence
@@ -38,6 +42,7 @@ class SelfIntroduction:
         self._fence = fence
         self._clock = clock
         self._again_s = 0.0
+        self._was_introduced = False
 
     def look(self, *, is_member: bool) -> None:
         """``is_member``: the membership in force names this node."""
@@ -48,15 +53,30 @@ class SelfIntroduction:
                 f"its id {options.member} belongs to another data directory. Give this one back "
                 "the directory it had, or start it with an empty one: it is then replaced"
             )
-        if known is not None and known.name == options.node_id:
+        is_introduced = known is not None and known.name == options.node_id
+        if is_introduced != self._was_introduced:
+            self._was_introduced, self._again_s = is_introduced, 0.0  # The next step is due now.
+        if is_introduced and not self._must_advertise():
             return
         now_s = self._clock.monotonic_s()
         if not is_member or self._leadership.leader is None or now_s < self._again_s:
             return
         self._again_s = now_s + options.request_timeout_s
-        self._writes.write(
-            lambda request_id: Introduce(request_id, options.member, options.uid, options.node_id)
+        self._writes.write(self._advertisement if is_introduced else self._introduction)
+
+    def _must_advertise(self) -> bool:
+        return (
+            self._machine.level >= CLIENT_ADDRESSES_LEVEL
+            and self._machine.etcd_address_of(self._options.member) != self._options.etcd_address
+            and self._fence.reason is None
         )
+
+    def _introduction(self, request_id: str) -> Introduce:
+        options = self._options
+        return Introduce(request_id, options.member, options.uid, options.node_id)
+
+    def _advertisement(self, request_id: str) -> Advertise:
+        return Advertise(request_id, self._options.member, self._options.etcd_address)
 
 
 def uids_in(entries: Iterable[Entry], member: NodeId) -> set[str]:

@@ -9,6 +9,7 @@ import msgspec
 from msgspec import Raw
 
 from kvorum.mvcc.command import (
+    Advertise,
     Begin,
     ChangeUsers,
     Command,
@@ -53,13 +54,20 @@ def log_command(command: Command) -> LogCommand:
             return _shown(request_id, "compare_and_set", key_text(key), Raw(value), Raw(expected))
         case Delete(_, key):
             return _shown(request_id, "delete", key_text(key))
-        case Introduce(_, member, uid, name):
-            return _shown(request_id, "introduce", member, _told({"name": name, "uid": uid}))
+        case Introduce() | Advertise():
+            kind, details = _of_member(command)
+            return _shown(request_id, kind, command.member, _told(details))
         case Txn():
             return _shown(request_id, "txn", "", _told(_transaction(command)))
         case _:
             kind, details = _of_no_key(command)
             return _shown(request_id, kind, "", _told(details))
+
+
+def _of_member(command: Introduce | Advertise) -> tuple[str, dict[str, Any]]:
+    if isinstance(command, Introduce):
+        return "introduce", {"name": command.name, "uid": command.uid}
+    return "advertise", {"etcdAddress": command.etcd_address}
 
 
 def _of_no_key(

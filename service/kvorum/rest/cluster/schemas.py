@@ -192,7 +192,8 @@ class LogCommand(Struct, frozen=True, gc=False, kw_only=True, rename="camel"):
             description="`set`, `compare_and_set`, `delete`; `introduce`: the member `key` "
             "tells its SELF_ID and the id of its data directory. Of all others `newValue` tells "
             "what they do: `put` (with a lease, a time to live or a content type), `txn`, "
-            "`lease_grant`, `lease_keepalive`, `lease_revoke`, `compact`.",
+            "`lease_grant`, `lease_keepalive`, `lease_revoke`, `compact`, `advertise` (the "
+            "client address of the member `key`).",
             examples=["set"],
         ),
     ]
