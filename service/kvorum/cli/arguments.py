@@ -1,31 +1,45 @@
 """The arguments of the `kvorum` command, and its help."""
 
 import sys
-from argparse import ArgumentParser, ArgumentTypeError, Namespace, RawDescriptionHelpFormatter
-from collections.abc import Mapping, Sequence
+from argparse import (
+    Action,
+    ArgumentParser,
+    ArgumentTypeError,
+    Namespace,
+    RawDescriptionHelpFormatter,
+    _SubParsersAction,
+)
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
-from kvorum.cli.backup import parsers as backup
-from kvorum.cli.certs import parsers as certs
-from kvorum.cli.claims import parsers as claims
-from kvorum.cli.common.cluster_options import DEFAULT_ENDPOINT, add_asking_options, endpoints
-from kvorum.cli.common.command_groups import CommandParser, Commands, add_command, parser_class
-from kvorum.cli.common.console import Console
-from kvorum.cli.common.credentials import add_credentials, own_socket
-from kvorum.cli.common.exit_codes import EXIT_CODES, Exit
-from kvorum.cli.files import parsers as files
-from kvorum.cli.health import parsers as health
-from kvorum.cli.keys import parsers as keys
-from kvorum.cli.members import parsers as members
-from kvorum.cli.node import parsers as node
-from kvorum.cli.rollout import parsers as rollout
-from kvorum.cli.selftest import parsers as selftest
-from kvorum.cli.snapshot import parsers as snapshot
-from kvorum.cli.users import parsers as users
+from kvorum.cli.console import EXIT_CODES, Console, Exit
+from kvorum.cli.credentials import add_credentials, own_socket
+from kvorum.cli.parsers import cluster, data, node
+from kvorum.cli.parsers.common import (
+    DEFAULT_ENDPOINT,
+    CommandParser,
+    Commands,
+    add_asking_options,
+    add_command,
+    endpoints,
+    parser_class,
+)
+
+# --- arguments
 
 GROUPS = (
-    *(keys, claims, files, users, members, rollout),
-    *(health, selftest, snapshot, backup, node, certs),
+    data.add_key_commands,
+    data.add_lease_commands,
+    data.add_file_commands,
+    cluster.add_auth_commands,
+    cluster.add_member_commands,
+    cluster.add_rollout_commands,
+    cluster.add_health_commands,
+    cluster.add_selftest_command,
+    node.add_snapshot_commands,
+    node.add_backup_command,
+    node.add_node_commands,
+    node.add_certs_command,
 )
 """In the order of the help."""
 
@@ -73,7 +87,7 @@ def make_parser(kind: type[CommandParser] = CommandParser) -> ArgumentParser:
     add_asking_options(parser, default=None)
     commands = parser.add_subparsers(dest="command", metavar="COMMAND")
     for group in GROUPS:
-        group.add_parsers(commands)
+        group(commands)
     _add_help_and_version(commands)
     return parser
 
@@ -95,7 +109,7 @@ def run_help(arguments: Namespace, _console: Console) -> int:
 def parse(argv: Sequence[str] | None, environ: Mapping[str, str]) -> Namespace:
     """Arguments; exits with 2 if they make no sense.
 
-    ``run`` names the code of the command (:func:`kvorum.cli.common.command_groups.load`).
+    ``run`` names the code of the command (:func:`kvorum.cli.parsers.common.load`).
     """
     parser = make_parser(parser_class(sys.argv[1:] if argv is None else argv))
     arguments = parser.parse_args(argv)
@@ -140,3 +154,29 @@ def _add_files(arguments: Namespace, environ: Mapping[str, str]) -> None:
             continue
         if value and getattr(arguments, name) is None:
             setattr(arguments, name, value)
+
+
+# --- completion:
+# `kvorum completion`: a script for the shell, out of the parser itself.
+
+
+def run_completion(arguments: Namespace, console: Console) -> int:
+    """Prints the script."""
+    import shtab  # noqa: PLC0415  # slow to import, and missing from kvorum-client
+
+    completers = {"FILE": shtab.FILE, "DIR": shtab.DIRECTORY, "DATA_DIR": shtab.DIRECTORY}
+    parser = make_parser()
+    for action in _actions(parser):
+        if isinstance(action.metavar, str) and action.metavar in completers:
+            vars(action)["complete"] = completers[action.metavar]
+    console.say(shtab.complete(parser, shell=arguments.shell))
+    return Exit.DONE
+
+
+def _actions(parser: ArgumentParser) -> Iterator[Action]:
+    """Of the parser and all its subparsers."""
+    for action in parser._actions:  # noqa: SLF001  # argparse has no public list of them
+        yield action
+        if isinstance(action, _SubParsersAction):
+            for child in action.choices.values():
+                yield from _actions(child)

@@ -13,26 +13,25 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from argparse import Namespace
 
-    from kvorum.cli.common.console import Console
+    from kvorum.cli.console import Console
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Exit code, as :class:`kvorum.cli.common.exit_codes.Exit` and `kvorum --help` list them.
+    """Exit code, as :class:`kvorum.cli.console.Exit` and `kvorum --help` list them.
 
     A command ended by Ctrl-C exits with INTERRUPTED, by another signal with 128 + its number.
     """
     try:
         return _reported(argv)
     except KeyboardInterrupt as interrupt:
-        from kvorum.cli.common.exit_codes import Exit
+        from kvorum.cli.console import Exit
 
         return getattr(interrupt, "code", Exit.INTERRUPTED)
 
 
 def _reported(argv: Sequence[str] | None) -> int:
     """The exit code; what no command expects is told here."""
-    from kvorum.cli.common.console import Unprintable, console_of_process, tell_unprintable
-    from kvorum.cli.common.exit_codes import Exit
+    from kvorum.cli.console import Exit, Unprintable, console_of_process, tell_unprintable
 
     console = console_of_process()
     try:
@@ -55,7 +54,7 @@ def _reported(argv: Sequence[str] | None) -> int:
 def _run(argv: Sequence[str] | None, console: "Console") -> int:
     """What it printed has left when it ends: afterwards nobody could tell that it failed."""
     from kvorum.cli.arguments import parse
-    from kvorum.cli.common.command_groups import load
+    from kvorum.cli.parsers.common import load
 
     try:
         arguments = parse(argv, os.environ)
@@ -69,7 +68,7 @@ def _run(argv: Sequence[str] | None, console: "Console") -> int:
 def run_version(_arguments: "Namespace", console: "Console") -> int:
     from importlib.metadata import PackageNotFoundError, version
 
-    from kvorum.cli.common.exit_codes import Exit
+    from kvorum.cli.console import Exit
 
     try:
         console.say(f"kvorum {version('kvorum')}")

@@ -11,8 +11,8 @@ import pytest
 from prometheus_client import CollectorRegistry
 
 from kvorum.cli.arguments import parse
-from kvorum.cli.common.command_groups import load
-from kvorum.cli.common.console import Console
+from kvorum.cli.console import Console
+from kvorum.cli.parsers.common import load
 from kvorum.errors import NoLeader
 from kvorum.rest.app import create_app
 from kvorum.rest.http.options import RestOptions

@@ -9,9 +9,8 @@ from typing import Any
 
 import pytest
 
-from kvorum.cli.health.cluster_check import Plan, check_cluster
-from kvorum.cli.health.cluster_view import ClusterSample, NodeSample
-from kvorum.cli.health.metrics import Metrics
+from kvorum.cli.check import Plan, check_cluster
+from kvorum.cli.cluster_view import ClusterSample, Metrics, NodeSample
 from kvorum.client import AsyncClient
 from tests.integration.app.one_node import OneNode
 from tests.support.command_line import kvorum

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.cli.selftest.trial import Trial
+from kvorum.cli.selftest import Trial
 from kvorum.client import AsyncClient
 from tests.integration.app.one_node import OneNode
 from tests.support.command_line import CommandLine, line_of

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.cli.users.parsers import AUTH
+from kvorum.cli.parsers.cluster import AUTH
 from tests.integration.app.one_node import OneNode
 from tests.support.certificates import Authority
 from tests.support.command_line import CommandLine, ended, line_of

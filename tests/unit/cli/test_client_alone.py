@@ -40,7 +40,7 @@ sys.meta_path.insert(0, Rest())
 """
 COMMANDS = """
 from kvorum.cli.arguments import parse
-from kvorum.cli.common.command_groups import load
+from kvorum.cli.parsers.common import load
 for line in sys.argv[1:]:
     load(parse(line.split(), {}).run)
 """

@@ -192,7 +192,7 @@ async def test_a_valid_certificate_is_not_replaced_by_one_that_is_not(
     context = found.context(0)
     authority.node(days=0)
     await found.look()
-    monkeypatch.setattr("kvorum.cli.certs.authority._BACKDATED", -timedelta(days=1))
+    monkeypatch.setattr("kvorum.cli.certs._BACKDATED", -timedelta(days=1))
     authority.node(days=2)
     await found.look()
     assert found.context(0) is context

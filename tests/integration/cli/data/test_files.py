@@ -14,7 +14,7 @@ from pathlib import Path
 import httpx
 import pytest
 
-from kvorum.cli.files.import_state import SUFFIX, Failure, ImportState, job_of, save_state
+from kvorum.cli.importing import SUFFIX, Failure, ImportState, job_of, save_state
 from tests.integration.app.one_node import OneNode
 from tests.support.command_line import CommandLine, ended
 from tests.support.ports import free_port

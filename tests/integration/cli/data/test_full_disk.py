@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from msgspec import Struct
 
-from kvorum.cli.files.import_state import SUFFIX
+from kvorum.cli.importing import SUFFIX
 from tests.support.command_line import TIMEOUT_S, CommandLine
 
 SMALL = """

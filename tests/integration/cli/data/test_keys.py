@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.cli.common.session import TIMEOUT_S
+from kvorum.cli.session import TIMEOUT_S
 from tests.integration.app.one_node import OneNode
 from tests.support.command_line import CommandLine
 

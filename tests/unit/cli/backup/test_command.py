@@ -20,7 +20,7 @@ def node(backup: bytes) -> Iterator[FakeNode]:
 @pytest.fixture
 def quick(monkeypatch: pytest.MonkeyPatch) -> None:
     """Nodes that lag are asked again at once."""
-    monkeypatch.setattr("kvorum.cli.backup.recent._REST_S", 0.01)
+    monkeypatch.setattr("kvorum.cli.backup._REST_S", 0.01)
 
 
 def test_it_is_kept_and_recorded(node: FakeNode, tmp_path: Path) -> None:

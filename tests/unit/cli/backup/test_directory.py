@@ -7,10 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.cli.backup.directory import Directory
-from kvorum.cli.backup.loaded_stream import LoadedStream
-from kvorum.cli.backup.names import Names
-from kvorum.cli.common.command_failed import CommandFailed
+from kvorum.cli.backup_location import Names
+from kvorum.cli.backup_targets import Directory, LoadedStream
+from kvorum.cli.errors import CommandFailed
 from kvorum.errors import SnapshotDamaged
 from kvorum.testing.memory_fs import MemoryFileSystem
 from tests.unit.storage.logs import flipped

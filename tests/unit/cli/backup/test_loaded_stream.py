@@ -5,7 +5,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from kvorum.cli.backup.loaded_stream import LoadedStream
+from kvorum.cli.backup_targets import LoadedStream
 from kvorum.errors import SnapshotDamaged
 from tests.unit.storage.logs import flipped
 

@@ -5,11 +5,10 @@ from typing import cast
 
 import pytest
 
-from kvorum.cli.backup.loaded_stream import LoadedStream
-from kvorum.cli.backup.object_place import ObjectPlace
-from kvorum.cli.common.command_failed import CommandFailed
-from kvorum.cli.object_store.bucket import Bucket, Reading
-from kvorum.cli.object_store.troubles import StoreTrouble
+from kvorum.cli.backup_s3 import ObjectPlace
+from kvorum.cli.backup_targets import LoadedStream
+from kvorum.cli.errors import CommandFailed
+from kvorum.cli.s3 import Bucket, Reading, StoreTrouble
 
 NAME = "kvorum-20261123T030000Z-r5.snapshot"
 

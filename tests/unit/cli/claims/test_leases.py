@@ -5,7 +5,7 @@ from collections.abc import Iterator
 import httpx
 import pytest
 
-from kvorum.cli.claims import leases
+from kvorum.cli import leases
 from kvorum.client import leasing
 from tests.support.command_line import CommandLine
 from tests.unit.cli.claims.conftest import Cluster

@@ -6,9 +6,8 @@ from collections.abc import Iterator
 import pytest
 
 from kvorum.cli.arguments import make_parser, parse
-from kvorum.cli.common.cluster_options import duration_s
-from kvorum.cli.common.command_groups import load
-from kvorum.cli.common.exit_codes import EXIT_CODES, Exit
+from kvorum.cli.console import EXIT_CODES, Exit
+from kvorum.cli.parsers.common import duration_s, load
 
 
 def leaves(parser: ArgumentParser) -> Iterator[ArgumentParser]:

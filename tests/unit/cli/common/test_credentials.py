@@ -8,10 +8,9 @@ import httpx
 import pytest
 
 from kvorum.addresses import OWNERS_SOCKET
+from kvorum.cli import auth, credentials
 from kvorum.cli.arguments import parse
-from kvorum.cli.common import credentials
-from kvorum.cli.common.credentials import Credentials, Logins, credentials_of
-from kvorum.cli.users import login
+from kvorum.cli.credentials import Credentials, Logins, credentials_of
 from kvorum.client import Client
 from tests.support.command_line import CommandLine
 
@@ -70,7 +69,7 @@ def test_the_file_of_a_user_is_not_sent_for_another_one(
     def client(endpoints: str, **options: object) -> Client:
         return Client(endpoints, transport=httpx.MockTransport(handler), **options)  # type: ignore[arg-type]
 
-    monkeypatch.setattr(login, "Client", client)
+    monkeypatch.setattr(auth, "Client", client)
     file = tmp_path / "root"
     file.write_text("roots")
     run = CommandLine(ENDPOINT)

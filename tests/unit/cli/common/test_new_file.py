@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.cli.common.new_file import (
+from kvorum.cli.new_file import (
     UNFINISHED,
     behind_links,
     cannot_write,

@@ -8,7 +8,7 @@ from types import FrameType
 
 import pytest
 
-from kvorum.cli.common.notice import Notice
+from kvorum.cli.output import Notice
 
 OVERLOOKED_S = 20.0
 

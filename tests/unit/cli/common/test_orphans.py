@@ -9,7 +9,7 @@ pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="only Linux has 
 
 _ENDING = """
 import os, signal, subprocess, sys
-from kvorum.cli.common import orphans
+from kvorum.cli import signals as orphans
 
 orphans.adopt()
 {setting}

@@ -8,12 +8,18 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kvorum.cli.common.client_failures import exit_of, report
-from kvorum.cli.common.command_failed import CommandFailed
-from kvorum.cli.common.console import Console
-from kvorum.cli.common.exit_codes import Exit
-from kvorum.cli.common.output import as_fields, columns, json_line, printable, shortened, value_text
-from kvorum.cli.files.progress import LINES_EVERY_S, _Lines
+from kvorum.cli.console import Console, Exit
+from kvorum.cli.errors import CommandFailed, exit_of, report
+from kvorum.cli.output import (
+    LINES_EVERY_S,
+    _Lines,
+    as_fields,
+    columns,
+    json_line,
+    printable,
+    shortened,
+    value_text,
+)
 from kvorum.client.errors import (
     ClientError,
     Compacted,

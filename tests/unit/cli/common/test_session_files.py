@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from kvorum.cli.arguments import parse
-from kvorum.cli.common.session import access_of
+from kvorum.cli.session import access_of
 
 
 def test_a_key_of_the_store_is_no_file(tmp_path: Path) -> None:

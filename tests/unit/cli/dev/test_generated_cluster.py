@@ -4,8 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.cli.dev.generated_cluster import made_up_files
-from kvorum.cli.dev.plan import plan_nodes
+from kvorum.cli.dev import made_up_files, plan_nodes
 from kvorum.errors import ConfigurationError
 from tests.support.command_line import CommandLine
 

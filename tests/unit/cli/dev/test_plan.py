@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from kvorum.addresses import rest_url
-from kvorum.cli.dev.plan import find_env_files, plan_nodes
+from kvorum.cli.dev import find_env_files, plan_nodes
 from tests.unit.cli.dev.conftest import Directory
 
 

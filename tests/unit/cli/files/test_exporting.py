@@ -5,8 +5,8 @@ import time
 import httpx
 import pytest
 
-from kvorum.cli.common import session
-from kvorum.cli.common.exit_codes import Exit
+from kvorum.cli import session
+from kvorum.cli.console import Exit
 from kvorum.client import Client
 from tests.support.command_line import CommandLine, Ran
 from tests.unit.client.scripted import ok, refusal

@@ -9,11 +9,17 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kvorum.cli.common.command_failed import CommandFailed
-from kvorum.cli.files.entries import Entry, Unreadable, Wrong
-from kvorum.cli.files.formats import format_of, read_entries
-from kvorum.cli.files.json_entries import Content, content_of
-from kvorum.cli.files.writing import lines_of
+from kvorum.cli.errors import CommandFailed
+from kvorum.cli.exporting import lines_of
+from kvorum.cli.file_formats import (
+    Content,
+    Entry,
+    Unreadable,
+    Wrong,
+    content_of,
+    format_of,
+    read_entries,
+)
 from kvorum.client.model import KeyValue
 
 
@@ -185,7 +191,7 @@ class TestLines:
         assert read(line, "jsonl") == [Entry(1, "a", b"1")]
 
     def test_a_line_without_an_end_is_bounded(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        monkeypatch.setattr("kvorum.cli.files.json_entries.LINE_CHARS_MAX", 100)
+        monkeypatch.setattr("kvorum.cli.file_formats.LINE_CHARS_MAX", 100)
         with pytest.raises(Unreadable, match="line 2: it is longer"):
             read('{"key": "b", "value": 2}\n' + "x" * 200, "jsonl")
         with pytest.raises(Unreadable, match="line 2: it is longer"):

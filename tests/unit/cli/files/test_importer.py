@@ -9,10 +9,19 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kvorum.cli.common.command_failed import CommandFailed
-from kvorum.cli.files.entries import Entry
-from kvorum.cli.files.import_state import Failure, ImportState, Job, load_state, save_state
-from kvorum.cli.files.importer import BATCH_BYTES_MAX, Batch, Importer, batches
+from kvorum.cli.errors import CommandFailed
+from kvorum.cli.file_formats import Entry
+from kvorum.cli.importing import (
+    BATCH_BYTES_MAX,
+    Batch,
+    Failure,
+    Importer,
+    ImportState,
+    Job,
+    batches,
+    load_state,
+    save_state,
+)
 from kvorum.client import Client
 from kvorum.client.errors import ClientError, Full, InvalidRequest, NotSignedIn, Unavailable
 from kvorum.client.txn import Put

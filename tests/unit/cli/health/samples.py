@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from kvorum.cli.health.cluster_view import ClusterSample, NodeSample, Process
+from kvorum.cli.cluster_view import ClusterSample, NodeSample, Process
 from kvorum.client.model import Member, Members
 
 PROCESS = Process("1.0", 3600.0)

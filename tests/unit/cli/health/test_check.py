@@ -7,20 +7,31 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.cli.common.output import json_block
-from kvorum.cli.health.check import cluster_fields, cluster_words, disk_words, exit_of
-from kvorum.cli.health.check_thresholds import DISK, LOOP, ROUND, Finding, Level, judged, overall
-from kvorum.cli.health.cluster_check import (
+from kvorum.cli.check import (
+    DISK,
+    LOOP,
     READS_LINEARIZABLE,
     READS_STALE,
+    ROUND,
     ClusterReport,
+    DiskReport,
+    Finding,
+    Latencies,
+    Level,
     NodeReport,
+    cluster_fields,
+    cluster_words,
+    disk_words,
+    exit_of,
+    file_system_of,
     findings_of,
+    judged,
+    measure_disk,
+    overall,
+    repeat,
 )
-from kvorum.cli.health.disk import DiskReport, file_system_of, measure_disk
-from kvorum.cli.health.latencies import Latencies
-from kvorum.cli.health.load import repeat
-from kvorum.cli.health.metrics import FSYNC, Histogram, parse_metrics
+from kvorum.cli.cluster_view import FSYNC, Histogram, parse_metrics
+from kvorum.cli.output import json_block
 from kvorum.client.errors import Full
 from kvorum.client.request import Answer
 from kvorum.testing.memory_fs import MemoryFileSystem

@@ -5,9 +5,9 @@ from typing import Any
 import msgspec
 import pytest
 
-from kvorum.cli.health.cluster_view import ClusterSample, each_once, told_by
-from kvorum.cli.health.status_call import ClusterStatus, status_call
-from kvorum.cli.health.table import Picture, plain
+from kvorum.cli.cluster_view import ClusterSample, each_once, told_by
+from kvorum.cli.members import ClusterStatus, status_call
+from kvorum.cli.status import Picture, plain
 from kvorum.client.request import Answer
 from kvorum.client.retry import error_of
 from kvorum.health_issues import Health, Kind

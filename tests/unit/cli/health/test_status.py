@@ -5,15 +5,12 @@ import io
 import pytest
 from rich.console import Console as RichConsole
 
+from kvorum.cli import status
 from kvorum.cli.arguments import parse
-from kvorum.cli.common.command_groups import load
-from kvorum.cli.common.console import Console
-from kvorum.cli.common.exit_codes import Exit
-from kvorum.cli.health import status
-from kvorum.cli.health.cluster_view import ClusterSample, Process
-from kvorum.cli.health.status import exit_of
-from kvorum.cli.health.status_advice import margin, rows_of
-from kvorum.cli.health.table import Picture, fields, plain, rich_picture
+from kvorum.cli.cluster_view import ClusterSample, Process
+from kvorum.cli.console import Console, Exit
+from kvorum.cli.parsers.common import load
+from kvorum.cli.status import Picture, exit_of, fields, margin, plain, rich_picture, rows_of
 from kvorum.client.model import Member
 from kvorum.health_issues import Health, Kind
 from tests.support.command_line import Terminal

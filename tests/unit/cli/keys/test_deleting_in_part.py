@@ -7,11 +7,10 @@ from collections.abc import Iterator
 import httpx
 import pytest
 
+from kvorum.cli import session
 from kvorum.cli.arguments import parse
-from kvorum.cli.common import session
-from kvorum.cli.common.console import Console
-from kvorum.cli.common.exit_codes import Exit
-from kvorum.cli.keys.put_del_cas import run_del
+from kvorum.cli.console import Console, Exit
+from kvorum.cli.keys import run_del
 from kvorum.client import Client
 from tests.support.command_line import CommandLine
 from tests.unit.client.scripted import Handler, ok, refusal, written

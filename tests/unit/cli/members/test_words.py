@@ -4,8 +4,8 @@ from argparse import ArgumentTypeError
 
 import pytest
 
-from kvorum.cli.common.cluster_options import endpoints
-from kvorum.cli.members.words import after_adding, member_table, voters_of
+from kvorum.cli.members import after_adding, member_table, voters_of
+from kvorum.cli.parsers.common import endpoints
 from kvorum.client.model import Member, Members
 
 

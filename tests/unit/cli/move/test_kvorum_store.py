@@ -3,7 +3,7 @@
 import httpx
 import pytest
 
-from kvorum.cli.move.kvorum_store import KvorumStore
+from kvorum.cli.migration import KvorumStore
 from kvorum.client.errors import NotSignedIn
 from kvorum.etcd.remote.model import Entry, Mark, RefusedWrite
 from tests.unit.client.scripted import make_client, refusal

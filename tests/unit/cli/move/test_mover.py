@@ -6,7 +6,7 @@ from contextlib import asynccontextmanager, nullcontext
 
 import pytest
 
-from kvorum.cli.move.mover import Mover, Telling
+from kvorum.cli.migrator import Mover, Telling
 from kvorum.etcd.remote.model import (
     Entry,
     Mark,

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.cli.common.console import Console
-from kvorum.cli.node.recover import recover
+from kvorum.cli.console import Console
+from kvorum.cli.recovery import recover
 from kvorum.storage.directory.data_directory import DataDirectory
 from kvorum.storage.directory.identity import Identity, read_identity
 from kvorum.storage.files.file_system import write_file

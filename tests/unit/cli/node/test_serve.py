@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.cli.node.serve import name_of_host, serve
+from kvorum.cli.node_setup import name_of_host, serve
 from kvorum.errors import ConfigurationError, StartError
 from kvorum.settings import Settings
 from kvorum.storage.directory.identity import Identity, write_identity

@@ -11,9 +11,8 @@ from typing import Any
 import pytest
 from msgspec import Struct
 
-from kvorum.cli.common.console import Console
-from kvorum.cli.node.log_words import command_fields, command_line, entry_fields, entry_lines
-from kvorum.cli.node.wal_dump import dump
+from kvorum.cli.console import Console
+from kvorum.cli.wal_dump import command_fields, command_line, dump, entry_fields, entry_lines
 from kvorum.mvcc.command import (
     Compare,
     CompareAndSet,

@@ -4,10 +4,9 @@ import sys
 
 import pytest
 
-from kvorum.cli.common.command_failed import CommandFailed
-from kvorum.cli.object_store.access import Keys, access_of
-from kvorum.cli.object_store.location import S3Location, parse_location
-from kvorum.cli.object_store.opening import open_bucket
+from kvorum.cli.backup_location import Keys, S3Location, access_of, parse_location
+from kvorum.cli.errors import CommandFailed
+from kvorum.cli.snapshot import open_bucket
 
 KEYS = {"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "secret"}
 
@@ -76,8 +75,7 @@ def test_nothing_prints_the_keys() -> None:
 
 
 def test_without_the_library_the_way_to_it_is_told(monkeypatch: pytest.MonkeyPatch) -> None:
-    for module in ("bucket", "credentials", "troubles"):
-        monkeypatch.delitem(sys.modules, f"kvorum.cli.object_store.{module}", raising=False)
+    monkeypatch.delitem(sys.modules, "kvorum.cli.s3", raising=False)
     monkeypatch.setitem(sys.modules, "minio", None)
     with pytest.raises(CommandFailed) as caught:
         open_bucket(S3Location("bucket"), KEYS)

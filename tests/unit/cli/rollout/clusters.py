@@ -1,7 +1,6 @@
 """Clusters as their leader sees them, in a few words."""
 
-from kvorum.cli.rollout.ordinals import Ordinals
-from kvorum.cli.rollout.view import View
+from kvorum.cli.rollout_plan import Ordinals, View
 from kvorum.client.model import Member, Members
 
 PATTERN = "kv-{}.kv-headless.db.svc.cluster.local:8001"

@@ -11,14 +11,10 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from kvorum.cli.common.command_failed import CommandFailed
-from kvorum.cli.common.console import Console
-from kvorum.cli.common.exit_codes import Exit
-from kvorum.cli.rollout.carrying import Limits, Plan, Rollout
-from kvorum.cli.rollout.leader_view import LeaderView
-from kvorum.cli.rollout.planning import Step, next_after, next_before
-from kvorum.cli.rollout.progress_lines import ProgressLines
-from kvorum.cli.rollout.view import View
+from kvorum.cli.console import Console, Exit
+from kvorum.cli.errors import CommandFailed
+from kvorum.cli.rollout import LeaderView, Limits, Plan, ProgressLines, Rollout
+from kvorum.cli.rollout_plan import Step, View, next_after, next_before
 from kvorum.client.model import Members
 from kvorum.client.request import Answer, Call
 from tests.unit.cli.rollout.clusters import (

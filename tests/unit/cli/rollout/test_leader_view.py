@@ -3,11 +3,11 @@
 import httpx
 import pytest
 
-from kvorum.cli.common.command_failed import CommandFailed
-from kvorum.cli.common.exit_codes import Exit
-from kvorum.cli.common.session import Access
-from kvorum.cli.members import asking
-from kvorum.cli.rollout.leader_view import LeaderView
+from kvorum.cli import members
+from kvorum.cli.console import Exit
+from kvorum.cli.errors import CommandFailed
+from kvorum.cli.rollout import LeaderView
+from kvorum.cli.session import Access
 from kvorum.client import Client
 from tests.unit.cli.health.test_cluster_view import documented
 
@@ -37,7 +37,7 @@ def test_by_the_socket_only_the_leader_can_be_asked(
     def client(endpoints: str, **options: object) -> Client:
         return Client(endpoints, transport=httpx.MockTransport(handler), **options)  # type: ignore[arg-type]
 
-    monkeypatch.setattr(asking, "Client", client)
+    monkeypatch.setattr(members, "Client", client)
     view = LeaderView(["http://localhost:8081"], 8081, Access(socket_file="kvorum.sock"))
     if leads:
         assert view.look().is_leader
@@ -67,7 +67,7 @@ def test_members_say_themselves_what_is_wrong(
     def client(endpoints: str, **options: object) -> Client:
         return Client(endpoints, transport=httpx.MockTransport(handler), **options)  # type: ignore[arg-type]
 
-    monkeypatch.setattr(asking, "Client", client)
+    monkeypatch.setattr(members, "Client", client)
     told = LeaderView(["http://localhost:8081"], 8081, Access()).troubles()
     assert told == (
         {

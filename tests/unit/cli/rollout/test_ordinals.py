@@ -2,7 +2,7 @@
 
 import pytest
 
-from kvorum.cli.rollout.ordinals import Ordinals, pod_of, short_name
+from kvorum.cli.rollout_plan import Ordinals, pod_of, short_name
 from tests.unit.cli.rollout.clusters import ORDINALS, PATTERN
 
 

@@ -3,21 +3,21 @@
 import pytest
 from msgspec.structs import replace
 
-from kvorum.cli.rollout.ordinals import Ordinals
-from kvorum.cli.rollout.planning import (
+from kvorum.cli.rollout_plan import (
     AddMember,
     Finished,
     Lead,
     LetVote,
+    Ordinals,
     Refuse,
     RemoveMember,
     Step,
+    View,
     Wait,
     next_after,
     next_before,
     next_of_readers,
 )
-from kvorum.cli.rollout.view import View
 from kvorum.client.model import Member
 from kvorum.raft.membership import (
     NOBODY,

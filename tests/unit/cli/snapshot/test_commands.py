@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from kvorum.cli.arguments import parse
-from kvorum.cli.common.new_file import UNFINISHED
-from kvorum.cli.snapshot.saving import save
+from kvorum.cli.new_file import UNFINISHED
+from kvorum.cli.snapshot import save
 from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.user_changes import Mode, SetMode

@@ -1,0 +1,208 @@
+"""`kvorum backup`: download, load, keep, read back, record, and remove what is too old."""
+
+import os
+from argparse import Namespace
+from collections.abc import Collection, Iterator
+from contextlib import contextmanager
+from datetime import UTC, datetime
+from pathlib import Path
+
+from msgspec import Struct
+from msgspec.structs import asdict
+
+from kvorum.cli.backup_location import Names, S3Location
+from kvorum.cli.backup_targets import Content, Directory, LoadedStream, Place
+from kvorum.cli.console import Console, Exit
+from kvorum.cli.errors import CommandFailed, failed, wrong_usage
+from kvorum.cli.output import json_block, made_by_node, progress
+from kvorum.cli.session import asks
+from kvorum.cli.signals import ending_in_order
+from kvorum.cli.snapshot import open_bucket
+from kvorum.client import Client
+from kvorum.client.calls import Range
+from kvorum.client.errors import ClientError
+from kvorum.client.model import Json
+from kvorum.client.sync.backup import Backup
+from kvorum.errors import SnapshotDamaged
+from kvorum.sizes import size_text
+from kvorum.storage.files.file_system import OsFileSystem
+
+# --- recent:
+# A download of a backup that holds everything the cluster had acknowledged when it was asked for.
+#
+# Any node may make it. One that lags would hand out the past, so the present revision is read
+# first, linearizably (thesis §6.4), and a backup below it is not taken.
+
+_TRIES = 4
+_REST_S = 1.0
+"""For a node that lagged, before it is asked again."""
+
+
+@contextmanager
+def recent_backup(client: Client, timeout_s: float | None) -> Iterator[Backup]:
+    """Opened. Raises ClientError, and CommandFailed if every node that was asked lags."""
+    present = client.run(Range(prefix="_backups/", keys_only=True).page("", 1)).revision
+    revision, endpoint = 0, ""
+    for _ in range(_TRIES):
+        with client.cluster.snapshot(timeout_s=timeout_s) as backup:
+            revision, endpoint = backup.head.revision, backup.head.endpoint
+            if revision >= present:
+                yield backup
+                return
+        client.router.failed(endpoint, client.clock(), _REST_S)
+    raise CommandFailed(
+        Exit.UNAVAILABLE,
+        f"{endpoint} offers a backup of revision {revision}, but the cluster was at {present} "
+        "when the backup began: the node lags behind (see `kvorum status`). `kvorum snapshot save` "
+        "accepts such a backup",
+    )
+
+
+# --- taking
+
+RECORD_KEY = "_backups/last"
+"""What the nodes' metrics read: when, up to which revision, how large, under which name."""
+
+
+class Report(Struct, rename="camel"):
+    """What was done, for programs. ``warnings`` say what of it failed; the backup did not."""
+
+    name: str
+    location: str
+    time: str
+    size_bytes: int
+    sha256: str
+    cluster_id: str
+    index: int
+    revision: int
+    keys: int
+    leases: int
+    read_back: bool
+    recorded: bool = False
+    removed: list[str] = []
+    kept: int | None = None
+    warnings: list[str] = []
+
+    def warn(self, text: str) -> None:
+        self.warnings.append(f"the backup is good, but {text}")
+
+
+@asks
+def run_backup(client: Client, arguments: Namespace, console: Console) -> int:
+    began = datetime.now(UTC).replace(microsecond=0)
+    names = Names(arguments.prefix)
+    place = _place(arguments, names, began)
+    with ending_in_order():
+        place.refuse_early(names, needs_names=arguments.keep is not None)
+        earlier = frozenset(() if arguments.keep is None else place.names(names))
+        download = recent_backup(client, arguments.timeout)
+        with made_by_node(console, download) as backup:
+            name, content = _keep(backup, place, names, began, console)
+        report = Report(
+            name=name,
+            location=place.shown(name),
+            time=began.isoformat(),
+            **asdict(content),
+            read_back=arguments.read_back,
+        )
+        if place.doubt:
+            report.warn(place.doubt)
+        _record(client, began, report)
+        if arguments.keep is not None:
+            _remove_surplus(place, names, arguments.keep, earlier, report)
+    for warning in report.warnings:
+        console.warn(f"kvorum: {warning}")
+    proof = "read back" if report.read_back else "not read back"
+    kept = (
+        f"{report.location}: {size_text(report.size_bytes)}, {report.keys} keys at revision "
+        f"{report.revision} of cluster {report.cluster_id}; loaded, kept, {proof}"
+    )
+    console.answer(
+        arguments.output,
+        json=json_block(report),
+        raw=report.location,
+        text="\n".join([kept, *(f"removed {name}" for name in report.removed)]),
+    )
+    return Exit.DONE
+
+
+def _place(arguments: Namespace, names: Names, began: datetime) -> Place:
+    where: Path | S3Location = arguments.destination
+    if isinstance(where, S3Location):
+        bucket = open_bucket(where, os.environ)
+        from kvorum.cli.backup_s3 import ObjectPlace  # noqa: PLC0415  # needs the extra
+
+        return ObjectPlace(bucket, reads_back=arguments.read_back)
+    if not arguments.read_back:
+        raise wrong_usage(
+            "--no-read-back is only for s3://: backups in a directory are always read back"
+        )
+    return Directory(OsFileSystem(), where, names.unfinished(began))
+
+
+def _keep(
+    backup: Backup, place: Place, names: Names, began: datetime, console: Console
+) -> tuple[str, Content]:
+    head = backup.head
+    if head.size_bytes is None:
+        raise failed(
+            f"{head.endpoint} does not send the length of the backup: use the address of a node, "
+            "not of a proxy that removes Content-Length"
+        )
+    size_bytes = head.size_bytes
+    try:
+        with (
+            progress(console, "backing up and reading back", 2 * size_bytes) as tell,
+            LoadedStream(head.name or "the backup", backup, size_bytes, tell) as stream,
+        ):
+            name = names.finished(began, stream.revision)
+            return name, place.keep(stream, name, lambda done: tell(size_bytes + done))
+    except SnapshotDamaged as damage:
+        raise failed(f"the backup from {head.endpoint} is damaged: {damage}") from damage
+
+
+# --- after the backup: a failure here is a warning ---------------------------------------------
+
+
+def _record(client: Client, began: datetime, report: Report) -> None:
+    """The time is that of the beginning: nothing newer is certain to be in it."""
+    record: Json = {
+        "time": int(began.timestamp()),
+        "revision": report.revision,
+        "bytes": report.size_bytes,
+        "name": report.name,
+    }
+    try:
+        client.put(RECORD_KEY, record)
+        report.recorded = True
+    except ClientError as error:
+        report.warn(f"{RECORD_KEY}, which the metrics read, could not be written: {error}")
+
+
+def _remove_surplus(
+    place: Place, names: Names, keep: int, earlier: Collection[str], report: Report
+) -> None:
+    """Only what was there before this one was begun, ``earlier``, may go.
+
+    Of two that are made at a time and keep one each, both would go otherwise.
+    """
+    try:
+        found = place.names(names)
+    except CommandFailed as failure:
+        report.warn(f"older ones were not removed: {failure}")
+        return
+    old = [name for name in found if name in earlier]
+    if fall := names.fall(old, report.name):
+        before, lower = fall
+        report.warn(
+            f"{lower} has a lower revision than the one before it, {before}: they are of two "
+            "clusters, or overlapped, or a clock was wrong. These two and all older ones stay. "
+            "Give each cluster its own --prefix, or remove by hand what nobody needs"
+        )
+    for name in names.surplus(old, report.name, keep):
+        try:
+            place.remove(name)
+            report.removed.append(name)
+        except CommandFailed as failure:
+            report.warn(f"an older one was not removed: {failure}")
+    report.kept = names.count(found) - len(report.removed)

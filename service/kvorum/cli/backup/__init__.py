@@ -1,1 +1,0 @@
-"""`kvorum backup`: taken on a schedule, verified, and the oldest removed."""

@@ -1,0 +1,271 @@
+"""`kvorum certs`: the files."""
+
+import os
+import re
+import secrets
+import socket
+import stat
+from argparse import Namespace
+from collections.abc import Sequence
+from contextlib import suppress
+from datetime import UTC, datetime, timedelta
+from ipaddress import ip_address
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes
+from cryptography.hazmat.primitives.asymmetric.ec import (
+    SECP256R1,
+    EllipticCurvePrivateKey,
+    generate_private_key,
+)
+from cryptography.hazmat.primitives.serialization import (
+    Encoding,
+    NoEncryption,
+    PrivateFormat,
+    load_pem_private_key,
+)
+from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
+
+from kvorum.cli.console import Console, Exit
+from kvorum.cli.errors import CommandFailed, failed, tell_failure, wrong_usage
+from kvorum.cli.output import printable
+
+# --- authority:
+# Certificates that an authority of one's own signs; nothing here touches files.
+
+_AUTHORITY_DAYS: Final = 3650
+_BACKDATED: Final = timedelta(hours=1)
+"""Clocks differ."""
+
+Extension = tuple[x509.ExtensionType, bool]
+"""And whether it is critical."""
+
+
+class Pair(NamedTuple):
+    """A certificate and its private key."""
+
+    certificate: x509.Certificate
+    key: EllipticCurvePrivateKey
+
+    @property
+    def certificate_pem(self) -> bytes:
+        return self.certificate.public_bytes(Encoding.PEM)
+
+    @property
+    def key_pem(self) -> bytes:
+        return self.key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
+
+
+def read_pair(certificate_pem: bytes, key_pem: bytes) -> Pair:
+    """Raises ValueError, TypeError too, for what no authority of :func:`new_authority` is."""
+    key = load_pem_private_key(key_pem, None)
+    certificate = x509.load_pem_x509_certificate(certificate_pem)
+    if not isinstance(key, EllipticCurvePrivateKey) or certificate.public_key() != key.public_key():
+        raise ValueError("the key does not belong to the certificate")
+    return Pair(certificate, key)
+
+
+def new_authority(name: str) -> Pair:
+    """It signs itself, and no authorities."""
+    key = generate_private_key(SECP256R1())
+    subject = _name(name)
+    extensions = [
+        (x509.BasicConstraints(ca=True, path_length=0), True),
+        (_key_usage(signs_others=True), True),
+    ]
+    return Pair(_signed(subject, key, (subject, key), _AUTHORITY_DAYS, extensions), key)
+
+
+def for_node(authority: Pair, hosts: Sequence[str], days: int) -> Pair:
+    """For clients that reach a node under these names and addresses, and for other nodes."""
+    names = x509.SubjectAlternativeName([_host(host) for host in hosts])
+    usage = [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
+    return _issue(authority, "kvorum node", days, [(names, False), _extended(usage)])
+
+
+def for_user(authority: Pair, user: str, days: int) -> Pair:
+    """Its common name is the user."""
+    return _issue(authority, user, days, [_extended([ExtendedKeyUsageOID.CLIENT_AUTH])])
+
+
+def _issue(authority: Pair, name: str, days: int, extensions: Sequence[Extension]) -> Pair:
+    key = generate_private_key(SECP256R1())
+    constraints = [
+        (x509.BasicConstraints(ca=False, path_length=None), True),
+        (_key_usage(signs_others=False), True),
+    ]
+    issuer = authority.certificate.subject, authority.key
+    every = [*constraints, *extensions]
+    return Pair(_signed(_name(name), key, issuer, days, every), key)
+
+
+def _signed(
+    subject: x509.Name,
+    key: EllipticCurvePrivateKey,
+    issuer: tuple[x509.Name, EllipticCurvePrivateKey],
+    days: int,
+    extensions: Sequence[Extension],
+) -> x509.Certificate:
+    now = datetime.now(UTC)
+    public = key.public_key()
+    name, signer = issuer
+    builder = (
+        x509.CertificateBuilder(name, subject, public, x509.random_serial_number())
+        .not_valid_before(now - _BACKDATED)
+        .not_valid_after(now + timedelta(days=days))
+        .add_extension(x509.SubjectKeyIdentifier.from_public_key(public), critical=False)
+        .add_extension(
+            x509.AuthorityKeyIdentifier.from_issuer_public_key(signer.public_key()), critical=False
+        )
+    )
+    for extension, is_critical in extensions:
+        builder = builder.add_extension(extension, critical=is_critical)
+    return builder.sign(signer, hashes.SHA256())
+
+
+def _name(text: str) -> x509.Name:
+    return x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, text)])
+
+
+def _host(text: str) -> x509.GeneralName:
+    try:
+        return x509.IPAddress(ip_address(text))
+    except ValueError:
+        return x509.DNSName(text)
+
+
+def _extended(usage: Sequence[x509.ObjectIdentifier]) -> Extension:
+    return x509.ExtendedKeyUsage(usage), False
+
+
+def _key_usage(*, signs_others: bool) -> x509.KeyUsage:
+    return x509.KeyUsage(
+        digital_signature=not signs_others,
+        content_commitment=False,
+        key_encipherment=False,
+        data_encipherment=False,
+        key_agreement=False,
+        key_cert_sign=signs_others,
+        crl_sign=signs_others,
+        encipher_only=False,
+        decipher_only=False,
+    )
+
+
+# --- making
+
+LOCAL: Final = ("localhost", "127.0.0.1", "::1")
+NODES, USERS, NODE = "ca", "users-ca", "tls"
+"""Names of the files."""
+_USER: Final = re.compile(r"[^/\0]{1,60}")
+_HOST: Final = re.compile(r"(\*\.)?[A-Za-z0-9_-]+(\.[A-Za-z0-9_-]+)*|[0-9a-fA-F:.]+")
+_PUBLIC, _SECRET = 0o644, 0o600
+
+
+def run_certs(arguments: Namespace, console: Console) -> int:
+    directory: Path = Path(arguments.directory)
+    try:
+        if arguments.user and arguments.host:
+            raise wrong_usage("certificates of users have no --host")
+        if arguments.user:
+            made = _make_users(directory, arguments.user, arguments.days)
+        else:
+            made = [make_node(directory, _split(arguments.host), arguments.days)]
+    except OSError as error:
+        what = f"{error.filename or directory} cannot be written: {error.strerror}"
+        return tell_failure(failed(what), console, as_json=False)
+    except CommandFailed as error:
+        return tell_failure(error, console, as_json=False)
+    for line in made:
+        console.say(line)
+    return Exit.DONE
+
+
+def make_node(directory: Path, hosts: Sequence[str], days: int) -> str:
+    """Its own authority if there is none yet; what was made. Raises OSError, CommandFailed."""
+    authority = _authority(directory, NODES, "kvorum authority")
+    names = tuple(hosts) or _former_hosts(directory) or _own_hosts()
+    certificate = _write(directory, NODE, for_node(authority, names, days))
+    return f"{printable(str(certificate))}: for {', '.join(names)}, {days} days"
+
+
+def _make_users(directory: Path, users: Sequence[str], days: int) -> list[str]:
+    for user in users:
+        if not _USER.fullmatch(user) or user in (NODES, USERS, NODE, ".", ".."):
+            raise wrong_usage(f"{user!r} cannot be the name of a certificate's file")
+    authority = _authority(directory, USERS, "kvorum users")
+    made = [(user, _write(directory, user, for_user(authority, user, days))) for user in users]
+    return [f"{printable(str(path))}: for the user {printable(user)}" for user, path in made]
+
+
+def _split(texts: Sequence[str]) -> list[str]:
+    hosts = [part.strip() for text in texts for part in text.split(",") if part.strip()]
+    for host in hosts:
+        if not _HOST.fullmatch(host):
+            raise wrong_usage(f"{host!r} is no host: names and IP addresses are, without a port")
+    return hosts
+
+
+def _own_hosts() -> tuple[str, ...]:
+    return tuple(dict.fromkeys((*LOCAL, socket.gethostname().lower())))
+
+
+def _former_hosts(directory: Path) -> tuple[str, ...]:
+    """Those of the certificate that is to be renewed; none if there is none."""
+    try:
+        former = x509.load_pem_x509_certificate((directory / f"{NODE}.crt").read_bytes())
+        names = former.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+    except (FileNotFoundError, ValueError, x509.ExtensionNotFound):
+        return ()
+    return tuple(str(name.value) for name in names)
+
+
+def _authority(directory: Path, name: str, title: str) -> Pair:
+    certificate, key = directory / f"{name}.crt", directory / f"{name}.key"
+    if not certificate.exists() and not key.exists():
+        authority = new_authority(title)
+        _write(directory, name, authority)
+        return authority
+    try:
+        return read_pair(certificate.read_bytes(), key.read_bytes())
+    except FileNotFoundError as error:
+        what = f"{error.filename} is missing, so the authority there cannot sign"
+        raise failed(what, hint="Name another directory, or remove its other file.") from error
+    except (ValueError, TypeError) as error:
+        what = f"{certificate} and {key} are no authority of this command"
+        raise failed(what, hint="Name another directory, or restore both files.") from error
+
+
+def _write(directory: Path, name: str, pair: Pair) -> Path:
+    """The certificate's file; its key is beside it."""
+    directory.mkdir(parents=True, exist_ok=True)
+    certificate, key = directory / f"{name}.crt", directory / f"{name}.key"
+    _replace(key, pair.key_pem, _SECRET)
+    _replace(certificate, pair.certificate_pem, _PUBLIC)
+    return certificate
+
+
+def _replace(path: Path, content: bytes, mode: int) -> None:
+    """Whoever reads it finds the old file or the new one, and a key was never readable to all.
+
+    Whoever could read the former file can read the new one: root may renew what nodes own.
+    """
+    unfinished = path.with_name(f".{path.name}.{secrets.token_hex(4)}")
+    try:
+        with os.fdopen(
+            os.open(unfinished, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode), "wb"
+        ) as file:
+            with suppress(FileNotFoundError, PermissionError):
+                former = path.stat()
+                os.fchown(file.fileno(), former.st_uid, former.st_gid)
+                os.fchmod(file.fileno(), stat.S_IMODE(former.st_mode) & (mode | stat.S_IRGRP))
+            file.write(content)
+            file.flush()
+            os.fsync(file.fileno())
+        unfinished.replace(path)
+    except BaseException:
+        with suppress(OSError):  # the first error says more
+            unfinished.unlink()
+        raise

@@ -1,0 +1,646 @@
+"""`kvorum check`: measurements, and in words whether they are good enough."""
+
+import asyncio
+from argparse import Namespace
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from enum import StrEnum
+from functools import partial
+from math import ceil
+from pathlib import Path
+from secrets import token_bytes, token_hex
+from time import perf_counter, process_time
+
+from msgspec import Struct
+
+from kvorum.cli.cluster_view import (
+    FSYNC,
+    LOOP_LAG,
+    ClusterSample,
+    Histogram,
+    NodeSample,
+    take_sample,
+)
+from kvorum.cli.console import Console, Exit
+from kvorum.cli.errors import failed, wrong_usage
+from kvorum.cli.output import columns, json_block, printable
+from kvorum.cli.session import access_of, reports_errors, timeout_of
+from kvorum.cli.signals import ending_in_order
+from kvorum.client import AsyncClient, Client
+from kvorum.client.errors import ClientError
+from kvorum.sizes import milliseconds_text
+from kvorum.storage.files.file_system import File, FileSystem, OsFileSystem
+from kvorum.storage.log.record import HEADER_BYTES
+from kvorum.storage.log.segment import RECORDS_OFFSET, SEGMENT_BYTES
+
+# --- check_thresholds:
+# What measurements mean: thresholds, and sentences.
+#
+# The thresholds go with the timing of the examples: BROADCAST_TIME_MS 100, election timeouts from
+# 500 ms. A leader that is held up for that long loses its leadership.
+
+
+class Level(StrEnum):
+    """``slow`` works, but everybody waits for it; ``unfit`` ends in elections or lost data."""
+
+    FIT = "fit"
+    SLOW = "slow"
+    UNFIT = "unfit"
+
+
+class Threshold(Struct, frozen=True):
+    """Up to ``fit_s`` it is fit, up to ``slow_s`` slow; what follows from either, in words."""
+
+    what: str
+    fit_s: float
+    slow_s: float
+    if_slow: str
+    if_unfit: str
+
+    def level(self, seconds: float) -> Level:
+        if seconds <= self.fit_s:
+            return Level.FIT
+        return Level.SLOW if seconds <= self.slow_s else Level.UNFIT
+
+
+DISK = Threshold(
+    "sync of the log, p99",
+    0.010,
+    0.100,
+    "every write waits for it",
+    "give the data directory a disk of its own, an SSD if possible",
+)
+ROUND = Threshold(
+    "round to a majority, median",
+    0.010,
+    0.100,
+    "every write and every linearizable read waits for it",
+    "bring the nodes nearer, or raise BROADCAST_TIME_MS and the election timeouts of all nodes",
+)
+LOOP = Threshold(
+    "event loop held up, p99",
+    0.050,
+    0.250,
+    "requests wait for the processor",
+    "the node needs a processor of its own",
+)
+THRESHOLDS = (DISK, ROUND, LOOP)
+
+TOO_QUICK_S = 0.000_020
+"""No medium is that quick: a median below it is that of a cache."""
+
+
+class Finding(Struct, frozen=True):
+    """One sentence; ``subject`` is a node, a directory or the cluster."""
+
+    level: Level
+    subject: str
+    text: str
+
+
+def judged(threshold: Threshold, subject: str, seconds: float) -> Finding:
+    """With the threshold that it was held against."""
+    level = threshold.level(seconds)
+    told = "beyond all measure" if seconds == float("inf") else milliseconds_text(seconds)
+    limit = f"(fit up to {milliseconds_text(threshold.fit_s)})"
+    if level is Level.SLOW:
+        limit += f": {threshold.if_slow}"
+    elif level is Level.UNFIT:
+        limit = f"(unfit above {milliseconds_text(threshold.slow_s)}): {threshold.if_unfit}"
+    return Finding(level, subject, f"{threshold.what} {told} {limit}")
+
+
+def overall(findings: Sequence[Finding]) -> Level:
+    """The worst."""
+    levels = {finding.level for finding in findings}
+    return next((each for each in (Level.UNFIT, Level.SLOW) if each in levels), Level.FIT)
+
+
+# --- latencies:
+# How long each of many operations took, and what that amounts to.
+
+
+class Latencies(Struct, frozen=True):
+    """``samples_s`` in ascending order, taken within ``seconds``; ``failed`` are not among them."""
+
+    samples_s: tuple[float, ...]
+    seconds: float
+    failed: int = 0
+    failure: str = ""
+
+    @classmethod
+    def of(
+        cls, samples_s: Sequence[float], seconds: float, failed: int = 0, failure: str = ""
+    ) -> "Latencies":
+        return cls(tuple(sorted(samples_s)), seconds, failed, failure)
+
+    @property
+    def count(self) -> int:
+        return len(self.samples_s)
+
+    @property
+    def rate(self) -> float:
+        """A second."""
+        return self.count / self.seconds if self.seconds else 0.0
+
+    def quantile(self, q: float) -> float:
+        """Seconds; the smallest sample that ``q`` of all do not exceed. 0 without any."""
+        if not self.samples_s:
+            return 0.0
+        return self.samples_s[max(0, ceil(q * self.count) - 1)]
+
+    def fields(self) -> dict[str, object]:
+        """For programs; milliseconds."""
+        named = {"p50Ms": 0.5, "p90Ms": 0.9, "p99Ms": 0.99, "p999Ms": 0.999, "maxMs": 1.0}
+        quantiles = {name: round(self.quantile(q) * 1000, 3) for name, q in named.items()}
+        told: dict[str, object] = {"count": self.count, "perSecond": round(self.rate, 1)}
+        return {**told, **quantiles, "failed": self.failed}
+
+
+# --- load:
+# Load on a cluster for some seconds, and how long it took to serve each request.
+#
+# Everything it writes hangs on one lease: should the check itself be killed, that ends, and the
+# keys with it.
+
+_PREFIX = "_check"
+_CHANGES_MAX = 1000
+
+Operation = Callable[[int], Awaitable[object]]
+"""Of the n-th of those who work at once."""
+
+
+async def repeat(operation: Operation, at_once: int, seconds: float) -> Latencies:
+    """As often as it can be done by so many at once, from one failure to the next attempt too."""
+    samples: list[float] = []
+    failed, failure = 0, ""
+    start = perf_counter()
+
+    async def work(number: int) -> None:
+        nonlocal failed, failure
+        while (begun := perf_counter()) - start < seconds:
+            try:
+                await operation(number)
+            except ClientError as error:
+                failed, failure = failed + 1, failure or str(error)
+            else:
+                samples.append(perf_counter() - begun)
+
+    await asyncio.gather(*map(work, range(at_once)))
+    return Latencies.of(samples, perf_counter() - start, failed, failure)
+
+
+class Scratch:
+    """Keys of one check, and its lease."""
+
+    def __init__(self, client: AsyncClient, value_bytes: int) -> None:
+        self._client = client
+        self._lease = ""
+        self._prefix = f"{_PREFIX}/{token_hex(8)}"
+        self._value = token_hex(value_bytes // 2 + 1)[:value_bytes]
+
+    async def begin(self, lifetime_s: float) -> None:
+        lease = await self._client.leases.grant(lifetime_s)
+        self._lease = lease.id
+        await self.put(0)
+
+    async def end(self) -> None:
+        """The keys go with the lease."""
+        if self._lease:
+            await self._client.leases.revoke(self._lease)
+
+    def key(self, number: int) -> str:
+        return f"{self._prefix}/{number}"
+
+    async def put(self, number: int) -> object:
+        return await self._client.put(self.key(number), self._value, lease=self._lease)
+
+    async def get(self, number: int) -> object:
+        del number  # all read the same
+        return await self._client.get(self.key(0))
+
+    async def get_stale(self, number: int) -> object:
+        del number
+        return await self._client.get(self.key(0), stale=True)
+
+    async def watch(self, seconds: float) -> Latencies:
+        """From sending a put until it is acknowledged and a watch of its key has told of it."""
+        samples: list[float] = []
+        async with self._client.watch(self.key(0)) as changes:
+            start = perf_counter()
+            while (begun := perf_counter()) - start < seconds and len(samples) < _CHANGES_MAX:
+                heard = asyncio.ensure_future(anext(changes))
+                try:
+                    await self.put(0)
+                    await heard
+                finally:
+                    heard.cancel()
+                samples.append(perf_counter() - begun)
+        return Latencies.of(samples, perf_counter() - start)
+
+
+# --- cluster_check:
+# A cluster, measured from here: its requests by their time, its nodes by their own metrics.
+
+READS_LINEARIZABLE, READS_STALE, WATCH = "reads", "stale reads", "change to watch"
+NOT_MEASURED = "not measured"
+_MARGIN_S = 60.0
+"""That scratch keys outlive the check, if nobody deletes them."""
+_LEADER_CHANGES = "kvorum_leader_changes_total"
+
+Tell = Callable[[str], None]
+
+
+class Plan(Struct, frozen=True):
+    """``writers``: one step for each number."""
+
+    seconds: float
+    writers: tuple[int, ...]
+    value_bytes: int
+
+    @property
+    def lifetime_s(self) -> float:
+        return (len(self.writers) + 4) * self.seconds + _MARGIN_S
+
+
+class NodeReport(Struct, frozen=True):
+    """What a node's own metrics tell of the time of the check."""
+
+    name: str
+    endpoint: str
+    is_leader: bool
+    syncs: int
+    sync_p99_s: float | None
+    loop_p99_s: float | None
+
+
+class ClusterReport(Struct, frozen=True):
+    steps: Mapping[str, Latencies]
+    nodes: tuple[NodeReport, ...]
+    voters: int
+    leader_changes: int
+    silent: tuple[str, ...]  # endpoints that were not measured, and why
+    missing: tuple[str, ...]  # members that were not measured
+    busy: float  # share of the time that this process computed: near 1, it set the pace itself
+
+
+async def check_cluster(
+    client: AsyncClient, look: Callable[[], ClusterSample], plan: Plan, tell: Tell
+) -> ClusterReport:
+    """Raises ClientError if nobody serves, or the scratch keys cannot be written."""
+    members = await client.cluster.members()
+    before = {node.endpoint: node for node in (await asyncio.to_thread(look)).nodes}
+    scratch = Scratch(client, plan.value_bytes)
+    try:
+        await scratch.begin(plan.lifetime_s)
+        computed, start = process_time(), perf_counter()
+        steps = await _steps(scratch, plan, tell)
+        busy = (process_time() - computed) / (perf_counter() - start)
+    finally:
+        await scratch.end()
+    measured: list[tuple[NodeSample, NodeSample]] = []
+    silent: list[str] = []
+    for node in (await asyncio.to_thread(look)).nodes:
+        if trouble := _trouble(before[node.endpoint], node):
+            silent.append(f"{node.endpoint}: {trouble}")
+        else:
+            measured.append((before[node.endpoint], node))
+    names = {node.name for _, node in measured}
+    return ClusterReport(
+        steps,
+        tuple(_node(*looks) for looks in measured),
+        voters=sum(member.role == "voter" for member in members.members),
+        leader_changes=sum(_growth(*looks) for looks in measured),
+        silent=tuple(silent),
+        missing=tuple(each.name or each.id for each in members.members if each.name not in names),
+        busy=busy,
+    )
+
+
+def _trouble(before: NodeSample, after: NodeSample) -> str:
+    """Why the two looks at an endpoint cannot be compared; "" if they can."""
+    if error := after.error or before.error:
+        return error
+    if before.name == after.name and _started_s(before) == _started_s(after):
+        return ""
+    return "this address leads to several nodes, or the node restarted"
+
+
+def _started_s(node: NodeSample) -> float | None:
+    return node.metrics.values.get("process_start_time_seconds")
+
+
+async def _steps(scratch: Scratch, plan: Plan, tell: Tell) -> Mapping[str, Latencies]:
+    steps = {}
+    for at_once in plan.writers:
+        name = puts_by(at_once)
+        tell(name)
+        steps[name] = await repeat(scratch.put, at_once, plan.seconds)
+    tell(READS_LINEARIZABLE)
+    steps[READS_LINEARIZABLE] = await repeat(scratch.get, 1, plan.seconds)
+    tell(READS_STALE)
+    steps[READS_STALE] = await repeat(scratch.get_stale, 1, plan.seconds)
+    tell(WATCH)
+    steps[WATCH] = await scratch.watch(plan.seconds)
+    return steps
+
+
+def puts_by(at_once: int) -> str:
+    return "puts, one after the other" if at_once == 1 else f"puts by {at_once} at once"
+
+
+def _node(before: NodeSample, after: NodeSample) -> NodeReport:
+    syncs = _during(FSYNC, before, after)
+    loop = _during(LOOP_LAG, before, after)
+    count = int(syncs.buckets[-1][1]) if syncs.buckets else 0
+    p99_s, loop_s = syncs.quantile(0.99), loop.quantile(0.99)
+    return NodeReport(after.name, after.endpoint, after.is_leader, count, p99_s, loop_s)
+
+
+def _during(name: str, before: NodeSample, after: NodeSample) -> Histogram:
+    earlier, later = (node.metrics.histograms.get(name, Histogram()) for node in (before, after))
+    return later.since(earlier)
+
+
+def _growth(before: NodeSample, after: NodeSample) -> int:
+    earlier, later = (node.metrics.values.get(_LEADER_CHANGES, 0.0) for node in (before, after))
+    return max(0, int(later - earlier))
+
+
+def findings_of(report: ClusterReport) -> Sequence[Finding]:
+    """Disks, network, processors, and what went wrong on the way."""
+    nodes = report.nodes
+    found = [judged(DISK, f"disk of {n.name}", n.sync_p99_s) for n in nodes if n.sync_p99_s]
+    if report.voters > 1:
+        found.append(judged(ROUND, "network between nodes", round_s(report.steps)))
+    found += [judged(LOOP, f"processor of {n.name}", n.loop_p99_s) for n in nodes if n.loop_p99_s]
+    if report.leader_changes:
+        told = "another node came to lead during the check: disk, network or processor stood still"
+        found.append(Finding(Level.UNFIT, "cluster", told))
+    for name, step in report.steps.items():
+        if step.failed:
+            told = f"{step.failed} of {step.failed + step.count} failed in {name}: {step.failure}"
+            found.append(Finding(Level.UNFIT, "cluster", told))
+    found += [Finding(Level.SLOW, NOT_MEASURED, told) for told in report.silent]
+    return found
+
+
+def round_s(steps: Mapping[str, Latencies]) -> float:
+    """What a linearizable read takes longer than a stale one: the leader asks a majority."""
+    asked, local = steps[READS_LINEARIZABLE].quantile(0.5), steps[READS_STALE].quantile(0.5)
+    return max(0.0, asked - local)
+
+
+# --- disk:
+# A disk, measured as the log uses it: a write and a sync at a time, into allocated space.
+
+RECORD_BYTES = 2048
+"""A batch of a dozen small writes."""
+
+_IN_MEMORY = frozenset({"tmpfs", "ramfs"})
+_REMOTE = frozenset({"nfs", "nfs4", "cifs", "smb3", "9p", "ceph", "glusterfs", "fuse.sshfs"})
+
+
+class DiskReport(Struct, frozen=True):
+    directory: str
+    file_system: str
+    latencies: Latencies
+    findings: tuple[Finding, ...]
+
+
+def measure_disk(
+    fs: FileSystem,
+    directory: Path,
+    seconds: float,
+    *,
+    file_system: str,
+    clock: Callable[[], float] = perf_counter,
+) -> DiskReport:
+    """Takes 64 MiB meanwhile, and gives them back. Raises OSError."""
+    path = directory / f"kvorum-check-{token_hex(4)}.tmp"
+    file = fs.create(path)
+    try:
+        file.allocate(SEGMENT_BYTES)
+        file.sync()
+        latencies = _write(file, seconds, clock)
+    finally:
+        file.close()
+        fs.remove(path)
+    findings = _findings(directory, file_system, latencies)
+    return DiskReport(str(directory), file_system, latencies, tuple(findings))
+
+
+def _write(file: File, seconds: float, clock: Callable[[], float]) -> Latencies:
+    header, payload = token_bytes(HEADER_BYTES), token_bytes(RECORD_BYTES - HEADER_BYTES)
+    samples: list[float] = []
+    offset, start = RECORDS_OFFSET, clock()
+    now = start
+    while now - start < seconds:
+        file.write_durably((header, payload), offset)
+        before, now = now, clock()
+        samples.append(now - before)
+        offset += RECORD_BYTES
+        if offset + RECORD_BYTES > SEGMENT_BYTES:
+            offset = RECORDS_OFFSET
+    return Latencies.of(samples, now - start)
+
+
+def _findings(directory: Path, file_system: str, latencies: Latencies) -> list[Finding]:
+    where = str(directory)
+    found = [judged(DISK, where, latencies.quantile(0.99))]
+    median_s = latencies.quantile(0.5)
+    if file_system in _IN_MEMORY:
+        told = f"{file_system} is memory: what it holds is gone when the machine stops"
+        found.append(Finding(Level.UNFIT, where, told))
+    elif median_s < TOO_QUICK_S:
+        told = (
+            f"a sync of {milliseconds_text(median_s)} reaches no medium: unless the disk protects "
+            "its cache against loss of power, acknowledged writes can be lost"
+        )
+        found.append(Finding(Level.SLOW, where, told))
+    if file_system in _REMOTE:
+        told = f"{file_system} is a disk of another machine: its syncs and locks have to be real"
+        found.append(Finding(Level.SLOW, where, told))
+    if file_system == "overlay":
+        told = "overlay is a container's own layer: it vanishes with the container; take a volume"
+        found.append(Finding(Level.SLOW, where, told))
+    return found
+
+
+def file_system_of(directory: Path, mounts: str) -> str:
+    """Its type, by the text of /proc/self/mounts; "" if that does not tell."""
+    best, kind = "", ""
+    for line in mounts.splitlines():
+        _, point, found, *_ = [*line.split(), "", "", ""]
+        point = point.replace("\\040", " ")
+        if len(point) >= len(best) and directory.is_relative_to(point or "?"):
+            best, kind = point, found
+    return kind
+
+
+# --- check
+
+_VALUE_BYTES_MAX = 1 << 20
+_WRITERS_MAX = 1000
+_SECONDS_MAX = 600
+_BUSY = 0.7
+_LOOK_S = 5.0
+"""For an endpoint to answer each question about itself."""
+_MOUNTS = Path("/proc/self/mounts")
+
+
+@reports_errors
+def run_check(arguments: Namespace, console: Console) -> int:
+    as_json = arguments.output == "json"
+    if arguments.seconds > _SECONDS_MAX:
+        raise wrong_usage(f"--seconds: {_SECONDS_MAX} at most for each step")
+    if arguments.disk is not None:
+        report = _disk(OsFileSystem(), arguments.disk, arguments.seconds)
+        console.say(json_block(disk_fields(report)) if as_json else disk_words(report))
+        return exit_of(report.findings)
+    if not 1 <= arguments.value_bytes <= _VALUE_BYTES_MAX:
+        raise wrong_usage(f"--value-bytes must be 1 to {_VALUE_BYTES_MAX}")
+    plan = Plan(arguments.seconds, _writers(arguments.writers), arguments.value_bytes)
+    measured = asyncio.run(_cluster(arguments, plan, console))
+    findings = findings_of(measured)
+    console.say(
+        json_block(cluster_fields(measured, findings))
+        if as_json
+        else cluster_words(measured, findings)
+    )
+    return exit_of(findings)
+
+
+def exit_of(findings: Sequence[Finding]) -> Exit:
+    """What is slow is fit all the same."""
+    return Exit.CONFLICT if overall(findings) is Level.UNFIT else Exit.DONE
+
+
+def _writers(text: str) -> tuple[int, ...]:
+    numbers = [part.strip() for part in text.split(",")]
+    if not all(part.isdecimal() and 0 < int(part) <= _WRITERS_MAX for part in numbers):
+        raise wrong_usage(
+            f"--writers {text!r} is no list of numbers from 1 to {_WRITERS_MAX}, such as 1,16"
+        )
+    return tuple(dict.fromkeys(map(int, numbers)))
+
+
+def _disk(fs: FileSystem, directory: Path, seconds: float) -> DiskReport:
+    resolved = directory.resolve()
+    if not resolved.is_dir():
+        raise failed(f"{directory} is no directory")
+    mounts = _MOUNTS.read_text(errors="replace") if _MOUNTS.exists() else ""
+    kind = file_system_of(resolved, mounts)
+    try:
+        with ending_in_order():  # what was allocated for it is given back
+            return measure_disk(fs, resolved, seconds, file_system=kind)
+    except OSError as error:
+        where = error.filename or directory
+        raise failed(f"{where} cannot be measured: {error.strerror}") from error
+
+
+async def _cluster(arguments: Namespace, plan: Plan, console: Console) -> ClusterReport:
+    def tell(step: str) -> None:
+        if console.stderr.isatty():
+            console.warn(f"kvorum: measuring {step} …")
+
+    endpoints, timeout_s, access = arguments.endpoint, timeout_of(arguments), access_of(arguments)
+    with Client(endpoints, timeout_s=timeout_s, **access) as looking:
+        async with AsyncClient(endpoints, timeout_s=timeout_s, **access) as client:
+            look = partial(take_sample, looking, _LOOK_S, with_metrics=True)
+            return await check_cluster(client, look, plan, tell)
+
+
+# --- words ---------------------------------------------------------------------------------
+
+_HEADS = ("", "/S", "P50", "P90", "P99", "MAX")
+
+
+def disk_words(report: DiskReport) -> str:
+    what = f"writes of {RECORD_BYTES} bytes, each synced"
+    kind = report.file_system or "file system unknown"
+    table = columns([_HEADS, _row(what, report.latencies)])
+    return "\n".join([f"{report.directory} ({kind})", "", *table, "", *_judgement(report.findings)])
+
+
+def cluster_words(report: ClusterReport, findings: Sequence[Finding]) -> str:
+    table = columns([_HEADS, *(_row(name, step) for name, step in report.steps.items())])
+    if report.busy > _BUSY:
+        table += [
+            "",
+            "This one client set the pace: its processor was busy. The cluster can do more.",
+        ]
+    lines = [*table, "", *_judgement(findings, is_partial=bool(report.silent or report.missing))]
+    if report.missing:
+        lines.append(
+            f"Not measured: {printable(', '.join(report.missing))}. Name the endpoint of each "
+            "member with --endpoint."
+        )
+    return "\n".join(lines)
+
+
+def _row(name: str, latencies: Latencies) -> tuple[str, ...]:
+    quantiles = (milliseconds_text(latencies.quantile(q)) for q in (0.5, 0.9, 0.99, 1.0))
+    return (name, f"{latencies.rate:,.0f}", *quantiles)
+
+
+def _judgement(findings: Sequence[Finding], *, is_partial: bool = False) -> list[str]:
+    lines = [f"{each.level.upper():<6} {each.subject}: {printable(each.text)}" for each in findings]
+    verdict = {
+        Level.FIT: "All that was measured is fit." if is_partial else "All of it is fit.",
+        Level.SLOW: "It will do; what is slow sets the pace.",
+        Level.UNFIT: "Not fit as it is: see above.",
+    }
+    return [*lines, "", verdict[_level(findings)]]
+
+
+def _level(findings: Sequence[Finding]) -> Level:
+    """Of what was measured."""
+    return overall([each for each in findings if each.subject != NOT_MEASURED])
+
+
+def disk_fields(report: DiskReport) -> dict[str, object]:
+    return {
+        "directory": report.directory,
+        "fileSystem": report.file_system,
+        "writeBytes": RECORD_BYTES,
+        "syncs": report.latencies.fields(),
+        **_judgement_fields(report.findings),
+    }
+
+
+def cluster_fields(report: ClusterReport, findings: Sequence[Finding]) -> dict[str, object]:
+    return {
+        "steps": {name: step.fields() for name, step in report.steps.items()},
+        "nodes": [
+            {
+                "name": node.name,
+                "endpoint": node.endpoint,
+                "isLeader": node.is_leader,
+                "syncs": node.syncs,
+                "syncP99Ms": _ms(node.sync_p99_s),
+                "loopLagP99Ms": _ms(node.loop_p99_s),
+            }
+            for node in report.nodes
+        ],
+        "notMeasured": list(report.missing),
+        "voters": report.voters,
+        "leaderChanges": report.leader_changes,
+        "clientBusy": round(report.busy, 2),
+        **_judgement_fields(findings),
+    }
+
+
+def _ms(seconds: float | None) -> float | None:
+    """None also for what lies beyond all measure: JSON has no infinity."""
+    return None if seconds in (None, float("inf")) else round(seconds * 1000, 3)
+
+
+def _judgement_fields(findings: Sequence[Finding]) -> dict[str, object]:
+    return {
+        "level": _level(findings),
+        "findings": list(findings),
+        "thresholds": [
+            {"what": each.what, "fitMs": each.fit_s * 1000, "slowMs": each.slow_s * 1000}
+            for each in THRESHOLDS
+        ],
+    }

@@ -1,0 +1,318 @@
+"""Every endpoint asked for itself and for what it knows of the others: one look at a cluster."""
+
+from collections.abc import Iterable, Iterator, Mapping
+from datetime import datetime
+from email.utils import parsedate_to_datetime
+from time import time
+from typing import Any
+
+from msgspec import Struct, to_builtins
+from msgspec.structs import asdict
+from prometheus_client.parser import text_string_to_metric_families
+
+from kvorum.cli.members import ClusterStatus, MemberStatus, status_call
+from kvorum.client import Client, calls
+from kvorum.client.errors import ClientError, NotSignedIn, PermissionDenied
+from kvorum.client.model import Member, Members, NodeStatus
+from kvorum.client.request import Answer, Call
+from kvorum.client.retry import Router, lone_router
+
+# --- metrics:
+# What `GET /metrics` says, as far as these commands look at it.
+
+FSYNC = "kvorum_wal_fsync_duration_seconds"
+LOOP_LAG = "kvorum_event_loop_lag_seconds"
+
+
+class Histogram(Struct, frozen=True):
+    """Counts of observations up to each bound; cumulative, the last bound is infinite."""
+
+    buckets: tuple[tuple[float, float], ...] = ()
+
+    def since(self, before: "Histogram") -> "Histogram":
+        earlier = dict(before.buckets)
+        return Histogram(tuple((bound, n - earlier.get(bound, 0.0)) for bound, n in self.buckets))
+
+    def quantile(self, q: float) -> float | None:
+        """The upper bound of the bucket in which it lies: not less than the truth; None if empty.
+
+        Infinite if it lies beyond all bounds.
+        """
+        total = self.buckets[-1][1] if self.buckets else 0.0
+        if not total:
+            return None
+        return next(bound for bound, count in self.buckets if count >= q * total)
+
+
+class Metrics(Struct, frozen=True):
+    """Values without labels, by name; ``now_s`` is the node's own clock, of the Unix epoch."""
+
+    values: Mapping[str, float] = {}
+    histograms: Mapping[str, Histogram] = {}
+    version: str = ""
+    now_s: float = 0.0
+
+    @property
+    def uptime_s(self) -> float | None:
+        started_s = self.values.get("process_start_time_seconds")
+        return None if started_s is None else max(0.0, self.now_s - started_s)
+
+
+def metrics_call() -> Call[Metrics]:
+    return Call("metrics", "GET", "/metrics", parse_metrics, prefers_leader=False)
+
+
+def parse_metrics(answer: Answer) -> Metrics:
+    """Raises ValueError for what is no text of metrics."""
+    values: dict[str, float] = {}
+    buckets: dict[str, list[tuple[float, float]]] = {}
+    version = ""
+    for name, labels, value in _samples(answer.body.decode()):
+        if name == "kvorum_build_info":
+            version = labels.get("version", "")
+        elif name.endswith("_bucket") and set(labels) == {"le"}:
+            bound = float(labels["le"])
+            buckets.setdefault(name.removesuffix("_bucket"), []).append((bound, value))
+        elif not labels:
+            values[name] = value
+    histograms = {name: Histogram(tuple(sorted(each))) for name, each in buckets.items()}
+    return Metrics(values, histograms, version, _date(answer.headers.get("date", "")))
+
+
+def _samples(text: str) -> Iterator[tuple[str, Mapping[str, str], float]]:
+    for family in text_string_to_metric_families(text):
+        for sample in family.samples:
+            yield sample.name, sample.labels, sample.value
+
+
+def _date(text: str) -> float:
+    """The node's clock rather than ours: an uptime is a difference of its own times."""
+    try:
+        found: datetime = parsedate_to_datetime(text)
+    except ValueError:
+        return time()
+    return found.timestamp()
+
+
+# --- cluster_view
+
+
+class Process(Struct, frozen=True):
+    """What runs there.
+
+    ``mismatches``: how often it found the states of nodes to differ since all voters agreed; of
+    releases without ``/cluster/status`` since it started.
+    """
+
+    release: str = ""
+    uptime_s: float | None = None
+    is_serving: bool = True
+    refusal: str = ""  # why it does not serve, if it says so
+    mismatches: int = 0
+    is_disk_stalled: bool = False
+
+
+class NodeSample(NodeStatus, frozen=True):
+    """What one endpoint says, or ``error`` why it says nothing.
+
+    ``endpoint`` is "" for a member that another one told of. ``metrics`` are there if they were
+    asked for, and of releases without ``/cluster/status``. ``lag``: entries that it has yet to
+    apply of those that were known to be committed before it was asked; None if nobody says so.
+    """
+
+    members: Members | None = None
+    metrics: Metrics = Metrics()
+    process: Process = Process()
+    former_name: str = ""  # that it had when it was asked before
+    open_peers: str = ""  # who can be got around, in a sentence
+    lag: int | None = None
+
+    @property
+    def name(self) -> str:
+        return str(self.info.get("nodeId", self.former_name))
+
+    def number(self, name: str) -> int:
+        """Of ``info``; 0 if it was not told."""
+        value = self.info.get(name, 0)
+        return value if isinstance(value, int) else 0
+
+
+class ClusterSample(Struct, frozen=True):
+    """All endpoints at about one time, and members that they told of."""
+
+    nodes: tuple[NodeSample, ...]
+
+    @property
+    def reachable(self) -> tuple[NodeSample, ...]:
+        return tuple(node for node in self.nodes if node.is_reachable)
+
+    @property
+    def leader(self) -> NodeSample | None:
+        """Of those known; the one of the latest term if several think that they lead."""
+        leaders = [node for node in self.nodes if node.is_leader]
+        return max(leaders, key=lambda node: node.number("currentTerm"), default=None)
+
+    @property
+    def leader_id(self) -> str:
+        """As the node of the latest term that knows one says, "" if none does."""
+        knowing = [node for node in self.reachable if node.leader_id]
+        latest = max(knowing, key=lambda node: node.number("currentTerm"), default=None)
+        return latest.leader_id if latest is not None else ""
+
+    @property
+    def view(self) -> NodeSample | None:
+        """Of those asked the leader, else the one that knows of the most committed entries."""
+        leader = self.leader
+        if leader is not None and leader.members is not None:
+            return leader
+        asked = (node for node in self.reachable if node.members is not None)
+        return max(asked, key=lambda node: node.number("commitIndex"), default=None)
+
+    @property
+    def members(self) -> tuple[Member, ...]:
+        view = self.view
+        return view.members.members if view is not None and view.members is not None else ()
+
+
+def take_sample(
+    client: Client,
+    timeout_s: float,
+    before: ClusterSample | None = None,
+    *,
+    with_metrics: bool = False,
+) -> ClusterSample:
+    """Takes as long as the slowest endpoint, ``timeout_s`` at most for each question.
+
+    There is one question, and three more ``with_metrics`` or to releases that do not know it.
+    From the sample ``before`` it is known who lives at an endpoint that is silent now. Raises
+    ``NotSignedIn`` or ``PermissionDenied`` if that is why no endpoint tells anything.
+    """
+    refusals: list[ClientError] = []
+    names = {node.endpoint: node.name for node in before.nodes} if before is not None else {}
+
+    def silent(endpoint: str, why: str) -> NodeSample:
+        return NodeSample(endpoint, error=why, former_name=names.get(endpoint, ""))
+
+    def ask(endpoint: str) -> list[NodeSample]:
+        router = lone_router(endpoint)
+        try:
+            if not with_metrics:
+                status = client.run(status_call(), timeout_s, router=router)
+                if status is not None:
+                    return told_by(status, endpoint)
+            return [_ask_in_turn(client, timeout_s, router)]
+        except ClientError as error:
+            if isinstance(error, NotSignedIn | PermissionDenied):
+                refusals.append(error)
+            return [silent(endpoint, error.reasons.get(endpoint, error.detail))]
+        except ValueError as error:
+            return [silent(endpoint, f"this is no kvorum node: {error}")]
+
+    answers = client.each(ask, client.router.endpoints)
+    sample = ClusterSample(tuple(each_once(node for nodes in answers for node in nodes)))
+    if refusals and not sample.reachable:
+        raise refusals[0]
+    return sample
+
+
+def _ask_in_turn(client: Client, timeout_s: float, router: Router) -> NodeSample:
+    status = client.run(calls.node_status(), timeout_s, router=router)
+    members = client.run(calls.members(), timeout_s, router=router)
+    metrics = client.run(metrics_call(), timeout_s, router=router)
+    process = Process(
+        release=metrics.version,
+        uptime_s=metrics.uptime_s,
+        is_serving=metrics.values.get("kvorum_is_serving", 1.0) != 0.0,
+        mismatches=int(metrics.values.get("kvorum_state_mismatches_total", 0)),
+        is_disk_stalled=metrics.values.get("kvorum_is_disk_stalled", 0.0) != 0.0,
+    )
+    return NodeSample(**asdict(status), members=members, metrics=metrics, process=process)
+
+
+def told_by(status: ClusterStatus, endpoint: str) -> list[NodeSample]:
+    """The node at ``endpoint``, and the other members that answer it."""
+    members = Members(
+        cluster_id=status.cluster_id,
+        index=0,
+        is_joint=status.is_joint,
+        members=tuple(_member(each, status.leader_id) for each in status.members),
+        is_leader=status.is_leader,
+        leader_id=status.leader_id,
+    )
+    found = []
+    for each in status.members:
+        is_self = each.name == status.node_id
+        if each.term is None:
+            continue
+        found.append(
+            NodeSample(
+                endpoint if is_self else "",
+                is_leader=each.state == "leader",
+                leader_id=status.leader_id,
+                info=_info(each, status.cluster_id),
+                store=status.store if is_self else to_builtins(each.store) or {},
+                members=members if is_self else None,
+                process=_process(each),
+                open_peers=status.open_peers if is_self else "",
+                lag=each.lag,
+            )
+        )
+    if not any(each.name == status.node_id for each in status.members):
+        found.append(_outsider(status, endpoint))
+    return found
+
+
+def _outsider(status: ClusterStatus, endpoint: str) -> NodeSample:
+    """A node that was removed, or has yet to be added."""
+    return NodeSample(
+        endpoint,
+        info={"nodeId": status.node_id, "clusterId": status.cluster_id, "role": "no member"},
+        process=Process(is_serving=False, refusal="it is no member of the cluster"),
+    )
+
+
+def _member(told: MemberStatus, leader_id: str) -> Member:
+    return Member(
+        id=told.id,
+        name=told.name,
+        address=told.address,
+        role=told.role,
+        is_leader=bool(told.name) and told.name == leader_id,
+        active=told.answers,
+        lag=told.lag,
+    )
+
+
+def _info(told: MemberStatus, cluster_id: str) -> Mapping[str, Any]:
+    """As `GET /cluster/info` has it."""
+    return {
+        "nodeId": told.name,
+        "clusterId": cluster_id,
+        "role": told.state,
+        "currentTerm": told.term,
+        "commitIndex": told.commit_index,
+        "lastApplied": told.last_applied,
+        "lastIndex": told.last_index,
+    }
+
+
+def _process(told: MemberStatus) -> Process:
+    return Process(
+        release=told.release or "",
+        uptime_s=None if told.up_ms is None else told.up_ms / 1000,
+        is_serving=told.refusal is None,
+        refusal=told.refusal or "",
+        mismatches=told.mismatches or 0,
+        is_disk_stalled=bool(told.is_disk_stalled),
+    )
+
+
+def each_once(nodes: Iterable[NodeSample]) -> Iterator[NodeSample]:
+    """All that were asked; of the others one each."""
+    nodes = list(nodes)
+    yield from (node for node in nodes if node.endpoint)
+    known = {node.name for node in nodes if node.endpoint}
+    for node in nodes:
+        if node.name not in known:
+            known.add(node.name)
+            yield node

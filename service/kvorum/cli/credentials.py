@@ -1,0 +1,210 @@
+"""Who the user of a command is: by option, variable, or else an earlier `kvorum login`.
+
+Passwords are never arguments: other users of the machine see those.
+"""
+
+import json
+import os
+from argparse import Namespace
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from functools import partial
+from getpass import getpass
+from pathlib import Path
+from typing import TypedDict
+from urllib.parse import urlsplit
+
+from kvorum.addresses import OWNERS_SOCKET, socket_path
+from kvorum.cli.errors import CommandFailed, wrong_usage
+from kvorum.client.http import RenewToken
+
+_SIGNING_IN = frozenset(("login", "logout"))
+_THIS_MACHINE = frozenset(("localhost", "127.0.0.1", "::1"))
+
+
+class Credentials(TypedDict, total=False):
+    """What a client says of its user."""
+
+    user: str
+    password: str
+    token: str
+    renew_token: RenewToken
+    socket_file: str
+
+
+def credentials_of(arguments: Namespace) -> Credentials:
+    """Asks for the password on a terminal, once."""
+    token_file, user = arguments.token_file, arguments.as_user
+    if token_file:
+        token = first_line(token_file)
+        return Credentials(token=token, renew_token=partial(_token_now, token_file))
+    if user:
+        if arguments.password is None:
+            arguments.password = password_of(user, arguments)
+        return Credentials(user=user, password=arguments.password)
+    if arguments.socket_file:
+        return Credentials(socket_file=arguments.socket_file)
+    shown = arguments.cert_file if arguments.is_by_certificate else None
+    token = Logins().token(arguments.endpoint, shown)
+    return Credentials(token=token) if token else Credentials()
+
+
+def _token_now(file: str) -> str:
+    """Nothing if it cannot be read; a pipe gives its token only once."""
+    with suppress(CommandFailed, OSError):
+        if Path(file).is_file():
+            return first_line(file)
+    return ""
+
+
+def add_credentials(arguments: Namespace, environ: Mapping[str, str]) -> None:
+    """From variables, if no option says who it is."""
+    arguments.password_file = environ.get("KVORUM_PASSWORD_FILE")
+    arguments.password_owner = environ.get("KVORUM_USER")
+    arguments.password = arguments.socket_file = None
+    if not (arguments.as_user or arguments.token_file):
+        arguments.token_file = environ.get("KVORUM_TOKEN_FILE")
+        arguments.as_user = None if arguments.token_file else _user_of(environ)
+
+
+def _user_of(environ: Mapping[str, str]) -> str | None:
+    """Nobody if the file of the password is not there.
+
+    A hook of the chart runs before the Secret with it is made, and asks nodes without users.
+    """
+    file = environ.get("KVORUM_PASSWORD_FILE")
+    return environ.get("KVORUM_USER") if not file or Path(file).exists() else None
+
+
+def own_socket(arguments: Namespace, environ: Mapping[str, str]) -> str | None:
+    """Of the node whose settings these are, if nobody else is asked, nor anybody signed in.
+
+    It is there once the cluster has users. Nobody signs in or out by it.
+    """
+    directory = environ.get("DATA_DIR")
+    is_somebody = arguments.as_user or arguments.token_file or arguments.is_by_certificate
+    if not directory or is_somebody or _names_others(arguments.endpoint, environ):
+        return None
+    if arguments.command in _SIGNING_IN or Logins().token(arguments.endpoint):
+        return None
+    socket = Path(directory) / OWNERS_SOCKET
+    return socket_path(socket) if os.access(socket, os.W_OK) else None
+
+
+def _names_others(endpoints: Sequence[str], environ: Mapping[str, str]) -> bool:
+    """Another port of this machine may be a tunnel to another cluster."""
+    urls = [urlsplit(endpoint) for endpoint in endpoints]
+    if {url.hostname for url in urls} - _THIS_MACHINE:
+        return True
+    own_port = environ.get("REST_ADDRESS", "").strip().rpartition(":")[2]
+    is_chosen = environ.get("KVORUM_ENDPOINT") or environ.get("KVORUM_ENDPOINTS")
+    return bool(own_port and is_chosen) and own_port not in {str(url.port or 443) for url in urls}
+
+
+def password_file_of(user: str, arguments: Namespace) -> str | None:
+    """None also if it belongs to another user, whom KVORUM_USER names."""
+    return arguments.password_file if arguments.password_owner in (None, "", user) else None
+
+
+def password_of(user: str, arguments: Namespace) -> str:
+    """From a file, or typed."""
+    file = password_file_of(user, arguments)
+    return first_line(file) if file else asked_password(f"Password of {user}: ")
+
+
+def asked_password(question: str) -> str:
+    """Typed without being shown. Raises ``CommandFailed`` if nobody can be asked."""
+    try:
+        with Path("/dev/tty").open(encoding="utf-8"):
+            return getpass(question)
+    except (OSError, EOFError):
+        raise wrong_usage(
+            "there is no terminal to ask for the password: name a file with it in "
+            "KVORUM_PASSWORD_FILE, or a token in KVORUM_TOKEN_FILE (if KVORUM_USER is set, the "
+            "file is that user's)"
+        ) from None
+
+
+def first_line(file: str | Path) -> str:
+    """A secret, without the line's end."""
+    try:
+        text = Path(file).read_text(encoding="utf-8-sig")
+    except (OSError, UnicodeDecodeError) as error:
+        reason = error.strerror if isinstance(error, OSError) else "it is not UTF-8"
+        raise wrong_usage(f"{file} cannot be read: {reason}") from error
+    secret = text.partition("\n")[0].rstrip("\r")
+    if not secret:
+        emptied = (
+            ": the shell has emptied it for the output of this command. Write that to another "
+            "file, then rename it"
+        )
+        raise wrong_usage(f"{file} is empty{emptied if _is_output(Path(file)) else ''}")
+    return secret
+
+
+def _is_output(file: Path) -> bool:
+    """Whether standard output goes there."""
+    with suppress(OSError):
+        return file.is_file() and os.path.samestat(file.stat(), os.fstat(1))
+    return False
+
+
+class Logins:
+    """Tokens of `kvorum login` by endpoint, in a file that only its owner can read.
+
+    Beside each is the certificate that was shown then. It is for the connection alone, as to a
+    proxy; any other one says who the user is.
+    """
+
+    def __init__(self) -> None:
+        folder = os.environ.get("XDG_CONFIG_HOME")
+        config = Path(folder) if folder else Path(os.environ.get("HOME", "/")) / ".config"
+        self._file = config / "kvorum" / "logins.json"
+
+    def token(self, endpoints: Sequence[str], cert_file: str | None = None) -> str:
+        """One for all of them, or "": no other node is told it.
+
+        With ``cert_file`` only one for which that was shown.
+        """
+        kept = self._read()
+        found = {kept.get(endpoint, "") for endpoint in endpoints}
+        if cert_file:
+            shown = {kept.get(_shown_to(endpoint), "") for endpoint in endpoints}
+            if not all(_is_same(cert_file, other) for other in shown):
+                return ""
+        return found.pop() if len(found) == 1 else ""
+
+    def keep(self, endpoints: Sequence[str], token: str, cert_file: str | None = None) -> None:
+        """``token`` "": forget the one that there was."""
+        shown = str(Path(cert_file).absolute()) if cert_file and token else ""
+        kept = self._read() | dict.fromkeys(endpoints, token)
+        kept |= dict.fromkeys(map(_shown_to, endpoints), shown)
+        text = json.dumps({name: value for name, value in kept.items() if value})
+        unfinished = self._file.with_name(f"{self._file.name}.{os.getpid()}")
+        try:
+            self._file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+            unfinished.touch(0o600)
+            unfinished.write_text(text, encoding="utf-8")
+            unfinished.replace(self._file)
+        except OSError as error:
+            raise wrong_usage(f"{self._file} cannot be written: {error.strerror}") from error
+
+    def _read(self) -> dict[str, str]:
+        try:
+            tokens = json.loads(self._file.read_text(encoding="utf-8"))
+        except (OSError, ValueError):
+            return {}
+        return tokens if isinstance(tokens, dict) else {}
+
+
+def _shown_to(endpoint: str) -> str:
+    """The name of a certificate in the file; earlier releases take it for another endpoint."""
+    return f"{endpoint} --cert"
+
+
+def _is_same(file: str, other: str) -> bool:
+    """Also by another path."""
+    try:
+        return bool(other) and Path(file).samefile(other)
+    except OSError:
+        return False

@@ -1,1 +1,0 @@
-"""`kvorum dev`: a whole cluster on one machine, to try things out."""

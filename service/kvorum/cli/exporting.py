@@ -1,0 +1,225 @@
+"""`kvorum export`: keys of one revision into a file, which appears whole or not at all."""
+
+import os
+import re
+import stat
+from argparse import Namespace
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from pathlib import Path
+
+import msgspec
+from msgspec.structs import replace
+
+from kvorum.cli.console import Console, Exit
+from kvorum.cli.errors import CommandFailed, failed, wrong_usage
+from kvorum.cli.file_formats import LeftOut, format_of
+from kvorum.cli.importing import CLAIMS, RECORDS
+from kvorum.cli.new_file import behind_links, cannot_write, gathered, written
+from kvorum.cli.output import (
+    FailureLines,
+    Progress,
+    counted,
+    json_block,
+    json_line,
+    printable,
+    progress,
+    shortened,
+    value_fields,
+)
+from kvorum.cli.parsers.common import load
+from kvorum.cli.parsers.data import Everything
+from kvorum.cli.session import asks
+from kvorum.cli.signals import ending_in_order
+from kvorum.cli.values import STANDARD_INPUT
+from kvorum.client import Client
+from kvorum.client.model import KeyValue
+from kvorum.storage.files.file_system import OsFileSystem
+
+# --- writing:
+# Keys and values as the lines of a file, in the formats that `formats` reads.
+
+_NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
+_ESCAPED = re.compile(r"[\\']")
+_ESCAPED_IN_DOUBLE = re.compile(r'[\\"$`]')
+_EXPANDED = re.compile(r"[$`]")
+_PLAIN = re.compile(r"[A-Za-z0-9_./:@%+,-]+")
+
+
+def lines_of(items: Iterable[KeyValue], form: str) -> Iterator[str]:
+    """Text, line ends included. Raises :class:`CommandFailed` for what the format cannot say."""
+    match form:
+        case "json":
+            return _object(items)
+        case "env":
+            return map(_assignment, items)
+        case _:
+            return (json_line({"key": item.key} | value_fields(item)) + "\n" for item in items)
+
+
+def _object(items: Iterable[KeyValue]) -> Iterator[str]:
+    between = "{\n"
+    for item in items:
+        if not item.is_json:
+            raise _cannot_say(item, "json", f"it holds bytes of {item.content_type}")
+        yield f"{between}  {json_line(item.key)}: {item.raw.decode()}"
+        between = ",\n"
+    yield "{}\n" if between == "{\n" else "\n}\n"
+
+
+def _assignment(item: KeyValue) -> str:
+    if not _NAME.fullmatch(item.key):
+        raise _cannot_say(
+            item, "env", "that is no name of a variable (--strip leaves the prefix off)"
+        )
+    if not item.is_json:
+        raise _cannot_say(item, "env", f"it holds bytes of {item.content_type}")
+    text = item.raw.decode()
+    value = msgspec.json.decode(item.raw, type=str) if text.startswith('"') else text
+    return f"{item.key}={_quoted(value)}\n"
+
+
+def _quoted(text: str) -> str:
+    r"""For python-dotenv and, if possible, for a shell.
+
+    A shell knows no escapes in single quotes, the other one no ``\$`` in double ones. Carriage
+    returns are escaped, which no shell reads: editors and Git add and remove them at line ends.
+    """
+    if _PLAIN.fullmatch(text):
+        return text
+    if "\r" in text or (_ESCAPED.search(text) and not _EXPANDED.search(text)):
+        escaped = _ESCAPED_IN_DOUBLE.sub(r"\\\g<0>", text).replace("\r", r"\r")
+        return f'"{escaped}"'
+    escaped = text.replace("\\", "\\\\").replace("'", "\\'")
+    return f"'{escaped}'"
+
+
+def _cannot_say(item: KeyValue, form: str, why: str) -> CommandFailed:
+    return failed(f"{printable(item.key)} cannot be written as {form}: {why}. Take jsonl")
+
+
+# --- exporting
+
+_OTHERS = frozenset(
+    {".yaml", ".yml", ".csv", ".tsv", ".toml", ".ini", ".xml"}
+    | {".gz", ".bz2", ".xz", ".zst", ".lz4", ".zip"}
+)
+"""Names of formats that cannot be written."""
+STANDARD_OUTPUTS = (STANDARD_INPUT, "/dev/stdout", "/dev/fd/1")
+"""A shell may have opened it to append, so its file must not be replaced."""
+PAGE_S = 60.0
+"""For a page, unless --timeout says otherwise: a node may restart, and the cluster elect."""
+_NAMELESS = "the key is not UTF-8"
+_ETCDS_LEASE = re.compile("[0-9a-f]{16}")
+
+
+@asks
+def run_export(client: Client, arguments: Namespace, console: Console) -> int:
+    """FAILED if keys were left out because they are not UTF-8."""
+    if arguments.etcd:
+        if not (arguments.prefix or isinstance(arguments.prefix, Everything)):
+            raise wrong_usage("--prefix is empty; leave it out to copy everything")
+        return load(".migration:run_to_etcd")(arguments, console)
+    if arguments.once or arguments.replace:
+        raise wrong_usage("--once and --replace belong to --to-etcd")
+    if arguments.strip and not arguments.prefix:
+        raise wrong_usage("--strip needs a --prefix to leave off")
+    selection = _Selection(arguments, console)
+    form = arguments.format or format_of(arguments.file)
+    if not arguments.format and Path(arguments.file).suffix.lower() in _OTHERS:
+        console.warn(
+            f"kvorum: {printable(arguments.file)} gets JSON Lines, whatever its name says; "
+            "--format json or env writes another format"
+        )
+    revision = arguments.revision or 0
+    total = client.count(prefix=arguments.prefix, revision=revision)
+    patience_s = PAGE_S if arguments.timeout is None else arguments.timeout
+    items = client.range(prefix=arguments.prefix, revision=revision, timeout_s=patience_s)
+    with ending_in_order(), progress(console, "exporting", total) as told:
+        lines = lines_of(selection.chosen(items, told), form)
+        if arguments.file in STANDARD_OUTPUTS:
+            for part in gathered(map(str.encode, lines)):
+                console.write(part)
+        else:
+            _write_file(Path(arguments.file), lines)
+    _conclude(selection, items.revision or revision, arguments, console)
+    return Exit.FAILED if selection.left_out.nameless else Exit.DONE
+
+
+class _Selection:
+    """Which keys are exported; counts them, and names those that no file can hold."""
+
+    def __init__(self, arguments: Namespace, console: Console) -> None:
+        self._failures = FailureLines(console, as_json=arguments.output == "json")
+        self._strip = len(arguments.prefix) if arguments.strip else 0
+        self._leased = arguments.leased
+        self._records = () if arguments.prefix.startswith(RECORDS) else RECORDS
+        self.exported = 0
+        self.left_out = LeftOut()
+
+    def chosen(self, items: Iterable[KeyValue], told: Progress) -> Iterator[KeyValue]:
+        for number, item in enumerate(items, 1):
+            if _is_claim(item) or (item.lease and not self._leased):
+                self.left_out.leased += 1
+            elif item.key.startswith(self._records):
+                self.left_out.records += 1
+            elif item.key_bytes is not None:
+                self.left_out.nameless += 1
+                fields = {"key": item.key, "error": _NAMELESS}
+                self._failures.tell(fields, f"{shortened(printable(item.key), 80)}: {_NAMELESS}")
+            else:
+                self.exported += 1
+                yield replace(item, key=item.key[self._strip :]) if self._strip else item
+            told(number)
+
+
+def _is_claim(item: KeyValue) -> bool:
+    """On a lock or an election; clients of etcd have theirs below any name."""
+    is_etcds = bool(_ETCDS_LEASE.fullmatch(item.lease)) and item.key.endswith(
+        f"/{item.lease.lstrip('0')}"
+    )
+    return is_etcds or item.key.startswith(CLAIMS)
+
+
+def _write_file(path: Path, lines: Iterable[str]) -> None:
+    parts = map(str.encode, lines)
+    try:
+        if path.exists() and not path.is_file():  # a pipe, a terminal: nothing to be replaced
+            with path.open("wb") as out:
+                out.writelines(parts)
+            return
+        target = behind_links(path)
+        with written(OsFileSystem(), target, parts) as unfinished:
+            _take_after(unfinished, target)
+    except OSError as error:
+        raise cannot_write(path, error) from error
+
+
+def _take_after(new: Path, former: Path) -> None:
+    """Owner and rights as before, or as of any new file."""
+    try:
+        status = former.stat()
+    except FileNotFoundError:
+        mask = os.umask(0o077)
+        os.umask(mask)
+        new.chmod(0o666 & ~mask)
+        return
+    with suppress(PermissionError):  # without the right to change the owner, it stays ours
+        os.chown(new, status.st_uid, status.st_gid)
+    new.chmod(stat.S_IMODE(status.st_mode))
+
+
+def _conclude(selection: _Selection, revision: int, arguments: Namespace, console: Console) -> None:
+    """On stderr if the keys themselves went to standard output."""
+    say = console.warn if arguments.file in STANDARD_OUTPUTS else console.say
+    if arguments.output == "json":
+        told = {
+            "exported": selection.exported,
+            "leftOut": selection.left_out.count,
+            "revision": revision,
+        }
+        say(json_block(told))
+        return
+    keys = counted(selection.exported, "key")
+    where = "" if arguments.file in STANDARD_OUTPUTS else f" to {printable(arguments.file)}"
+    say(f"exported {keys} at revision {revision}{where}{selection.left_out.words}")

@@ -1,0 +1,497 @@
+"""Files of keys and values: JSON, JSON lines and env files, read with the lines they stand on.
+
+What is wrong with one entry is an entry too (:class:`Wrong`), so that the others can be used.
+"""
+
+import codecs
+import json
+import re
+from base64 import b64decode
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from enum import Enum
+from io import StringIO
+from pathlib import PurePath
+from typing import Any, NamedTuple, TextIO
+
+import msgspec
+from msgspec import UNSET, Raw, Struct, UnsetType
+
+from kvorum.cli.values import BYTES_TYPE, as_string, json_text
+from kvorum.client.model import JSON_TYPE
+
+# --- entries:
+# What a file of keys and values consists of.
+
+
+class Entry(NamedTuple):
+    """A key to put; ``raw`` is JSON text if the content type is JSON's.
+
+    One that had a lease is left out: without it, it would never expire. So are records of the
+    store itself.
+    """
+
+    line: int
+    key: str
+    raw: bytes
+    content_type: str = JSON_TYPE
+    had_lease: bool = False
+    is_record: bool = False
+
+
+class Wrong(NamedTuple):
+    """A place of the file that cannot be used, and why."""
+
+    line: int
+    reason: str
+
+
+class LeftOut(Struct):
+    """How many keys were left out, and why."""
+
+    leased: int = 0
+    records: int = 0
+    nameless: int = 0
+    """Not UTF-8."""
+
+    @property
+    def count(self) -> int:
+        return self.leased + self.records + self.nameless
+
+    @property
+    def words(self) -> str:
+        """For the end of the last line; "" if there were none."""
+        kinds = {
+            "with a lease": self.leased,
+            "of the store's own records": self.records,
+            "not UTF-8": self.nameless,
+        }
+        return "".join(f"; {count} {kind} left out" for kind, count in kinds.items() if count)
+
+
+class Unreadable(Exception):
+    """Nothing after this place of the file can be understood."""
+
+    def __init__(self, line: int, reason: str) -> None:
+        super().__init__(f"line {line}: {reason}")
+        self.line = line
+        self.reason = reason
+
+
+# --- json_entries:
+# Entries as JSON objects of their own: one a line, each over several lines, or all in an array.
+#
+# That is what `kvorum export`, `ls -o json` and `get -o json` print, and what `jq` makes of it;
+# `consul kv export`, whose entries have ``flags`` and values in Base64; and `etcdctl get -w json`,
+# which has them all in one answer, with keys in Base64 too.
+
+LINE_CHARS_MAX = 16 << 20
+"""An entry that is longer holds no value that any node takes."""
+
+_BLANK = re.compile(r"[ \t\r\n]*")
+_STRING = re.compile(r'"[^"\\]*(?:\\.[^"\\]*)*"')
+_BARE = frozenset({"key", "value"})
+_PRINTED = _BARE | {
+    "keyBase64",
+    "valueBase64",
+    "contentType",
+    "createRevision",
+    "modRevision",
+    "version",
+    "lease",
+    "create_revision",  # of etcd
+    "mod_revision",
+}
+_ONLY_PRINTED = {"createRevision", "valueBase64", "keyBase64", "mod_revision"}
+"""Whatever is printed of an entry beyond key and value, one of these is there."""
+_OF_ANSWERS = {"isLeader", "leaderId"}
+ANSWER_REFUSED = (
+    "this is an answer of a node, not an object of keys. `kvorum export` writes files for import"
+)
+_NO_VALUES = (
+    "no key has a value: was this printed with --keys-only? If they are to be empty, put them by "
+    "`kvorum put KEY ''`"
+)
+_HEADER_OF_ETCD = {"cluster_id", "revision"}
+
+
+class _Fields(Struct, rename="camel"):
+    key: str
+    key_base64: Any = None
+    value: Raw | UnsetType = UNSET
+    value_base64: bytes | UnsetType = UNSET
+    content_type: str = BYTES_TYPE
+    lease: Any = None
+    flags: Any = UNSET
+    ttl: Any = None
+    ttl_seconds: Any = None
+    of_etcd: Any = msgspec.field(default=None, name="mod_revision")
+
+
+class _AnswerOfNode(Struct, rename="camel"):
+    is_leader: Any
+    leader_id: Any
+
+
+class _Header(Struct):
+    cluster_id: Any
+    revision: Any
+
+
+class _AnswerOfEtcd(Struct):
+    """To `etcdctl get`; without ``kvs`` if there are no such keys."""
+
+    header: _Header
+    kvs: Sequence[Raw] = ()
+
+
+_decode = msgspec.json.Decoder(_Fields).decode
+_decode_answer = msgspec.json.Decoder(_AnswerOfEtcd).decode
+_decode_answer_of_node = msgspec.json.Decoder(_AnswerOfNode).decode
+
+
+class Cursor:
+    """A place in a JSON text that only moves forward; ``line`` is the number of its line."""
+
+    def __init__(self, text: str, line: int = 1) -> None:
+        self._text = text
+        self._at = 0
+        self._counted_to = 0
+        self.line = line
+        self._decoder = json.JSONDecoder()
+
+    def peek(self) -> str:
+        """The next character that is not blank; "" at the end."""
+        blank = _BLANK.match(self._text, self._at)
+        assert blank is not None, "it matches nothing at all, too"
+        self._move_to(blank.end())
+        return self._text[self._at : self._at + 1]
+
+    def expect(self, allowed: str) -> str:
+        found = self.peek()
+        if not found or found not in allowed:
+            raise Unreadable(self.line, f"expected {' or '.join(allowed)}, found {found or 'end'}")
+        self._move_to(self._at + 1)
+        return found
+
+    def value(self) -> bytes:
+        """The text of any JSON value; ``line`` is the one it begins on until the next move."""
+        self.peek()
+        try:
+            _, end = self._decoder.raw_decode(self._text, self._at)
+            raw = json_text(self._text[self._at : end])
+        except json.JSONDecodeError as error:
+            line = self.line + self._text.count("\n", self._counted_to, error.pos)
+            raise Unreadable(line, f"this is not JSON: {error.msg}") from error
+        except (ValueError, RecursionError) as error:
+            raise Unreadable(self.line, f"this is not JSON: {error}") from error
+        self._at = end
+        return raw
+
+    def parts(self, end: str) -> Iterator[int]:
+        """The line of each part up to ``end``; it has to be read before the next one."""
+        if self.peek() == end:
+            self.expect(end)
+            return
+        separator = ","
+        while separator == ",":
+            self.peek()
+            yield self.line
+            separator = self.expect(f",{end}")
+
+    def end(self, what: str) -> None:
+        if found := self.peek():
+            raise Unreadable(self.line, f"there is more after the {what}: {found}")
+
+    def _move_to(self, place: int) -> None:
+        self.line += self._text.count("\n", self._counted_to, place)
+        self._at = self._counted_to = place
+
+
+def read_stream(source: TextIO) -> Iterator[Entry | Wrong]:
+    """Line by line, however many there are; only an array is taken into memory whole."""
+    partial = _PartialEntry()
+    is_first = True
+    for number, text in _lines(source):
+        if is_first and text.lstrip().startswith("["):
+            yield from read_array(text + source.read(), number)
+            return
+        is_first = False
+        if partial.is_cut_by(text):
+            yield from partial.entries()
+            partial = _PartialEntry()
+        entry = _entry(number, text) if partial.is_empty else None
+        if isinstance(entry, Entry):
+            yield entry
+            continue
+        partial.add(number, text)
+        if partial.is_whole:
+            yield from partial.entries()
+            partial = _PartialEntry()
+    if not partial.is_empty:
+        yield from partial.entries()
+
+
+def read_array(text: str, line: int = 1) -> Iterator[Entry | Wrong]:
+    """``line`` is the number of its first one. Raises :class:`Unreadable`."""
+    cursor = Cursor(text, line)
+    cursor.expect("[")
+    for at in cursor.parts("]"):
+        yield _entry(at, cursor.value().decode())
+    cursor.end("array")
+
+
+class Content(Enum):
+    """What a JSON text holds, whatever the name of its file."""
+
+    KEYS = "an object, whose members are keys"
+    ENTRIES = "entries as `kvorum` or `etcdctl` prints them"
+    EITHER = "one key and one value: an entry, or an object of two keys"
+    ANSWER = "an answer of a node"
+
+
+def content_of(text: str) -> Content:
+    """By its first value; what is no JSON is for the reader to refuse."""
+    start = _BLANK.match(text)
+    assert start is not None, "it matches nothing at all, too"
+    try:
+        first, end = json.JSONDecoder().raw_decode(text, start.end())
+    except (ValueError, RecursionError):
+        return Content.KEYS
+    if not isinstance(first, dict):
+        return Content.KEYS
+    if first.keys() >= _OF_ANSWERS:
+        return Content.ANSWER
+    if _is_entry(first):
+        if text[end:].strip() or not _ONLY_PRINTED.isdisjoint(first):
+            return Content.ENTRIES
+        return Content.EITHER if first.keys() == _BARE else Content.KEYS
+    header = first.get("header")
+    is_of_etcd = isinstance(header, dict) and header.keys() >= _HEADER_OF_ETCD
+    return Content.ENTRIES if is_of_etcd else Content.KEYS
+
+
+def _is_entry(members: dict[str, object]) -> bool:
+    has_one_value = ("value" in members) != ("valueBase64" in members)
+    return has_one_value and isinstance(members.get("key"), str) and members.keys() <= _PRINTED
+
+
+class _PartialEntry:
+    """An entry of which more lines may follow."""
+
+    def __init__(self) -> None:
+        self._line = 0
+        self._texts: list[str] = []
+        self._chars = 0
+        self._depth = 0
+
+    @property
+    def is_empty(self) -> bool:
+        return not self._texts
+
+    @property
+    def is_whole(self) -> bool:
+        """Also if it is invalid: more lines could not make an entry of it."""
+        return self._depth <= 0
+
+    def add(self, number: int, text: str) -> None:
+        """Raises :class:`Unreadable` if it becomes too long."""
+        if self.is_empty:
+            self._line = number
+        self._texts.append(text)
+        self._chars += len(text)
+        if self._chars > LINE_CHARS_MAX:
+            raise _too_long(self._line)
+        bare = _STRING.sub("", text)
+        if '"' in bare or (self._depth == 0 and not bare.lstrip().startswith("{")):
+            self._depth = 0  # a string ends on its line
+        else:
+            self._depth += sum(map(bare.count, "{[")) - sum(map(bare.count, "}]"))
+
+    def is_cut_by(self, text: str) -> bool:
+        """Whether ``text`` begins another entry, since no object may stand at its place."""
+        if self.is_empty or not text.startswith("{"):
+            return False
+        return self._texts[-1].rstrip()[-1:] not in (":" if self._depth == 1 else "[,:")
+
+    def entries(self) -> Sequence[Entry | Wrong]:
+        """More than one only of etcd."""
+        text = "".join(self._texts)
+        found = _answer_of_etcd(self._line, text)
+        return [_entry(self._line, text)] if found is None else found
+
+
+def _lines(source: TextIO) -> Iterator[tuple[int, str]]:
+    """Those that are not blank, with their numbers."""
+    number = 0
+    while text := source.readline(LINE_CHARS_MAX):
+        number += 1
+        if len(text) == LINE_CHARS_MAX and not text.endswith(("\n", "\r")):
+            raise _too_long(number)
+        if not _BLANK.fullmatch(text):
+            yield number, text
+
+
+def _too_long(line: int) -> Unreadable:
+    return Unreadable(line, f"it is longer than {LINE_CHARS_MAX >> 20} MiB")
+
+
+def _answer_of_etcd(line: int, text: str) -> Sequence[Entry | Wrong] | None:
+    """The entries in what `etcdctl get -w json` has printed; None if it is something else."""
+    try:
+        answer = _decode_answer(text)
+    except (ValueError, RecursionError):
+        return None
+    if answer.kvs and not any(b'"value"' in bytes(raw) for raw in answer.kvs):
+        return [Wrong(line, _NO_VALUES)]
+    return [_entry(line, bytes(raw).decode()) for raw in answer.kvs]
+
+
+def _entry(line: int, text: str) -> Entry | Wrong:
+    """Raises :class:`Unreadable` for an answer of a node: it is no file with one wrong entry."""
+    try:
+        fields = _decode(text.encode())
+    except (ValueError, RecursionError) as error:
+        with suppress(ValueError, RecursionError):
+            _decode_answer_of_node(text)
+            raise Unreadable(line, ANSWER_REFUSED) from error
+        return Wrong(line, f"this is no entry: {error}")
+    if fields.of_etcd is not None:
+        return _entry_of_etcd(line, fields)
+    if reason := _not_understood(fields):
+        return Wrong(line, reason)
+    if isinstance(fields.value, Raw):
+        if type(fields.flags) is int:  # of others they are notes
+            return _entry_of_consul(line, fields.key, fields.value)
+        return Entry(line, fields.key, bytes(fields.value), had_lease=bool(fields.lease))
+    assert isinstance(fields.value_base64, bytes)
+    return Entry(
+        line, fields.key, fields.value_base64, fields.content_type, had_lease=bool(fields.lease)
+    )
+
+
+def _not_understood(fields: _Fields) -> str:
+    """Why; "" if everything that counts is understood. Other members are only notes."""
+    if (fields.value is UNSET) == (fields.value_base64 is UNSET):
+        return 'this is no entry: either "value" or "valueBase64" is needed'
+    if fields.key_base64 is not None:
+        return "the key is not UTF-8"  # its text would be the name of another key
+    if fields.ttl is not None or fields.ttl_seconds is not None:
+        return "keys that expire cannot be imported: put them by `kvorum put --ttl`"
+    return ""
+
+
+def _entry_of_etcd(line: int, fields: _Fields) -> Entry | Wrong:
+    """The value keeps its bytes, as in a move. One that is empty is not printed."""
+    try:
+        key = b64decode(fields.key, validate=True).decode()
+        raw = b"" if fields.value is UNSET else msgspec.json.decode(fields.value, type=bytes)
+    except ValueError:
+        return Wrong(
+            line, "an entry of etcd needs a value in Base64, and a key in UTF-8 and Base64"
+        )
+    try:
+        is_json = json_text(raw.decode()) == raw
+    except ValueError:
+        is_json = False
+    content_type = JSON_TYPE if is_json else BYTES_TYPE
+    return Entry(line, key, raw, content_type, had_lease=bool(fields.lease))
+
+
+def _entry_of_consul(line: int, key: str, value: Raw) -> Entry | Wrong:
+    try:
+        raw = msgspec.json.decode(value, type=bytes)
+    except ValueError:
+        return Wrong(line, "an entry with flags is one of Consul, but its value is not Base64")
+    try:
+        return Entry(line, key, as_string(raw.decode()))
+    except UnicodeDecodeError:
+        return Entry(line, key, raw, BYTES_TYPE)
+
+
+# --- formats
+
+_OF_SHELLS = "$`"
+_DOUBLE_QUOTED = re.compile(r'[^=]*=[^\S\r\n]*"((?:\\.|[^"\\])*)"', re.DOTALL)
+_SHELL_ESCAPE = re.compile(r"\\[$`]")
+_ESCAPE = re.compile(r"\\([\\'\"abfnrtv$`])")
+_JSON_LINES = (".jsonl", ".ndjson")
+
+
+def format_of(name: str) -> str:
+    """By the file's name; "jsonl" if that says nothing."""
+    path = PurePath(name.lower())
+    match path.suffix:
+        case ".json":
+            return "json"
+        case ".env":
+            return "env"
+        case _:
+            is_env = path.name == ".env" or path.name.startswith(".env.")
+            return "env" if is_env else "jsonl"
+
+
+def is_named_by(name: str) -> bool:
+    """Whether the file's name says its format."""
+    return format_of(name) != "jsonl" or PurePath(name.lower()).suffix in _JSON_LINES
+
+
+def read_entries(source: TextIO, form: str) -> Iterator[Entry | Wrong]:
+    """In the order of the file; raises :class:`Unreadable`."""
+    match form:
+        case "json":
+            return _json_entries(source.read())
+        case "env":
+            return _env_entries(source.read())
+        case _:
+            return read_stream(source)
+
+
+def _json_entries(text: str) -> Iterator[Entry | Wrong]:
+    cursor = Cursor(text)
+    if cursor.peek() == "[":
+        yield from read_array(text)
+        return
+    cursor.expect("{")
+    for line in cursor.parts("}"):
+        if cursor.peek() != '"':
+            raise Unreadable(line, "expected a key in quotes")
+        key = msgspec.json.decode(cursor.value(), type=str)
+        cursor.expect(":")
+        yield Entry(line, key, cursor.value())
+    cursor.end("object")
+
+
+def _env_entries(text: str) -> Iterator[Entry | Wrong]:
+    r"""Nothing is interpolated; a value is a text, whose own carriage returns stand as ``\r``.
+
+    Release 0.4.0 wrote them as they are, in lines that end without one.
+    """
+    from dotenv.parser import parse_stream  # noqa: PLC0415  # the client alone has it not
+
+    if text.count("\r\n") == text.count("\n"):  # the line ends of Windows
+        text = text.replace("\r\n", "\n")
+    for binding in parse_stream(StringIO(text)):
+        original = binding.original.string
+        blank = original[: len(original) - len(original.lstrip())]
+        line = binding.original.line + blank.count("\n")
+        if binding.error or (binding.key is not None and binding.value is None):
+            yield Wrong(line, f"this is no NAME=value: {original.strip().partition(chr(10))[0]}")
+        elif binding.key is not None:
+            assert binding.value is not None
+            value = _as_in_a_shell(original) or binding.value
+            yield Entry(line, binding.key, as_string(value))
+
+
+def _as_in_a_shell(assignment: str) -> str:
+    r"""A value in double quotes with an escape that only shells know, such as ``\$``; else ""."""
+    quoted = _DOUBLE_QUOTED.match(assignment)
+    if quoted is None or not _SHELL_ESCAPE.search(quoted[1]):
+        return ""
+    return _ESCAPE.sub(_unescaped, quoted[1])
+
+
+def _unescaped(escape: re.Match[str]) -> str:
+    if escape[1] in _OF_SHELLS:
+        return escape[1]
+    return codecs.decode(escape[0], "unicode-escape")

@@ -1,1 +1,0 @@
-"""`kvorum import` and `export`."""

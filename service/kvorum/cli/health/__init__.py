@@ -1,1 +1,0 @@
-"""`kvorum status` and `kvorum check`: how a cluster is, and how fast."""

@@ -1,0 +1,523 @@
+"""`kvorum put`, `del`, `cas`, one by one or in a range."""
+
+import shutil
+from argparse import Namespace
+from collections.abc import Iterator
+from heapq import merge
+from itertools import islice
+from operator import itemgetter
+
+import msgspec
+from msgspec import Raw, Struct
+
+from kvorum.cli.console import Console, Exit, Unprintable
+from kvorum.cli.errors import CommandFailed, failed_in_part, report, wrong_usage
+from kvorum.cli.output import (
+    as_fields,
+    columns,
+    counted,
+    json_block,
+    json_line,
+    printable,
+    printable_lines,
+    shortened,
+    value_text,
+    width_of,
+)
+from kvorum.cli.session import asks, warn_of_replay
+from kvorum.cli.signals import ending_in_order
+from kvorum.cli.values import from_word, given
+from kvorum.client import Client
+from kvorum.client.calls import reading
+from kvorum.client.errors import ClientError, NotFound, OutcomeUnknown, ValueMismatch
+from kvorum.client.model import Event, KeyValue, Written
+from kvorum.client.request import Answer, Call, WireKeyValue, decoded
+
+# --- put_del_cas
+
+DELETED_AT_ONCE = 10_000
+"""More than that no node deletes in one step."""
+
+
+def no_such(key: str, *, hint: str = "") -> CommandFailed:
+    return CommandFailed(Exit.NOT_FOUND, f"there is no key {printable(key)}", hint=hint, key=key)
+
+
+def not_below(key: str) -> str:
+    """A hint for who names ``config/`` as a folder, to a command that has --prefix; else ""."""
+    if not key.endswith("/"):
+        return ""
+    return f"This is one key; --prefix {printable(key)} means all below it."
+
+
+@asks
+def run_put(client: Client, arguments: Namespace, console: Console) -> int:
+    value = given(arguments, console)
+    written = client.put(
+        arguments.key,
+        value.raw,
+        content_type=value.content_type,
+        ttl_s=arguments.ttl,
+        lease=arguments.lease or "",
+        if_revision=arguments.if_revision,
+        if_absent=arguments.if_absent,
+        previous=arguments.previous,
+        request_id=arguments.request_id,
+    )
+    _show_written("put", arguments.key, written, arguments, console)
+    return Exit.DONE
+
+
+@asks
+def run_cas(client: Client, arguments: Namespace, console: Console) -> int:
+    expected = Raw(from_word(arguments.expected, arguments))
+    value = Raw(from_word(arguments.value, arguments))
+    try:
+        written = client.cas(arguments.key, expected, value, request_id=arguments.request_id)
+    except NotFound as error:
+        raise no_such(arguments.key) from error
+    except ValueMismatch as error:
+        raise CommandFailed(
+            Exit.CONFLICT, f"{printable(arguments.key)} holds another value", key=arguments.key
+        ) from error
+    _show_written("put", arguments.key, written, arguments, console)
+    return Exit.DONE
+
+
+def _show_written(
+    verb: str, key: str, written: Written, arguments: Namespace, console: Console
+) -> None:
+    warn_of_replay(written, arguments, console)
+    before, wants_previous = None, getattr(arguments, "previous", False)
+    try:
+        before = written.previous
+    except ClientError as forgotten:
+        console.warn(f"kvorum: {forgotten}")
+        wants_previous = False
+    match arguments.output:
+        case "json":
+            fields = {"key": key, "revision": written.revision, "requestId": written.request_id}
+            if wants_previous:
+                fields["previous"] = as_fields(before) if before else None
+            console.say(json_block(fields))
+        case "raw":
+            console.say(str(written.revision))
+        case _:
+            console.say(f"{verb} {printable(key)} at revision {written.revision}")
+            if wants_previous:
+                console.say(f"before: {printable(value_text(before)) if before else 'no such key'}")
+
+
+@asks
+def run_del(client: Client, arguments: Namespace, console: Console) -> int:
+    is_range = any(
+        choice is not None for choice in (arguments.prefix, arguments.start, arguments.end)
+    )
+    if (bool(arguments.keys) + is_range + arguments.all) != 1:
+        raise wrong_usage("name KEYs, or a range (--prefix, or --start and --end), or --all")
+    if arguments.prefix == "":
+        raise wrong_usage("that would delete every key: say --all if it is meant")
+    if arguments.if_revision is not None and len(arguments.keys) > 1:
+        raise wrong_usage("--if-revision is for one KEY")
+    if arguments.request_id and len(arguments.keys) > 1:
+        raise wrong_usage("--request-id is for one KEY: each has an id of its own")
+    if arguments.keys:
+        return _delete_each(client, arguments, console)
+    if arguments.if_revision is not None or arguments.previous:
+        raise wrong_usage("--if-revision and --previous are for single keys")
+    return _delete_range(client, arguments, console)
+
+
+def _delete_each(client: Client, arguments: Namespace, console: Console) -> int:
+    """A key that is not there does not keep the others, nor does output that cannot be written."""
+    code: int = Exit.DONE
+    deleted = 0
+    unprintable: Unprintable | None = None
+    for key in arguments.keys:
+        try:
+            written = client.delete(
+                key,
+                if_revision=arguments.if_revision,
+                previous=arguments.previous,
+                request_id=arguments.request_id,
+            )
+        except NotFound as error:
+            warn_of_replay(error, arguments, console)
+            code = report(
+                no_such(key, hint=not_below(key)), console, as_json=arguments.output == "json"
+            )
+        except ClientError as error:
+            is_unknown = isinstance(error, OutcomeUnknown)
+            if len(arguments.keys) == 1 or not (deleted or is_unknown):
+                raise
+            raise failed_in_part(
+                error,
+                f"deleted {counted(deleted, 'key')} before {printable(key)}",
+                way_on=_way_on(key, error),
+                key=key,
+                deleted=deleted,
+            ) from error
+        else:
+            deleted += 1
+            try:
+                _show_written("deleted", key, written, arguments, console)
+            except BrokenPipeError:
+                continue
+            except Unprintable as error:
+                unprintable = error
+    if unprintable:
+        raise unprintable
+    return code
+
+
+def _way_on(key: str, error: ClientError) -> str:
+    if isinstance(error, OutcomeUnknown):
+        again = f"Run it again for {printable(key)} alone with --request-id {error.request_id}"
+        return f"{again}, then for the keys after it."
+    return f"Go on with {printable(key)} and the keys after it."
+
+
+def _delete_range(client: Client, arguments: Namespace, console: Console) -> int:
+    range_ = {
+        "prefix": arguments.prefix,
+        "start": arguments.start,
+        "end": arguments.end,
+        "everything": arguments.all,
+        "limit": DELETED_AT_ONCE,
+    }
+    done = client.delete_range(**range_, request_id=arguments.request_id)
+    if not done.more:  # else the rest is deleted now
+        warn_of_replay(done, arguments, console)
+    first, deleted = done.revision, done.deleted
+    while done.more:
+        try:
+            done = client.delete_range(**range_)
+        except ClientError as error:
+            again = "Run the same command again"
+            if isinstance(error, OutcomeUnknown):
+                again += f" with --request-id {error.request_id}"
+            raise failed_in_part(
+                error,
+                _deleted(deleted, first, done.revision),
+                way_on=f"{again}: it deletes the rest.",
+                deleted=deleted,
+                firstRevision=first,
+                revision=done.revision,
+            ) from error
+        except KeyboardInterrupt:
+            told = _deleted(deleted, first, done.revision)
+            console.warn(f"kvorum: stopped; {told}, and perhaps up to {DELETED_AT_ONCE:,} more")
+            raise
+        deleted += done.deleted
+    console.answer(
+        arguments.output,
+        json=json_block({"deleted": deleted, "firstRevision": first, "revision": done.revision}),
+        raw=str(deleted),
+        text=_deleted(deleted, first, done.revision),
+    )
+    return Exit.DONE
+
+
+def _deleted(count: int, first: int, last: int) -> str:
+    at = f"revision {last}" if first == last else f"revisions {first} to {last}"
+    return f"deleted {counted(count, 'key')} at {at}"
+
+
+# --- level:
+# `kvorum ls --folders`: the names of one level below a prefix, as a node groups them.
+
+Named = tuple[str, dict[str, object]]
+"""A key, or a folder with its slash; and the same for programs."""
+
+
+class _Folder(Struct):
+    prefix: str
+    keys: int
+
+
+class _Level(Struct):
+    """A part of a level."""
+
+    items: tuple[WireKeyValue, ...]
+    folders: tuple[_Folder, ...]
+    more: bool = False
+    cursor: str = ""
+
+
+def show_level(client: Client, arguments: Namespace, console: Console) -> int:
+    chosen = (arguments.start, arguments.end, arguments.revision)
+    if chosen != (None, None, None) or arguments.reverse:
+        raise wrong_usage("--folders takes only a PREFIX, --limit and --stale")
+    for name, fields in islice(_names(client, arguments), arguments.limit):
+        if arguments.output == "json":
+            console.say(json_line(fields))
+        else:
+            say_key(name, arguments, console)
+    return Exit.DONE
+
+
+def say_key(key: str, arguments: Namespace, console: Console) -> None:
+    """On one line; as it is for programs, since joiners are a part of many words."""
+    is_plain = key.splitlines() == [key] and not console.stdout.isatty()
+    console.say(key if is_plain or arguments.output == "raw" else printable(key))
+
+
+def _names(client: Client, arguments: Namespace) -> Iterator[Named]:
+    cursor = ""
+    while True:
+        level = client.run(_level_call(arguments.prefix or "", cursor, stale=arguments.stale))
+        keys = ((item.key, as_fields(item.item())) for item in level.items)
+        folders = (
+            (each.prefix, {"prefix": each.prefix, "keys": each.keys}) for each in level.folders
+        )
+        yield from merge(keys, folders, key=itemgetter(0))
+        if not level.more:
+            return
+        cursor = level.cursor
+
+
+def _level_call(prefix: str, cursor: str, *, stale: bool) -> Call[_Level]:
+    def read(answer: Answer) -> _Level:
+        return decoded(answer, _Level)
+
+    begin = ("cursor", cursor) if cursor else ("prefix", prefix)
+    query = (("delimiter", "/"), ("keysOnly", "true"), begin)
+    return reading("range", "/keys", read, query, stale=stale)
+
+
+# --- reading:
+# `kvorum get` and `ls`: keys page by page as they come, so that a million of them need no room.
+
+_CHUNK = 500
+_HEADINGS = ("KEY", "VERSION", "CREATED", "CHANGED", "LEASE", "VALUE")
+
+
+@asks
+def run_get(client: Client, arguments: Namespace, console: Console) -> int:
+    if (arguments.key is None) == (arguments.prefix is None):
+        raise wrong_usage("name a KEY, or --prefix PREFIX")
+    if arguments.prefix is not None:
+        return _get_range(client, arguments, console)
+    try:
+        item = client.get(arguments.key, revision=arguments.revision or 0, stale=arguments.stale)
+    except NotFound as error:
+        raise no_such(arguments.key, hint=not_below(arguments.key)) from error
+    match arguments.output:
+        case "json":
+            console.say(json_block(as_fields(item)))
+        case "table":
+            for line in columns([_HEADINGS, _row(item)]):
+                console.say(line)
+        case "raw":
+            console.write(item.raw)
+        case _:
+            _show_value(item, console)
+    return Exit.DONE
+
+
+def _get_range(client: Client, arguments: Namespace, console: Console) -> int:
+    """All at one revision; none at all are no failure, as of `ls`."""
+    if arguments.output == "raw":
+        raise wrong_usage("-o raw is for one KEY")
+    items = client.range(
+        prefix=arguments.prefix, revision=arguments.revision or 0, stale=arguments.stale
+    )
+    if arguments.output == "table":
+        _show_table(items, console)
+        return Exit.DONE
+    for item in items:
+        if arguments.output == "json":
+            console.say(json_line(as_fields(item)))
+        else:
+            console.say(f"{printable(item.key)} = {printable(value_text(item))}")
+    return Exit.DONE
+
+
+def _show_value(item: KeyValue, console: Console) -> None:
+    """Text as it is; a terminal is spared bytes and escapes that it could take for commands."""
+    is_terminal = console.stdout.isatty()
+    if not item.is_json:
+        if is_terminal:
+            console.say(printable_lines(value_text(item)))
+        else:
+            console.write(item.raw)
+        return
+    text = item.raw.decode()
+    if text.startswith('"'):
+        text = msgspec.json.decode(item.raw, type=str)
+    if is_terminal:
+        console.say(printable_lines(text))
+    else:
+        console.say_exactly(text)
+
+
+@asks
+def run_ls(client: Client, arguments: Namespace, console: Console) -> int:
+    if arguments.same_prefix is not None:
+        if arguments.prefix is not None:
+            raise wrong_usage("name one PREFIX")
+        arguments.prefix = arguments.same_prefix
+    if arguments.prefix is not None and (arguments.start, arguments.end) != (None, None):
+        raise wrong_usage("name a PREFIX, or --start and --end")
+    if arguments.count:
+        return _count(client, arguments, console)
+    if arguments.folders:
+        return show_level(client, arguments, console)
+    items = client.range(
+        prefix=arguments.prefix,
+        start=arguments.start,
+        end=arguments.end,
+        limit=arguments.limit,
+        reverse=arguments.reverse,
+        keys_only=arguments.keys_only or arguments.output == "raw",
+        revision=arguments.revision or 0,
+        stale=arguments.stale,
+    )
+    if arguments.output == "json":
+        for item in items:
+            console.say(json_line(as_fields(item)))
+    elif arguments.keys_only or arguments.output == "raw":
+        for item in items:
+            say_key(item.key, arguments, console)
+    else:
+        _show_table(items, console)
+    return Exit.DONE
+
+
+def _count(client: Client, arguments: Namespace, console: Console) -> int:
+    found = client.count(
+        prefix=arguments.prefix,
+        start=arguments.start,
+        end=arguments.end,
+        revision=arguments.revision or 0,
+        stale=arguments.stale,
+    )
+    console.say(json_line({"count": found}) if arguments.output == "json" else str(found))
+    return Exit.DONE
+
+
+def _row(item: KeyValue) -> tuple[str, ...]:
+    """The cells under :data:`_HEADINGS`."""
+    return (
+        item.key,
+        str(item.version),
+        str(item.create_revision),
+        str(item.mod_revision),
+        item.lease or "-",
+        value_text(item),
+    )
+
+
+def _show_table(items: Iterator[KeyValue], console: Console) -> None:
+    """The columns of the first keys are as wide as theirs; later ones may only be wider."""
+    width = shutil.get_terminal_size().columns if console.stdout.isatty() else 0
+    widths: tuple[int, ...] = ()
+    heading = [_HEADINGS]
+    while chunk := list(islice(items, _CHUNK)):
+        rows = heading + [_row(item) for item in chunk]
+        widths = _measured(rows, widths)
+        for line in columns(rows, widths):
+            console.say(shortened(line, width) if width else line)
+        heading = []
+
+
+def _measured(rows: list[tuple[str, ...]], before: tuple[int, ...]) -> tuple[int, ...]:
+    """Of all columns but the last, which nothing follows."""
+    now = [max(width_of(printable(cell)) for cell in column) for column in zip(*rows, strict=True)]
+    return (*(max(pair) for pair in zip(now[:-1], before[:-1] or now[:-1], strict=True)), 0)
+
+
+# --- watching:
+# `kvorum watch`: a line a change, until Ctrl-C.
+
+
+@asks
+def run_watch(client: Client, arguments: Namespace, console: Console) -> int:
+    choices = (arguments.key, arguments.prefix, arguments.start or arguments.end)
+    if sum(choice is not None for choice in choices) != 1:
+        raise wrong_usage("name a KEY, or --prefix, or --start and --end")
+    with ending_in_order():
+        if hint := not_below(arguments.key or ""):
+            _warn_if_missing(client, arguments.key, hint, console)
+        for revision, event in islice(_events(client, arguments), arguments.changes):
+            _show(revision, event, arguments, console)
+            console.flush()
+    return Exit.DONE
+
+
+def _warn_if_missing(client: Client, key: str, hint: str, console: Console) -> None:
+    """Who waits for a folder would wait for ever."""
+    try:
+        client.get(key, stale=True)
+    except NotFound:
+        console.warn(f"kvorum: there is no key {printable(key)} yet\n  {hint}")
+
+
+def _events(client: Client, arguments: Namespace) -> Iterator[tuple[int, Event]]:
+    types = arguments.types or ("put", "delete")
+    with client.watch(
+        arguments.key,
+        prefix=arguments.prefix,
+        start=arguments.start,
+        end=arguments.end,
+        from_revision=arguments.from_revision,
+        previous=arguments.previous,
+        puts="put" in types,
+        deletes="delete" in types,
+    ) as changes:
+        for change in changes:
+            for event in change.events:
+                yield change.revision, event
+
+
+def _show(revision: int, event: Event, arguments: Namespace, console: Console) -> None:
+    match arguments.output:
+        case "json":
+            console.say(json_line(_as_fields(revision, event, arguments.previous)))
+        case "raw":
+            if event.item is not None:
+                console.write(event.item.raw + b"\n")
+        case _:
+            console.say(_line(revision, event, arguments.previous))
+
+
+def _as_fields(revision: int, event: Event, with_previous: bool) -> dict[str, object]:
+    fields: dict[str, object] = {
+        "revision": revision,
+        "type": "delete" if event.item is None else "put",
+        "key": event.key,
+    }
+    if event.item is not None:
+        fields |= as_fields(event.item)
+    if with_previous:
+        fields["previous"] = as_fields(event.previous) if event.previous else None
+    return fields
+
+
+def _line(revision: int, event: Event, with_previous: bool) -> str:
+    if event.item is None:
+        said = f"{revision}  delete  {printable(event.key)}"
+    else:
+        said = f"{revision}  put  {printable(event.key)} = {printable(value_text(event.item))}"
+    if with_previous:
+        before = printable(value_text(event.previous)) if event.previous else "no such key"
+        said += f"  (before: {before})"
+    return said
+
+
+# --- compacting:
+# `kvorum compact`.
+
+
+@asks
+def run_compact(client: Client, arguments: Namespace, console: Console) -> int:
+    oldest = client.cluster.compact(
+        arguments.revision, keep_revisions=arguments.keep, request_id=arguments.request_id
+    )
+    console.answer(
+        arguments.output,
+        json=json_block({"compactedRevision": oldest}),
+        raw=str(oldest),
+        text=f"history begins at revision {oldest} now",
+    )
+    return Exit.DONE

@@ -1,1 +1,0 @@
-"""`kvorum get`, `put`, `del`, `cas`, `ls`, `txn`, `watch`, `compact`."""

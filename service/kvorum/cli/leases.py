@@ -1,0 +1,379 @@
+"""`kvorum elect`: lead until Ctrl-C, or see who leads."""
+
+import math
+import os
+import platform
+import signal
+import subprocess
+import threading
+from argparse import Namespace
+from typing import NoReturn
+
+from msgspec import Raw
+
+from kvorum.cli import signals
+from kvorum.cli.console import Console, Exit
+from kvorum.cli.errors import CommandFailed, failed, wrong_usage
+from kvorum.cli.output import Notice, columns, counted, json_block, json_line, printable
+from kvorum.cli.session import asks
+from kvorum.cli.signals import ENDING, FROM_TERMINAL, ending_in_order, reaches_children, waiting
+from kvorum.cli.values import from_word
+from kvorum.client import Client
+from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound
+from kvorum.client.leasing import Keeper, lease_clock, may_pass
+from kvorum.client.model import Claim, LeaseInfo
+from kvorum.client.sync.connections import Lost
+
+# --- loss:
+# Why a lock or a leadership is lost, in words.
+
+
+def reason_of(lost: Lost) -> str:
+    if lost.refusal is None:
+        return "its lease ended, or could not be renewed in time"
+    return f"its lease was not renewed: {lost.refusal}"
+
+
+# --- electing
+
+
+@asks
+def run_elect(client: Client, arguments: Namespace, console: Console) -> int:
+    if arguments.value is not None and (arguments.observe or arguments.leader):
+        raise wrong_usage("a VALUE is for standing for election only")
+    if arguments.leader:
+        leader = client.elections.show(arguments.name).holder
+        if leader is None:
+            text = f"nobody leads {printable(arguments.name)}"
+            raise CommandFailed(Exit.NOT_FOUND, text)
+        _show(leader, arguments, console)
+    elif arguments.observe:
+        with ending_in_order(), client.elections.observe(arguments.name) as observations:
+            for observation in observations:
+                _show(observation.leader, arguments, console)
+    else:
+        _lead(client, arguments, console)
+    return Exit.DONE
+
+
+def _show(leader: Claim | None, arguments: Namespace, console: Console) -> None:
+    value = json_line(leader.value) if leader else ""
+    console.answer(
+        arguments.output,
+        json=json_line({"leader": _leader_fields(leader) if leader else None}),
+        raw=value,
+        text=f"{printable(value)} leads with token {leader.token}" if leader else "nobody leads",
+    )
+
+
+def _leader_fields(leader: Claim) -> dict[str, object]:
+    return {"lease": leader.lease, "token": leader.token, "value": leader.value}
+
+
+def _lead(client: Client, arguments: Namespace, console: Console) -> NoReturn:
+    """Until a signal, or until leadership is lost."""
+    lost = Notice()
+    word = arguments.value
+    value = f"{platform.node()}:{os.getpid()}" if word is None else Raw(from_word(word, arguments))
+    client.elections.show(arguments.name)  # waiting for a cluster out of reach would be in silence
+    with (
+        ending_in_order(),
+        client.campaign(
+            arguments.name, value, ttl_s=arguments.ttl, on_lost=lost.give
+        ) as leadership,
+    ):
+        claim = Claim(leadership.lease_id, leadership.token, value)
+        console.answer(
+            arguments.output,
+            json=json_line({"name": arguments.name, **_leader_fields(claim)}),
+            raw=str(claim.token),
+            text=f"leads {printable(arguments.name)} with token {claim.token}; Ctrl-C resigns",
+        )
+        lost.wait()
+    raise failed(
+        f"does not lead {printable(arguments.name)} any more: {reason_of(leadership.lost)}"
+    )
+
+
+# --- leases:
+# `kvorum lease grant|keepalive|revoke|list|show`.
+
+_HEADINGS = ("ID", "TTL", "REMAINING", "KEYS")
+
+_OVERDUE_S = 1.0
+"""Between renewals once the lease may have ended: the cluster may have stood still, too."""
+
+
+@asks
+def run_grant(client: Client, arguments: Namespace, console: Console) -> int:
+    lease = client.leases.grant(
+        arguments.ttl, lease_id=arguments.id, request_id=arguments.request_id
+    )
+    console.answer(
+        arguments.output,
+        json=json_block({"id": lease.id, "ttlSeconds": lease.ttl_s}),
+        raw=lease.id,
+        text=f"lease {lease.id} lasts {_seconds(lease.ttl_s)} from now",
+    )
+    return Exit.DONE
+
+
+@asks
+def run_keepalive(client: Client, arguments: Namespace, console: Console) -> int:
+    if not arguments.forever:
+        _show_renewed(client.leases.keep_alive(arguments.id), arguments, console)
+        return Exit.DONE
+    with ending_in_order():
+        try:
+            _keep_alive(client, arguments, console)
+        finally:
+            if arguments.revoke:
+                _revoke_last(client, arguments, console)
+    return Exit.DONE
+
+
+def _revoke_last(client: Client, arguments: Namespace, console: Console) -> None:
+    """A failure does not hide why the command ends."""
+    try:
+        client.leases.revoke(arguments.id)
+    except LeaseNotFound:
+        return
+    except ClientError as error:
+        console.warn(f"kvorum: not revoked, the lease ends after its time to live: {error}")
+
+
+def _keep_alive(client: Client, arguments: Namespace, console: Console) -> None:
+    """Until a signal, or until the cluster says that the lease has ended.
+
+    As long as it lasts refused tokens and faults are tolerated, and outages for ever.
+    """
+    never, sent_s = Notice(), lease_clock()
+    lease = client.leases.keep_alive(arguments.id)
+    keeper = Keeper(lease.id, lease.ttl_s, sent_s)
+    _show_renewed(lease, arguments, console)
+    while not never.wait(keeper.pause_s(lease_clock()) or _OVERDUE_S):
+        sent_s = lease_clock()
+        timeout_s = min(client.limits.timeout_s, keeper.remaining_s(sent_s) or math.inf)
+        try:
+            lease = client.leases.keep_alive(arguments.id, timeout_s=timeout_s)
+        except ClientError as error:
+            is_over = keeper.has_ended(lease_clock()) and not isinstance(error, DeadlineExceeded)
+            if is_over or not may_pass(error):
+                raise
+            console.warn(f"kvorum: not renewed, will try again: {error}")
+        else:
+            keeper.renewed(sent_s, lease.ttl_s)
+            if arguments.output == "json":
+                console.tell(json_line(_times(lease)))
+
+
+def _show_renewed(lease: LeaseInfo, arguments: Namespace, console: Console) -> None:
+    console.answer(
+        arguments.output,
+        json=json_line(_times(lease)),
+        raw=f"{lease.remaining_s:g}",
+        text=f"lease {lease.id} lasts {_seconds(lease.remaining_s)} from now",
+    )
+
+
+@asks
+def run_revoke(client: Client, arguments: Namespace, console: Console) -> int:
+    deleted = client.leases.revoke(arguments.id, request_id=arguments.request_id)
+    console.answer(
+        arguments.output,
+        json=json_block({"id": arguments.id, "deleted": deleted}),
+        raw=str(deleted),
+        text=f"lease {arguments.id} has ended; {counted(deleted, 'key')} went with it",
+    )
+    return Exit.DONE
+
+
+@asks
+def run_list(client: Client, arguments: Namespace, console: Console) -> int:
+    leases = client.leases.list()
+    match arguments.output:
+        case "json":
+            for lease in leases:
+                console.say(json_line(_as_fields(lease)))
+        case "raw":
+            for lease in leases:
+                console.say(lease.id)
+        case _:
+            for line in columns([_HEADINGS, *map(_row, leases)]):
+                console.say(line)
+    return Exit.DONE
+
+
+@asks
+def run_show(client: Client, arguments: Namespace, console: Console) -> int:
+    lease = client.leases.show(arguments.id, keys=True)
+    match arguments.output:
+        case "json":
+            console.say(json_block(_as_fields(lease) | {"keys": lease.keys}))
+        case "raw":
+            for key in lease.keys:
+                console.say(key)
+        case _:
+            for line in columns([_HEADINGS, _row(lease)]):
+                console.say(line)
+            for key in lease.keys:
+                console.say(f"  {printable(key)}")
+    return Exit.DONE
+
+
+def _row(lease: LeaseInfo) -> tuple[str, ...]:
+    return lease.id, _seconds(lease.ttl_s), _seconds(lease.remaining_s), str(lease.key_count)
+
+
+def _as_fields(lease: LeaseInfo) -> dict[str, object]:
+    return _times(lease) | {"keyCount": lease.key_count}
+
+
+def _times(lease: LeaseInfo) -> dict[str, object]:
+    """All that a node tells of one that it has renewed."""
+    return {"id": lease.id, "ttlSeconds": lease.ttl_s, "remainingSeconds": lease.remaining_s}
+
+
+def _seconds(seconds: float) -> str:
+    return f"{seconds:.3f}".rstrip("0").rstrip(".") + " s"
+
+
+# --- locking:
+# `kvorum lock`: a lock around another program, or around nothing until Ctrl-C.
+
+
+@asks
+def run_lock(client: Client, arguments: Namespace, console: Console) -> int:
+    if arguments.show:
+        return _show_holder(client, arguments, console)
+    holding = Holding(client, arguments, console)
+    with ending_in_order():
+        if not arguments.no_wait:
+            _tell_who_holds_it(client, arguments, console)
+        with holding.lock:
+            return holding.run()
+
+
+def _show_holder(client: Client, arguments: Namespace, console: Console) -> int:
+    if arguments.command_line:
+        raise wrong_usage("--show takes no COMMAND")
+    queue = client.locks.show(arguments.name)
+    holder, waiting = queue.holder, len(queue.queue)
+    if holder is None:
+        raise CommandFailed(Exit.NOT_FOUND, f"nobody holds {printable(arguments.name)}")
+    held = {"lease": holder.lease, "token": holder.token}
+    waits = f"; {waiting}{' or more' * queue.more} waiting" if waiting else ""
+    console.answer(
+        arguments.output,
+        json=json_line({"holder": held, "waiting": waiting, "more": queue.more}),
+        raw=str(holder.token),
+        text=f"held by lease {holder.lease} with token {holder.token}{waits}",
+    )
+    return Exit.DONE
+
+
+def _tell_who_holds_it(client: Client, arguments: Namespace, console: Console) -> None:
+    """Raises if the cluster cannot be reached: the command would wait silently for ever."""
+    queue = client.locks.show(arguments.name)
+    if queue.holder is not None and console.stderr.isatty():
+        waiting = f"; {len(queue.queue)} wait before" if queue.queue else ""
+        console.warn(
+            f"kvorum: waiting for {printable(arguments.name)}, held by lease "
+            f"{queue.holder.lease}{waiting}"
+        )
+
+
+class Holding:
+    """What happens while the lock is held, and when it is lost.
+
+    :meth:`lose` comes from another thread than :meth:`run`.
+    """
+
+    def __init__(self, client: Client, arguments: Namespace, console: Console) -> None:
+        self.lock = client.lock(
+            arguments.name,
+            ttl_s=arguments.ttl,
+            wait_s=0 if arguments.no_wait else arguments.wait,
+            on_lost=self.lose,
+        )
+        self._arguments = arguments
+        self._console = console
+        self._lost = Notice()
+        self._is_called_off = False
+        self._child: subprocess.Popen[bytes] | None = None
+
+    def run(self) -> int:
+        """Exit code."""
+        if not self._arguments.command_line:
+            self._show()
+            self._lost.wait()
+            raise self._loss()
+        code = self._run_command()
+        if self._lost.is_given and self._arguments.lost == "kill":
+            raise self._loss()
+        return code
+
+    def _show(self) -> None:
+        lock = self.lock
+        self._console.answer(
+            self._arguments.output,
+            json=json_line({"name": lock.name, "token": lock.token, "lease": lock.lease_id}),
+            raw=str(lock.token),
+            text=f"holding {printable(lock.name)} with token {lock.token}; Ctrl-C gives it up",
+        )
+
+    def _run_command(self) -> int:
+        with waiting() as wait:
+            child = self._start()
+            self._child = child
+            if self._lost.is_given and self._arguments.lost == "kill":
+                self._stop(child)
+            code = wait(child, self._forward)
+            if self._is_called_off:
+                signals.end_all()  # before somebody else gets the lock
+            return code
+
+    def _start(self) -> "subprocess.Popen[bytes]":
+        command, lock = self._arguments.command_line, self.lock
+        told = {
+            "KVORUM_LOCK_NAME": lock.name,
+            "KVORUM_LOCK_TOKEN": str(lock.token),
+            "KVORUM_LOCK_LEASE": lock.lease_id,
+        }
+        signals.adopt()
+        try:
+            return subprocess.Popen(command, env=os.environ | told)  # noqa: S603  # the user's own command
+        except OSError as error:
+            code = 127 if isinstance(error, FileNotFoundError) else 126  # as of any shell
+            raise CommandFailed(code, f"{command[0]}: {error.strerror}") from error
+
+    def _forward(self, number: int) -> None:
+        assert self._child is not None, "who waits has a child"
+        self._is_called_off |= number in (*ENDING, *FROM_TERMINAL)
+        if not any(reaches_children(number, stream) for stream in self._console):
+            _tell(self._child, number)
+
+    def lose(self) -> None:
+        """The lease ended, or may have."""
+        self._lost.give()
+        if self._arguments.lost == "warn" and self._arguments.command_line:
+            self._console.warn(f"kvorum: {self._loss()}")
+        elif self._child is not None:
+            self._stop(self._child)
+
+    def _stop(self, child: "subprocess.Popen[bytes]") -> None:
+        self._is_called_off = True
+        _tell(child, signal.SIGTERM)
+        kill = threading.Timer(signals.GRACE_S, _tell, (child, signal.SIGKILL))
+        kill.daemon = True
+        kill.start()
+
+    def _loss(self) -> CommandFailed:
+        return failed(f"the lock {printable(self.lock.name)} is lost: {reason_of(self.lock.lost)}")
+
+
+def _tell(child: "subprocess.Popen[bytes]", number: int) -> None:
+    try:
+        child.send_signal(number)
+    except PermissionError:
+        return  # it runs as another user now (sudo); its end is awaited

@@ -1,1 +1,0 @@
-"""`kvorum member …` and `kvorum transfer`: a running cluster, asked over REST."""

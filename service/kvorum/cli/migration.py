@@ -1,0 +1,401 @@
+"""`kvorum import --from-etcd` and `kvorum export --to-etcd`."""
+
+import asyncio
+import re
+import ssl
+import time
+from argparse import Namespace
+from collections.abc import AsyncGenerator, Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from functools import partial
+from typing import Final
+
+from kvorum.cli.console import Console, Exit
+from kvorum.cli.errors import CommandFailed, failed, wrong_usage
+from kvorum.cli.migrator import MARKS, Mover, Telling, is_text
+from kvorum.cli.output import (
+    LINES_EVERY_S,
+    FailureLines,
+    counted,
+    json_block,
+    printable,
+    progress,
+    shortened,
+)
+from kvorum.cli.session import access_of, timeout_of
+from kvorum.cli.signals import ENDING, Interrupted, handling
+from kvorum.client import AsyncClient
+from kvorum.client.errors import (
+    ClientError,
+    Compacted,
+    Conflict,
+    DeadlineExceeded,
+    Full,
+    LeaseNotFound,
+    NotFound,
+    NotSignedIn,
+    Refused,
+)
+from kvorum.client.http import tls_context
+from kvorum.client.model import JSON_TYPE, Event, KeyValue
+from kvorum.client.txn import Write, delete, key, put
+from kvorum.etcd.pairs import content_type_of
+from kvorum.etcd.remote.calls import Calls
+from kvorum.etcd.remote.model import (
+    Change,
+    Entry,
+    Forgotten,
+    LeaseEnded,
+    Mark,
+    OutOfReach,
+    Page,
+    RefusedWrite,
+    Store,
+    StoreFailed,
+)
+from kvorum.etcd.remote.store import EtcdStore
+
+# --- kvorum_store:
+# A kvorum cluster, by its client, as one side of a move.
+
+PAGE_KEYS: Final = 1000
+TTL_S_MAX: Final = 365 * 24 * 3600.0
+_LAST: Final = "\U0010ffff"
+_SHOWN_BYTE: Final = re.compile(rb"\\x([89a-f][0-9a-f])")
+"""As nodes show what is not UTF-8 in a key."""
+
+
+class KvorumStore:
+    """Keys with ``prefix``."""
+
+    name = "kvorum"
+    operations_max = 500
+
+    def __init__(self, client: AsyncClient, prefix: str) -> None:
+        self._client = client
+        self._prefix = prefix
+        self._end = _behind(prefix)
+        self._listing = client.range(start=prefix, end=self._end)
+
+    async def cluster_id(self) -> str:
+        with _translated():
+            return (await self._client.cluster.members()).cluster_id
+
+    async def count(self) -> int:
+        with _translated():
+            return await self._client.count(prefix=self._prefix)
+
+    async def revision(self) -> int:
+        """As a page of the keys has it: the user may lack the right to read others."""
+        items = self._client.range(start=self._prefix, end=self._end, limit=1, keys_only=True)
+        with _translated():
+            async for _ in items:
+                pass
+        return items.revision or 0
+
+    async def page(
+        self, after: bytes | None = None, *, revision: int = 0, keys_only: bool = False
+    ) -> Page:
+        """Behind a key that is not UTF-8 only the listing that found it can go on."""
+        if after is None or is_text(after):
+            self._listing = self._client.range(
+                start=self._prefix if after is None else after.decode() + "\0",
+                end=self._end,
+                revision=revision,
+                keys_only=keys_only,
+                page_size=PAGE_KEYS,
+            )
+        entries: list[Entry] = []
+        with _translated():
+            async for item in self._listing:
+                entries.append(_entry(item))
+                if len(entries) == PAGE_KEYS:
+                    break
+        return Page(revision or self._listing.revision or 0, entries, len(entries) == PAGE_KEYS)
+
+    async def get(self, key: bytes) -> Entry | None:
+        with _translated():
+            try:
+                return _entry(await self._client.get(key.decode()))
+            except NotFound:
+                return None
+
+    async def write(self, entries: Sequence[Entry], mark: Mark) -> int | None:
+        try:
+            operations = [*map(_operation, entries), _operation(Entry(mark.key, mark.value))]
+        except UnicodeDecodeError as error:
+            raise RefusedWrite("the key is not UTF-8") from error
+        unchanged = key(mark.key.decode()).mod_revision == mark.revision
+        with _translated():
+            result = await self._client.txn(when=unchanged, then=operations)
+        return result.revision if result.succeeded else None
+
+    async def changes(self, revision: int) -> AsyncGenerator[Sequence[Change], None]:
+        """The client sees to lost connections."""
+        watch = self._client.watch(start=self._prefix, end=self._end, from_revision=revision)
+        with _translated():
+            async with watch:
+                async for change in watch:
+                    entries: list[Entry] = []
+                    for event in change.events:
+                        entries += await self._changed(event, change.revision)
+                    yield [Change(change.revision, entries)]
+
+    async def _changed(self, event: Event, revision: int) -> Sequence[Entry]:
+        """Watches only show a key that is not UTF-8, by a text that may be another key's name."""
+        name = event.key.encode()
+        entry = Entry(name, None, "", revision) if event.item is None else _entry(event.item)
+        if not _SHOWN_BYTE.search(name):
+            return [entry]
+        named = await self._at(event.key, revision)
+        if named is not None and named.mod_revision == revision:
+            return [_entry(named)]
+        other = entry._replace(key=_shown_bytes(name))
+        return [other] if named is not None or event.item is not None else [other, entry]
+
+    async def _at(self, name: str, revision: int) -> KeyValue | None:
+        """However long it takes, as the watch itself."""
+        while True:
+            with suppress(DeadlineExceeded):
+                try:
+                    return await self._client.get(name, revision=revision)
+                except NotFound:
+                    return None
+
+    async def ttl_s(self, lease: str) -> float:
+        with _translated():
+            try:
+                return (await self._client.leases.show(lease)).ttl_s
+            except LeaseNotFound:
+                return 0
+
+    async def hold(self, lease: str, ttl_s: float) -> bool:
+        with _translated():
+            try:
+                await self._client.leases.keep_alive(lease)
+            except LeaseNotFound:
+                with suppress(Conflict):  # another part of the move has granted it meanwhile
+                    await self._client.leases.grant(min(ttl_s, TTL_S_MAX), lease_id=lease)
+                return True
+        return False
+
+
+@contextmanager
+def _translated() -> Iterator[None]:
+    """The client's errors as those of a store, but for one that asks the user to sign in."""
+    try:
+        yield
+    except NotSignedIn:
+        raise
+    except Compacted as error:
+        raise Forgotten from error
+    except LeaseNotFound as error:
+        raise LeaseEnded from error
+    except Full as error:
+        raise StoreFailed(f"kvorum: {error}") from error
+    except Refused as error:
+        raise RefusedWrite(str(error)) from error
+    except DeadlineExceeded as error:
+        raise OutOfReach(f"kvorum: {error}") from error
+    except ClientError as error:
+        raise StoreFailed(f"kvorum: {error}") from error
+
+
+def _behind(prefix: str) -> str | None:
+    """The first text behind all that begin with ``prefix``; None: there is none."""
+    stem = prefix.rstrip(_LAST)
+    if not stem:
+        return None
+    following = ord(stem[-1]) + 1
+    return stem[:-1] + chr(0xE000 if following == 0xD800 else following)
+
+
+def _entry(item: KeyValue) -> Entry:
+    return Entry(item.key_bytes or item.key.encode(), item.raw, item.lease, item.mod_revision)
+
+
+def _shown_bytes(name: bytes) -> bytes:
+    """The key that is shown so; never one that is UTF-8."""
+
+    def byte(shown: re.Match[bytes]) -> bytes:
+        return bytes.fromhex(shown[1].decode())
+
+    key = _SHOWN_BYTE.sub(byte, name)
+    return _SHOWN_BYTE.sub(byte, name, count=1) if is_text(key) else key
+
+
+def _operation(entry: Entry) -> Write:
+    name = entry.key.decode()
+    if entry.value is None:
+        return delete(name)
+    content_type = content_type_of(entry.value) or JSON_TYPE
+    return put(name, entry.value, content_type=content_type, lease=entry.lease)
+
+
+# --- commands
+
+FAILURES_LISTED: Final = 1000
+PRESENT_S: Final = 2.0
+"""How long to ask both stores at the end for what they have."""
+
+
+def run_from_etcd(arguments: Namespace, console: Console) -> int:
+    others = (arguments.file, arguments.format, arguments.prefix, arguments.dry_run)
+    if any(others) or arguments.again:
+        raise wrong_usage(
+            "--from-etcd goes with --only PREFIX, --once and --replace, not with options of files"
+        )
+    return _Move(arguments, console, arguments.only or "", is_import=True).run()
+
+
+def run_to_etcd(arguments: Namespace, console: Console) -> int:
+    others = (arguments.format, arguments.strip, arguments.leased, arguments.revision)
+    if any(others) or arguments.file != "-":
+        raise wrong_usage(
+            "--to-etcd goes with --prefix PREFIX, --once and --replace, not with options of files"
+        )
+    return _Move(arguments, console, arguments.prefix, is_import=False).run()
+
+
+class _Move:
+    def __init__(
+        self, arguments: Namespace, console: Console, prefix: str, *, is_import: bool
+    ) -> None:
+        self._arguments = arguments
+        self._console = console
+        self._prefix = prefix
+        self._is_import = is_import
+        self._failures = FailureLines(console, as_json=arguments.output == "json")
+        self._told_s = 0.0
+        self._mover: Mover | None = None
+        self._present = 0
+        self._names = ("etcd", "kvorum") if is_import else ("kvorum", "etcd")
+
+    def run(self) -> int:
+        try:
+            asyncio.run(self._until_signal())
+        except (OutOfReach, RefusedWrite, StoreFailed) as error:
+            self._conclude()
+            if isinstance(error, OutOfReach):
+                raise CommandFailed(Exit.UNAVAILABLE, str(error)) from error
+            raise failed(str(error)) from error
+        except (KeyboardInterrupt, NotSignedIn):
+            self._conclude()
+            raise
+        self._conclude()
+        return Exit.FAILED if self._mover and self._mover.failures else Exit.DONE
+
+    async def _until_signal(self) -> None:
+        """SIGTERM and SIGHUP end it as Ctrl-C does, which asyncio sees to."""
+        loop, task = asyncio.get_running_loop(), asyncio.current_task()
+        numbers: list[int] = []
+
+        def end(number: int, _frame: object) -> None:
+            numbers.append(number)
+            if task is not None:
+                loop.call_soon_threadsafe(task.cancel)
+
+        with handling(ENDING, end):
+            try:
+                await self._move()
+            except asyncio.CancelledError:
+                if numbers:
+                    raise Interrupted(numbers[0]) from None
+                raise
+
+    async def _move(self) -> None:
+        arguments = self._arguments
+        timeout_s = timeout_of(arguments)
+        calls = Calls(arguments.etcd.addresses, timeout_s, _tls_of(arguments))
+        client = AsyncClient(arguments.endpoint, timeout_s=timeout_s, **access_of(arguments))
+        async with client:
+            try:
+                etcd = EtcdStore(calls, self._prefix.encode(), self._note)
+                ours = KvorumStore(client, self._prefix)
+                await self._between(*((etcd, ours) if self._is_import else (ours, etcd)))
+            finally:
+                await calls.close()
+
+    async def _between(self, source: Store, target: Store) -> None:
+        cluster_id = await source.cluster_id()
+        if cluster_id == await target.cluster_id():
+            raise StoreFailed("both addresses belong to the same cluster")
+        mark = f"{cluster_id}/{self._prefix}".encode()
+        telling = Telling(
+            note=self._note,
+            failure=self._tell_failure,
+            copying=partial(progress, self._console, "copying"),
+            copied=self._tell_copied,
+            reached=self._tell_reached,
+        )
+        self._mover = Mover(source, target, MARKS + mark, telling)
+        try:
+            await self._mover.run(
+                follows=not self._arguments.once, replaces=self._arguments.replace
+            )
+        except asyncio.CancelledError:
+            with suppress(OutOfReach, StoreFailed, TimeoutError):
+                async with asyncio.timeout(PRESENT_S):
+                    await self._mover.confirm()
+                    self._present = await source.revision()
+            raise
+
+    def _note(self, text: str) -> None:
+        self._console.warn(f"kvorum: {printable(text)}")
+
+    def _tell_failure(self, key: bytes, reason: str) -> None:
+        shown = _shown(key)
+        text = printable(f"{shortened(shown, 80)}: {reason}")
+        self._failures.tell({"key": shown, "error": reason}, text)
+
+    def _tell_copied(self) -> None:
+        assert self._mover is not None
+        self._told_s = time.monotonic()
+        keys, revision = counted(self._mover.keys, "key"), self._mover.revision
+        source = self._names[0]
+        self._note(f"copied {keys} of {source} at revision {revision}; following until Ctrl-C")
+
+    def _tell_reached(self, revision: int) -> None:
+        if time.monotonic() - self._told_s >= LINES_EVERY_S:
+            self._told_s = time.monotonic()
+            self._note(f"following {self._names[0]}, up to revision {revision}")
+
+    def _conclude(self) -> None:
+        """Nothing, if nothing was begun."""
+        mover = self._mover
+        if mover is None or not (mover.revision or mover.keys):
+            return
+        self._failures.tell_rest()
+        say: Callable[[str], None] = self._console.say
+        if self._arguments.output == "json":
+            failures = [
+                {"key": _shown(key), "error": reason}
+                for key, reason in list(mover.failures.items())[:FAILURES_LISTED]
+            ]
+            told = {"revision": mover.revision, "failed": len(mover.failures), "failures": failures}
+            say(json_block(told | ({"sourceRevision": self._present} if self._present else {})))
+            return
+        say(self._last_line(mover))
+
+    def _last_line(self, mover: Mover) -> str:
+        source, target = self._names
+        if not mover.revision:
+            return f"{target} may lack keys of {source}; the same command goes on"
+        line = f"everything up to revision {mover.revision} of {source} is in {target}"
+        if mover.failures:
+            line += f", but for {counted(len(mover.failures), 'key')}"
+        return line + (f"; {source} is at revision {self._present}" if self._present else "")
+
+
+def _tls_of(arguments: Namespace) -> ssl.SSLContext | None:
+    """For etcd; None where it is reached without. Raises ``InvalidRequest``."""
+    files = arguments.etcd_cacert, arguments.etcd_cert, arguments.etcd_key
+    if arguments.etcd.by_tls:
+        return tls_context(("https://",), *files)
+    if any(files):
+        raise wrong_usage("certificates for etcd need an address that begins with https://")
+    return None
+
+
+def _shown(key: bytes) -> str:
+    return key.decode(errors="backslashreplace")

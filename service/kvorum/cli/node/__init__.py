@@ -1,1 +1,0 @@
-"""Commands for one node and its disk."""

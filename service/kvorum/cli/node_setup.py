@@ -1,0 +1,115 @@
+"""`kvorum serve`: one node in the foreground, from its settings to its exit code."""
+
+import logging
+import re
+import socket
+import sys
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import TextIO
+
+import google_crc32c
+
+from kvorum.addresses import rest_url
+from kvorum.cli.console import Exit
+from kvorum.errors import ConfigurationError, DataDirectoryError, StartError
+from kvorum.settings import Settings, load_settings
+from kvorum.storage.directory.identity import read_identity
+from kvorum.storage.files.file_system import OsFileSystem
+from kvorum.telemetry.logs import configure_logs
+
+_WELCOME = """\
+kvorum: node {name}
+  clients      {url}  (in a browser: {url}/swagger/index.html)
+  other nodes  {peers}
+  data         {data_dir}
+  try          kvorum put greeting hello{endpoint}
+               kvorum get greeting{endpoint}
+  stop         Ctrl-C; the data stays
+"""
+_NAME_CHARACTERS_MAX = 64
+_USUAL_URL = "http://localhost:8081"
+"""The default endpoint of the other commands."""
+_log = logging.getLogger("kvorum.node")
+
+
+def serve(
+    env_file: Path | None,
+    environ: Mapping[str, str],
+    *,
+    run: Callable[[Settings], int],
+    stderr: TextIO,
+) -> int:
+    """Exit code of the node; a failed start explains itself on ``stderr``, if it can in the log."""
+    try:
+        _require_linux()
+        settings = node_settings(env_file, environ)
+    except ConfigurationError as error:
+        print(f"kvorum: {error}", file=stderr)
+        return Exit.USAGE
+    except StartError as error:
+        print(f"kvorum: this node cannot start: {error}", file=stderr)
+        return Exit.FAILED
+    fields = {"node": settings.self_id}
+    configure_logs(settings.log_level, settings.log_format, stderr, fields=fields)
+    for warning in settings.warnings:
+        logging.getLogger("kvorum.settings").warning(warning)
+    if google_crc32c.implementation != "c":
+        _log.warning(_SLOW_CHECKSUMS)
+    if stderr.isatty() and not settings.other_nodes:
+        stderr.write(_welcome(settings))
+    try:
+        return run(settings)
+    except StartError as error:
+        _log.critical("this node cannot start: %s", error)
+        return Exit.USAGE if isinstance(error, ConfigurationError) else Exit.FAILED
+
+
+_SLOW_CHECKSUMS = (
+    "google-crc32c was installed without its part in C: checksums take so much longer that "
+    "large writes can cost a leader its lead. Use a Linux with glibc, or the container image"
+)
+
+
+def _require_linux() -> None:
+    if sys.platform != "linux":
+        raise StartError(
+            "nodes run on Linux only: elsewhere use the container image (`make image`). The client "
+            "and the commands that ask a cluster work here"
+        )
+
+
+def node_settings(env_file: Path | None, environ: Mapping[str, str]) -> Settings:
+    """As a node on this host gets them: without any, it is a single one. ConfigurationError."""
+    return load_settings(env_file, environ, name_in=node_name)
+
+
+def _welcome(settings: Settings) -> str:
+    """First steps for the user of a single node."""
+    url = rest_url(settings.rest_address, by_tls=settings.tls_mode == "required")
+    return _WELCOME.format(
+        name=settings.self_id,
+        url=url,
+        peers=settings.self_address,
+        data_dir=settings.data_dir,
+        endpoint="" if url == _USUAL_URL else f" --endpoint {url}",
+    )
+
+
+def node_name(data_dir: Path) -> str:
+    """For a node without SELF_ID: as its data says or, before its first start, like the host.
+
+    So a laptop that is called otherwise in another network, or a container that gets a new
+    name whenever it starts, keeps its data.
+    """
+    try:
+        return read_identity(OsFileSystem(), data_dir).node_id
+    except (OSError, DataDirectoryError):  # whoever opens it says what is wrong with it
+        return name_of_host(socket.gethostname())
+
+
+def name_of_host(host_name: str) -> str:
+    """The first part of the host's name, as far as it can be a node's."""
+    first = host_name.partition(".")[0]
+    name = re.sub(r"[^A-Za-z0-9_-]+", "-", first).strip("-")[:_NAME_CHARACTERS_MAX]
+    return name or "node"

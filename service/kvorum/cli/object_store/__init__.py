@@ -1,1 +1,0 @@
-"""Objects in S3-compatible stores, for the commands that keep backups there."""

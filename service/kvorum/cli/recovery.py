@@ -1,0 +1,269 @@
+"""`kvorum snapshot restore`: one node of a new cluster, from a backup and the node's settings."""
+
+import os
+import secrets
+import shlex
+import time
+from argparse import Namespace
+from collections.abc import Mapping
+from pathlib import Path
+
+from kvorum.app.restore_backup import Restored, RestoreId, new_restore_id, restore_backup
+from kvorum.cli.console import Console, Exit
+from kvorum.cli.errors import wrong_usage
+from kvorum.cli.node_setup import node_settings
+from kvorum.cli.output import counted, json_block, progress
+from kvorum.cli.parsers.node import BUMP
+from kvorum.cli.session import reports_errors
+from kvorum.cli.snapshot import Source, source_of
+from kvorum.errors import ConfigurationError, KvorumError, StartError
+from kvorum.settings import Settings
+from kvorum.storage.directory.identity import FormerIdentity, Identity, read_identity
+from kvorum.storage.directory.layout import IDENTITY
+from kvorum.storage.directory.lock import lock_directory
+from kvorum.storage.directory.recover_cluster import RescueReport, rescue
+from kvorum.storage.directory.state_mark import wrong_state_at
+from kvorum.storage.files.file_system import FileSystem
+from kvorum.storage.files.for_owner import OwnersFileSystem
+
+# --- restoring
+
+_UID_BYTES = 8
+_CHANCE_BITS = 32
+_SAME_RESTORE_US = 3600 * 1_000_000
+"""A restore of all nodes is hardly under way for longer than that."""
+_OPTIONS = {
+    "SELF_ID": "self_id",
+    "SELF_ADDRESS": "self_address",
+    "OTHER_NODES": "other_nodes",
+}
+_USERS = """\
+{} came along. Passwords and tokens that were revoked since the backup are valid again. Once the
+cluster runs, `kvorum token revoke --all` ends all tokens."""
+
+
+@reports_errors
+def run_restore(arguments: Namespace, console: Console) -> int:
+    now_us = time.time_ns() // 1000
+    try:
+        settings = node_settings(arguments.env_file, _environ(arguments, os.environ))
+        restore_id: RestoreId = arguments.restore_id or new_restore_id(
+            now_us, secrets.randbits(_CHANCE_BITS)
+        )
+    except (ConfigurationError, ValueError) as error:
+        raise wrong_usage(str(error)) from error
+    age_us = now_us - restore_id.time_us
+    if age_us > _SAME_RESTORE_US:
+        console.warn(
+            f"kvorum: restore id {restore_id.text} is {age_us // 60_000_000} minutes old. It is "
+            "only for the other nodes of the same restore. To restore the backup once more, run "
+            "the first node without --restore-id; otherwise revision numbers repeat"
+        )
+    backup = source_of(arguments.file, os.environ)
+    restored = _restored(backup, settings, arguments, restore_id, console)
+    if restored.revision == restored.former_revision + arguments.bump_revision:
+        console.warn(
+            f"kvorum: revision {restored.former_revision} of the backup, raised by "
+            f"{arguments.bump_revision}, is above the time of the restore: if this backup is "
+            "restored a second time, use another --bump-revision; otherwise revision numbers repeat"
+        )
+    if restored.user_count and restored.is_open:
+        console.warn(
+            "kvorum: everybody may read and write until you run `kvorum auth enable`, as when the "
+            "backup was made"
+        )
+    console.say(
+        json_block(_fields(restored, settings))
+        if arguments.output == "json"
+        else _words(restored, settings, _command(backup, arguments, restore_id))
+    )
+    return Exit.DONE
+
+
+def _environ(arguments: Namespace, environ: Mapping[str, str]) -> dict[str, str]:
+    """The environment, with what the options say in its place."""
+    told = {name: getattr(arguments, option) for name, option in _OPTIONS.items()}
+    given = {name: value for name, value in told.items() if value is not None}
+    if arguments.data_dir is not None:
+        given["DATA_DIR"] = str(arguments.data_dir.absolute())
+    return {**environ, **given}
+
+
+def _restored(
+    backup: Source,
+    settings: Settings,
+    arguments: Namespace,
+    restore_id: RestoreId,
+    console: Console,
+) -> Restored:
+    """If it fails, nothing is there that could be started."""
+    with backup.reading(), progress(console, "loading", 100) as tell:
+        return restore_backup(
+            OwnersFileSystem(),
+            backup.path,
+            settings.data_dir,
+            opener=backup.opener,
+            node_id=settings.self_id,
+            address=settings.self_address,
+            members=settings.members,
+            uid=secrets.token_hex(_UID_BYTES),
+            bump_revision=arguments.bump_revision,
+            restore_id=restore_id,
+            with_users=not arguments.without_users,
+            segment_bytes=settings.wal_segment_bytes,
+            progress=lambda done, total: tell(done * 100 // total),
+        )
+
+
+def _command(backup: Source, arguments: Namespace, restore_id: RestoreId) -> str:
+    """For each further node, but for its own settings."""
+    bump = arguments.bump_revision
+    options = [] if bump == BUMP else ["--bump-revision", str(bump)]
+    options += ["--without-users"] if arguments.without_users else []
+    words = ["snapshot", "restore", backup.shown, *options, "--restore-id", restore_id.text]
+    return shlex.join(["kvorum", *words])
+
+
+def _fields(restored: Restored, settings: Settings) -> Mapping[str, object]:
+    return {
+        "node": settings.self_id,
+        "dataDir": str(settings.data_dir),
+        "clusterId": restored.cluster_id,
+        "restoreId": restored.restore_id,
+        "formerClusterId": restored.former_cluster_id,
+        "members": list(restored.members),
+        "keys": restored.key_count,
+        "users": restored.user_count,
+        "revision": restored.revision,
+        "formerRevision": restored.former_revision,
+    }
+
+
+def _words(restored: Restored, settings: Settings, command: str) -> str:
+    whose = f"{settings.data_dir} now holds the data of {settings.self_id}"
+    was, now = restored.former_revision, restored.revision
+    lines = [
+        f"{whose}, a member of the new cluster {restored.cluster_id}.",
+        f"{restored.key_count} keys; revision {was} of the backup is now revision {now}.",
+    ]
+    if restored.user_count:
+        lines.append(_USERS.format(counted(restored.user_count, "user")))
+    others = [member for member in restored.members if member != restored.member_id]
+    if others:
+        lines += [
+            f"Before you start any node, restore {', '.join(others)} too, with their own settings:",
+            f"  {command} --env-file …",
+            f"Each must print the same cluster, {restored.cluster_id}.",
+        ]
+    lines.append(
+        "Keep the nodes of the old cluster stopped: clients cannot tell the two clusters apart."
+    )
+    return "\n".join(lines)
+
+
+# --- recover:
+# `kvorum recover`: a new cluster out of one survivor's data, when a majority is lost for good.
+#
+# Unsafe by nature: nobody can know what the lost nodes had acknowledged. So it explains itself
+# first, and does nothing before somebody has typed the node's name or said ``--yes``.
+
+_WARNING = """\
+kvorum: UNSAFE. This creates a new cluster of one node from the data of {node} alone:
+  {directory}
+Do it only if a majority of the voters of cluster {cluster} is lost for good,
+so that the cluster can never accept a write again.
+
+  May be lost        acknowledged writes that {node} had not received
+  May be applied     writes that were answered with 504, or not at all
+  May come again     revisions of lost writes, for other data: ETags, fencing tokens and watches
+                     of clients may then mislead
+  Must stay stopped  all other nodes of the old cluster, for good: their data cannot be merged
+
+If several nodes survived, take the one whose log reaches furthest, and copy its directory first;
+docs/membership.md describes how.
+"""
+
+_AFTERWARDS = """\
+Start this node as before: it leads a cluster of one. Keep the others stopped for now: with
+empty data directories they could form a cluster of their own. Then add them one by one:
+  kvorum member add HOST:PORT       (its SELF_ADDRESS)
+  empty its data directory, and only then start it
+  kvorum member promote HOST:PORT
+If clients rely on revisions (ETags, fencing tokens, watches), do not let them in yet: start this
+node, run `kvorum snapshot save`, stop it, and restore that backup on all nodes with
+`kvorum snapshot restore`. Its revisions are greater than any before."""
+
+
+def run_recover(arguments: Namespace, console: Console) -> int:
+    return recover(OwnersFileSystem(), arguments.data_dir, confirmed=arguments.yes, console=console)
+
+
+def recover(fs: FileSystem, data_dir: Path, *, confirmed: bool, console: Console) -> int:
+    """Exit code: 0 done, 1 not possible, 2 not confirmed."""
+    try:
+        identity = _identity(fs, data_dir)
+        lock_directory(fs, data_dir).close()  # nobody is asked about a node that still runs
+        console.warn(
+            _WARNING.format(node=identity.node_id, directory=data_dir, cluster=identity.cluster_id)
+        )
+        _warn_of_wrong_state(fs, data_dir, identity, console)
+        if not confirmed and not _confirms(identity.node_id, console):
+            return Exit.USAGE
+        report = rescue(fs, data_dir, cluster_id=secrets.token_hex(8), uid=secrets.token_hex(8))
+    except KvorumError as error:
+        console.warn(f"kvorum: {error}")
+        return Exit.FAILED
+    except OSError as error:
+        file = error.filename or data_dir
+        console.warn(
+            f"kvorum: {file} cannot be used: {error.strerror}. Mend that, and run it again."
+        )
+        return Exit.FAILED
+    for warning in report.warnings:
+        console.warn(f"kvorum: {warning}")
+    console.say(f"{_described(identity.node_id, report)}\n{_AFTERWARDS}")
+    return Exit.DONE
+
+
+def _identity(fs: FileSystem, data_dir: Path) -> Identity | FormerIdentity:
+    try:
+        return read_identity(fs, data_dir)
+    except OSError as error:
+        raise StartError(
+            f"{data_dir} is no data directory of a node: {IDENTITY}: {error.strerror}"
+        ) from error
+
+
+def _warn_of_wrong_state(
+    fs: FileSystem, data_dir: Path, identity: Identity | FormerIdentity, console: Console
+) -> None:
+    if not isinstance(identity, Identity):
+        return
+    wrong_at = wrong_state_at(fs, data_dir, identity.member_id)
+    if wrong_at is not None:
+        console.warn(
+            f"kvorum: WRONG DATA: the state of {identity.node_id} differed from the majority's at "
+            f"entry {wrong_at}. Prefer the data of another node, if there are any.\n"
+        )
+
+
+def _confirms(name: str, console: Console) -> bool:
+    if not console.stdin.isatty():
+        console.warn("kvorum: nothing was changed; without a terminal, confirm with --yes")
+        return False
+    if console.ask(f"Type the node's name, {name}, to go on:") != name:
+        console.warn("kvorum: nothing was changed: that is not the name of the node")
+        return False
+    return True
+
+
+def _described(name: str, report: RescueReport) -> str:
+    base = ""
+    if report.snapshot is not None:
+        base = f"the snapshot up to entry {report.snapshot.index}, and "
+    return (
+        f"{name} is the only voter of the new cluster {report.cluster_id}, as "
+        f"{report.member_id}.\n"
+        f"Kept: {base}the log up to entry {report.last.index} of term {report.last.term}. "
+        f"Entries that may not have been committed before, but are now: {report.unconfirmed}."
+    )

@@ -1,1 +1,0 @@
-"""`kvorum rollout …`: members before and after a StatefulSet is scaled or upgraded."""

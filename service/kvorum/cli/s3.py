@@ -1,0 +1,262 @@
+"""One place in a bucket: objects are put, read, listed and removed there.
+
+All errors are :class:`~kvorum.cli.s3.StoreTrouble`. An object appears when
+its upload is complete, never before; what is uploaded in vain is taken back.
+"""
+
+import json
+import os
+import re
+import ssl
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, contextmanager
+from ssl import SSLError
+from typing import BinaryIO, Protocol, cast
+from xml.etree.ElementTree import ParseError
+
+import certifi
+from minio import Minio
+from minio.credentials.credentials import Credentials
+from minio.credentials.providers import IamAwsProvider, Provider, StaticProvider
+from minio.error import InvalidResponseError, MinioException, S3Error, ServerError
+from urllib3 import PoolManager, Timeout
+from urllib3.exceptions import (
+    ConnectTimeoutError,
+    HTTPError,
+    MaxRetryError,
+    NameResolutionError,
+    NewConnectionError,
+    ReadTimeoutError,
+    ResponseError,
+)
+from urllib3.exceptions import SSLError as PoolSSLError
+from urllib3.util import Retry
+from urllib3.util.ssl_ import create_urllib3_context
+
+from kvorum.cli.backup_location import Access, S3Location
+from kvorum.cli.console import Exit
+from kvorum.cli.errors import CommandFailed
+
+# --- credentials:
+# Credentials of a role: of a Kubernetes service account (web identity), or of a container.
+#
+# The library finds and renews them. Its errors quote requests, tokens included, so none of them
+# gets any further than this.
+
+_STATUS = re.compile(r"HTTP status code (\d{3})")
+
+
+class NoCredentials(Exception):
+    """The role has none for us; the text tells no secret."""
+
+
+class RoleCredentials(Provider):
+    """Asks where AWS_WEB_IDENTITY_TOKEN_FILE or AWS_CONTAINER_CREDENTIALS_… point to."""
+
+    def __init__(self, sts_endpoint: str, http: PoolManager) -> None:
+        self._role = IamAwsProvider(custom_endpoint=sts_endpoint or None, http_client=http)
+
+    def retrieve(self) -> Credentials:
+        """Raises :class:`NoCredentials`."""
+        try:
+            return self._role.retrieve()
+        except (HTTPError, ValueError, KeyError, OSError, ParseError) as error:
+            raise NoCredentials(_sts_reason(error)) from None
+
+
+def _sts_reason(error: Exception) -> str:
+    status = _STATUS.search(str(error))
+    if status:
+        return f"whoever hands out credentials answered with status {status[1]}"
+    if isinstance(error, HTTPError):
+        return "whoever hands out credentials cannot be reached"
+    if isinstance(error, OSError) or str(error).startswith("error in reading file"):
+        return "the token's file cannot be read"
+    if isinstance(error, (json.JSONDecodeError, KeyError, ParseError)):
+        return "what was answered are no credentials"
+    return f"{type(error).__name__}"
+
+
+# --- troubles:
+# What went wrong with an object store, in words that say what to do; never with a secret.
+
+_TEXTS = {
+    "NoSuchBucket": "there is no such bucket: make it, or name another one",
+    "NoSuchKey": "there is no such object",
+    "InvalidAccessKeyId": "it does not know AWS_ACCESS_KEY_ID",
+    "SignatureDoesNotMatch": "AWS_SECRET_ACCESS_KEY does not fit AWS_ACCESS_KEY_ID",
+    "ExpiredToken": "the credentials have expired (AWS_SESSION_TOKEN)",
+    "InvalidToken": "it does not take AWS_SESSION_TOKEN",
+    "InvalidClientTokenId": "it does not know the credentials",
+    "RequestTimeTooSkewed": "the clock of this machine is off by more than it allows",
+    "AuthorizationHeaderMalformed": "the bucket is in another region: set AWS_REGION",
+    "PermanentRedirect": "the bucket is in another region: set AWS_REGION",
+    "XMinioStorageFull": "it is full",
+}
+_BROKEN: tuple[tuple[type[Exception], str], ...] = (
+    (NameResolutionError, "the name of S3_ENDPOINT cannot be resolved"),
+    (ConnectTimeoutError, "no connection in time"),
+    (NewConnectionError, "no connection"),
+    (ReadTimeoutError, "no answer in time"),
+)
+_MESSAGE_MAX = 200
+
+
+class StoreTrouble(CommandFailed):
+    """``store_code`` is the store's own code for it, "" if it said none."""
+
+    def __init__(self, text: str, code: str = "") -> None:
+        super().__init__(Exit.FAILED, text)
+        self.store_code = code
+
+
+@contextmanager
+def telling(where: str, action: str, permission: str) -> Iterator[None]:
+    """Errors of the library as :class:`StoreTrouble`: ``action`` is what could not be done."""
+    try:
+        yield
+    except S3Error as error:
+        code = error.code or ""
+        raise StoreTrouble(
+            f"cannot {action} {where}: {_refusal(error, permission)}", code
+        ) from None
+    except (MinioException, HTTPError, NoCredentials) as error:
+        raise StoreTrouble(f"cannot {action} {where}: {_reason(error)}") from None
+
+
+def _refusal(error: S3Error, permission: str) -> str:
+    code = error.code or "no code"
+    if code == "AccessDenied":
+        return f"access denied; the credentials need {permission}"
+    known = _TEXTS.get(code)
+    return known or f"{code}: {(error.message or 'no reason told')[:_MESSAGE_MAX]}"
+
+
+def _reason(error: MinioException | HTTPError | NoCredentials) -> str:
+    """Without the request: it may hold a token."""
+    if isinstance(error, NoCredentials):
+        return f"no credentials of the role: {error}"
+    if isinstance(error, InvalidResponseError):
+        return "the server there is not an object store (S3_ENDPOINT)"
+    if isinstance(error, ServerError):
+        return f"the store failed with status {error.status_code}"
+    if isinstance(error, MaxRetryError):
+        return _broken(error.reason) + ", again and again"
+    return _broken(error)
+
+
+def _broken(error: Exception | None) -> str:
+    if isinstance(error, NewConnectionError) and isinstance(error.__cause__, OSError):
+        return error.__cause__.strerror or "no connection"
+    if isinstance(error, (PoolSSLError, SSLError)):
+        return f"TLS failed: {str(error)[:_MESSAGE_MAX]}"
+    if isinstance(error, ResponseError):
+        return str(error)
+    return next((text for kind, text in _BROKEN if isinstance(error, kind)), "it broke off")
+
+
+# --- bucket
+
+PART_BYTES = 8 << 20
+"""Held in memory; 10,000 of them are the most that S3 takes: 78 GiB."""
+CHUNK_BYTES = 1 << 20
+
+_CONNECT_S = 10.0
+_SILENCE_S = 30.0
+"""Of one attempt. A node cuts off a download of which nothing is taken for a minute."""
+_RETRIES = Retry(total=4, backoff_factor=0.5, status_forcelist=[500, 502, 503, 504])
+
+
+class Reading(Protocol):
+    """What ``put`` reads from."""
+
+    def read(self, size_bytes: int, /) -> bytes:
+        """So many bytes, fewer only at the end. May raise: then nothing is kept."""
+        ...
+
+
+class Bucket:
+    """``location`` in a store."""
+
+    def __init__(self, access: Access, location: S3Location) -> None:
+        self._location = location
+        self._endpoint = access.endpoint
+        self._client = _client(access)
+
+    def names(self, prefix: str) -> list[str]:
+        """Of the objects here that begin so, without the path."""
+        full = self._location.within(prefix)
+        with self._telling("list", "", "s3:ListBucket"):
+            objects = self._client.list_objects(self._location.bucket, full)
+            found = [object_.object_name or "" for object_ in objects]
+        return [name.removeprefix(self._location.within("")) for name in found]
+
+    def put(self, name: str, reading: Reading) -> str:
+        """Upload to the end of ``reading``; the store's ETag, "" if that is no checksum."""
+        with self._telling("store", name, "s3:PutObject"):
+            result = self._client.put_object(
+                self._location.bucket,
+                self._location.within(name),
+                cast("BinaryIO", reading),  # only its read is called
+                -1,
+                part_size=PART_BYTES,
+                num_parallel_uploads=1,
+            )
+        encryption = result.http_headers.get("x-amz-server-side-encryption", "")
+        return "" if encryption.startswith("aws:kms") else result.etag or ""
+
+    def size_bytes(self, name: str) -> int | None:
+        """None if there is no such object."""
+        try:
+            with self._telling("look at", name, "s3:GetObject"):
+                found = self._client.stat_object(self._location.bucket, self._location.within(name))
+        except StoreTrouble as trouble:
+            if trouble.store_code == "NoSuchKey":
+                return None
+            raise
+        return found.size
+
+    def read(self, name: str) -> Iterator[bytes]:
+        """All of it."""
+        with self._telling("read", name, "s3:GetObject"):
+            answer = self._client.get_object(self._location.bucket, self._location.within(name))
+            try:
+                yield from answer.stream(CHUNK_BYTES)
+            finally:
+                answer.close()
+
+    def remove(self, name: str) -> None:
+        with self._telling("remove", name, "s3:DeleteObject"):
+            self._client.remove_object(self._location.bucket, self._location.within(name))
+
+    def shown(self, name: str = "") -> str:
+        """As users name it."""
+        return f"{self._location}/{name}".removesuffix("/")
+
+    def _telling(self, action: str, name: str, permission: str) -> AbstractContextManager[None]:
+        return telling(f"{self.shown(name)} at {self._endpoint}", action, permission)
+
+
+def _client(access: Access) -> Minio:
+    context = create_urllib3_context()
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # Python 3.13 refuses what others take
+    http = PoolManager(
+        ssl_context=context,
+        timeout=Timeout(connect=_CONNECT_S, read=_SILENCE_S),
+        ca_certs=os.environ.get("SSL_CERT_FILE") or certifi.where(),
+        retries=_RETRIES,
+    )
+    return Minio(
+        access.host,
+        secure=access.is_secure,
+        region=access.region or None,
+        http_client=http,
+        credentials=_provider(access, http),
+    )
+
+
+def _provider(access: Access, http: PoolManager) -> Provider:
+    keys = access.keys
+    if keys is None:
+        return RoleCredentials(access.sts_endpoint, http)
+    return StaticProvider(keys.access_key, keys.secret_key, keys.session_token or None)

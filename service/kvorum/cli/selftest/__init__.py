@@ -1,1 +1,0 @@
-"""`kvorum selftest`: whether a cluster does what it is for."""

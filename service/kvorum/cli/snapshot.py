@@ -1,0 +1,350 @@
+"""`kvorum snapshot save`: a backup that is kept only if it can be read."""
+
+import hashlib
+import os
+from argparse import Namespace
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from msgspec import Struct, structs
+
+from kvorum.app.restore_backup import Backup, load_backup
+from kvorum.cli.backup_location import S3Location, access_of
+from kvorum.cli.console import Console, Exit
+from kvorum.cli.errors import CommandFailed, failed, is_nobody_there, no_directory, wrong_usage
+from kvorum.cli.new_file import behind_links, cannot_write, written
+from kvorum.cli.output import Progress, columns, json_block, made_by_node, progress
+from kvorum.cli.session import asks, reports_errors
+from kvorum.cli.signals import ending_in_order
+from kvorum.client import Client, calls
+from kvorum.client.errors import ClientError, DeadlineExceeded
+from kvorum.client.feeds import BEGINNING_S
+from kvorum.client.retry import lone_router
+from kvorum.client.sync.backup import Backup as SavedBackup
+from kvorum.errors import DataDirectoryError, SnapshotDamaged
+from kvorum.mvcc.snapshot import Head, decode_head
+from kvorum.sizes import size_text
+from kvorum.storage.files.file_system import FileSystem, Opener, OsFileSystem
+from kvorum.storage.snapshots.file import SnapshotScan
+
+if TYPE_CHECKING:
+    from kvorum.cli.s3 import Bucket
+
+
+# --- saving
+
+_ANSWER_S = 2.0
+"""For a node to show that it answers at all; less if --timeout is."""
+
+
+class Saved(Struct, frozen=True, rename="camel"):
+    """What a backup file holds, as its first block tells and all others bear out."""
+
+    file: str
+    size_bytes: int
+    cluster_id: str
+    index: int
+    revision: int
+    keys: int
+    leases: int
+
+
+@asks
+def run_save(client: Client, arguments: Namespace, console: Console) -> int:
+    given = _path(arguments.file)
+    _refuse_early(given, force=arguments.force)
+    with ending_in_order(), _download(client, arguments.timeout, console) as backup:
+        path = _target(given, backup.head.name, force=arguments.force)
+        with progress(console, "downloading", backup.head.size_bytes) as tell:
+            try:
+                saved = save(OsFileSystem(), behind_links(path), backup, tell)
+            except OSError as error:
+                raise cannot_write(path, error) from error
+            except SnapshotDamaged as damage:
+                raise failed(
+                    f"the backup from {backup.head.endpoint} is damaged: {damage}"
+                ) from damage
+    console.say(
+        json_block(saved)
+        if arguments.output == "json"
+        else f"{path}: {size_text(saved.size_bytes)}, {saved.keys} keys at revision "
+        f"{saved.revision} of cluster {saved.cluster_id}; read back and sound"
+    )
+    return Exit.DONE
+
+
+@contextmanager
+def _download(client: Client, timeout_s: float | None, console: Console) -> Iterator[SavedBackup]:
+    """Without a leader it is what a node has: that may be all that can be saved."""
+    _pass_over_silent(client, min(timeout_s or _ANSWER_S, _ANSWER_S))
+    with ExitStack() as stack:
+        newest = client.cluster.snapshot(timeout_s=timeout_s)
+        try:
+            backup = stack.enter_context(made_by_node(console, newest))
+        except DeadlineExceeded as error:
+            if is_nobody_there(error):
+                raise
+            there = client.cluster.snapshot(timeout_s=timeout_s, stale=True)
+            backup = stack.enter_context(made_by_node(console, there))
+            console.warn(
+                f"kvorum: no node could tell what is newest ({error}). This is what "
+                f"{backup.head.endpoint} has; other nodes may have later changes"
+            )
+        yield backup
+
+
+def _path(name: str) -> Path:
+    """A name that ends in a slash is a directory's."""
+    path = Path(name)
+    if name.endswith("/") and not path.is_dir():
+        raise no_directory(path)
+    return path
+
+
+def _pass_over_silent(client: Client, answer_s: float) -> None:
+    """A node may take minutes to make a backup: one that is frozen would be waited for as long."""
+
+    def is_silent(endpoint: str) -> bool:
+        try:
+            client.run(calls.node_status(), answer_s, router=lone_router(endpoint))
+        except DeadlineExceeded as error:
+            return not error.reasons.get(endpoint, "").startswith("503 ")
+        except ClientError:
+            pass  # an answer, too
+        return False
+
+    usual, endpoints = client.limits, client.router.endpoints
+    client.limits = structs.replace(usual, one_round=True)
+    answers = zip(endpoints, client.each(is_silent, endpoints), strict=True)
+    client.limits = usual
+    silent = [endpoint for endpoint, is_so in answers if is_so]
+    if len(silent) == len(endpoints):
+        client.run(calls.node_status())  # one may have been slow; otherwise this says what is wrong
+        return
+    for endpoint in silent:
+        client.router.failed(endpoint, client.clock(), BEGINNING_S)
+
+
+def _refuse_early(path: Path, *, force: bool) -> None:
+    """Before anything is downloaded."""
+    if path.is_file() and not force:
+        raise CommandFailed(Exit.CONFLICT, f"{path} exists: --force replaces it")
+    if path.is_dir():
+        return
+    if path.exists() and not path.is_file():
+        raise failed(f"{path} is not a regular file: the backup could not be read back from it")
+    if not path.parent.is_dir():
+        raise failed(f"{path.parent} is not a directory")
+
+
+def _target(path: Path, proposed: str, *, force: bool) -> Path:
+    if not path.is_dir():
+        return path
+    within = path / (Path(proposed).name or "kvorum.snapshot")
+    _refuse_early(within, force=force)
+    return within
+
+
+def save(fs: FileSystem, path: Path, parts: Iterable[bytes], tell: Progress) -> Saved:
+    """Write, sync, read back, and only then name it. Raises OSError, SnapshotDamaged."""
+    with written(fs, path, _counted(parts, tell)) as unfinished:
+        return _verified(fs, unfinished, path)
+
+
+def _counted(parts: Iterable[bytes], tell: Progress) -> Iterator[bytes]:
+    size_bytes = 0
+    for part in parts:
+        yield part
+        size_bytes += len(part)
+        tell(size_bytes)
+
+
+def _verified(fs: FileSystem, unfinished: Path, path: Path) -> Saved:
+    """Block by block, as a node reads it."""
+    scan = SnapshotScan(fs, unfinished, None)
+    try:
+        head = _state_head(scan)
+        while scan.next_block() is not None:
+            pass
+    finally:
+        scan.close()
+    return Saved(
+        str(path),
+        scan.size_bytes,
+        scan.head.cluster_id,
+        scan.head.last.index,
+        head.revision,
+        head.key_count,
+        head.lease_count,
+    )
+
+
+def _state_head(scan: SnapshotScan) -> Head:
+    first = scan.next_block()
+    if first is None:
+        raise SnapshotDamaged(f"{scan.path}: it holds no state")
+    try:
+        return decode_head(first)
+    except ValueError as error:
+        raise SnapshotDamaged(f"{scan.path}: {error}") from error
+
+
+# --- opening:
+# Opens a bucket, if the libraries for it are there.
+
+_LIBRARIES = ("minio", "urllib3", "certifi")
+"""They come with the extra ``s3``."""
+
+
+def open_bucket(location: S3Location, environ: Mapping[str, str]) -> "Bucket":
+    """Nobody is asked yet. Raises CommandFailed for what is missing."""
+    try:
+        access = access_of(environ)
+        from kvorum.cli.s3 import Bucket  # noqa: PLC0415  # may be missing
+
+        return Bucket(access, location)
+    except ModuleNotFoundError as missing:
+        if (missing.name or "").partition(".")[0] not in _LIBRARIES:
+            raise
+        advice = "pip install 'minio>=7.2,<8'"
+        raise failed(f"{location} needs the library minio: {advice}") from missing
+    except ValueError as error:
+        raise wrong_usage(str(error)) from error
+
+
+# --- source:
+# Where a backup is read from: a file, or an object in a store, which is not put on a disk.
+
+
+class Source(Struct, frozen=True):
+    """A backup, to be read once from its beginning; errors name ``path``."""
+
+    shown: str
+    path: Path
+    opener: Opener
+
+    @contextmanager
+    def reading(self) -> Iterator[None]:
+        """What goes wrong with the backup, or with the directory it is restored to, is told."""
+        try:
+            yield
+        except (DataDirectoryError, SnapshotDamaged) as error:
+            raise failed(str(error)) from error
+        except OSError as error:
+            raise failed(f"{self.shown} cannot be read: {error.strerror}") from error
+
+
+def source_of(file: Path | S3Location, environ: Mapping[str, str]) -> Source:
+    """Raises CommandFailed for an object that cannot be had."""
+    if isinstance(file, Path):
+        return Source(str(file), file, OsFileSystem())
+    bucket = open_bucket(S3Location(file.bucket), environ)
+    size_bytes = bucket.size_bytes(file.path)
+    if size_bytes is None:
+        raise failed(f"there is no object {file}")
+    download = Download(bucket.read(file.path), size_bytes)
+    return Source(str(file), Path(file.path.rpartition("/")[2]), download)
+
+
+class Download:
+    """A backup that comes over the network, read like a file: forward only, and never stored.
+
+    Opens as itself, whatever the path: for one :class:`SnapshotScan`.
+    """
+
+    def __init__(self, parts: Iterator[bytes], size_bytes: int) -> None:
+        self._parts = parts
+        self._size_bytes = size_bytes
+        self._held = bytearray()  # what the scan may still ask for
+        self._offset = 0  # of the first byte held
+        self.digest = hashlib.sha256()
+        self._taken_bytes = 0
+
+    def open_to_read(self, _path: Path) -> "Download":
+        return self
+
+    def size_bytes(self) -> int:
+        return self._size_bytes
+
+    def read(self, offset: int, size_bytes: int) -> bytes:
+        assert offset >= self._offset, "a scan never goes back"
+        del self._held[: offset - self._offset]
+        self._offset = offset
+        while len(self._held) < size_bytes and self._take():
+            pass
+        return bytes(self._held[:size_bytes])
+
+    def _take(self) -> bool:
+        part = next(self._parts, b"")
+        self._held += part
+        self.digest.update(part)
+        self._taken_bytes += len(part)
+        return bool(part)
+
+    def drain(self) -> None:
+        """To the end, where a download says whether it was whole. Raises SnapshotDamaged."""
+        while self._take():
+            pass
+        if self._taken_bytes != self._size_bytes:
+            raise SnapshotDamaged(f"{self._taken_bytes - self._size_bytes} bytes follow its end")
+
+    def close(self) -> None:
+        """Whoever opened the download closes it."""
+
+
+# --- looking:
+# `kvorum snapshot status`: a backup, loaded as a node would load it.
+
+
+@reports_errors
+def run_status(arguments: Namespace, console: Console) -> int:
+    source = source_of(arguments.file, os.environ)
+    with source.reading(), progress(console, "loading", 100) as tell:
+        backup = load_backup(
+            source.opener, source.path, lambda done, total: tell(done * 100 // total)
+        )
+    fields = contents(source.shown, backup)
+    if arguments.output == "json":
+        console.say(json_block(fields))
+    else:
+        for line in columns([(_words(name), _text(name, fields[name])) for name in fields]):
+            console.say(line)
+        console.say("sound: every block was read and loaded")
+    return Exit.DONE
+
+
+def contents(file: str, backup: Backup) -> Mapping[str, object]:
+    """All that is worth knowing, for programs."""
+    head, machine = backup.head, backup.machine
+    return {
+        "file": file,
+        "sizeBytes": backup.size_bytes,
+        "fingerprint": backup.digest,
+        "clusterId": head.cluster_id,
+        "index": head.last.index,
+        "term": head.last.term,
+        "voters": list(head.membership.voters),
+        "learners": list(head.membership.learners),
+        "revision": machine.revision,
+        "compactedRevision": machine.compacted_revision,
+        "keys": machine.key_count,
+        "storeBytes": machine.size_bytes,
+        "historyRevisions": machine.history_revisions,
+        "historyBytes": machine.history_bytes,
+        "leases": machine.lease_count,
+        "isFull": machine.is_full,
+    }
+
+
+def _words(name: str) -> str:
+    return "".join(f" {char.lower()}" if char.isupper() else char for char in name)
+
+
+def _text(name: str, value: object) -> str:
+    if isinstance(value, list):
+        return ", ".join(value) or "none"
+    if name.endswith("Bytes") and isinstance(value, int):
+        return size_text(value)
+    return {True: "yes", False: "no"}[value] if isinstance(value, bool) else str(value)

@@ -1,1 +1,0 @@
-"""`kvorum snapshot …`: backups, taken, looked into and restored."""

@@ -1,0 +1,444 @@
+"""`kvorum status`: the cluster as a table, once or for as long as somebody looks."""
+
+from argparse import Namespace
+from collections.abc import Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING
+
+from msgspec import Struct
+
+from kvorum import health_issues
+from kvorum.cli.cluster_view import ClusterSample, NodeSample, take_sample
+from kvorum.cli.console import Console, Exit
+from kvorum.cli.output import Notice, columns, counted, json_block, printable
+from kvorum.cli.session import asks
+from kvorum.client import Client
+from kvorum.client.http import UNKNOWN_AUTHORITY
+from kvorum.client.model import Member
+from kvorum.health_issues import LAG_MAX, Finding, Fullness, Health, Kind, Seen
+from kvorum.sizes import duration_text, size_text
+
+if TYPE_CHECKING:
+    from rich.console import RenderableType
+
+
+# --- status_advice:
+# Members and endpoints matched with each other, and what follows from one look at a cluster.
+
+NOBODY = "?"
+"""The name of an endpoint of which nothing is known."""
+
+
+class Row(Struct, frozen=True):
+    """A member, an endpoint, or, if the two were found to be one, both."""
+
+    member: Member | None
+    node: NodeSample | None
+    lag: int | None
+
+    @property
+    def name(self) -> str:
+        if self.node is not None and self.node.name:
+            return self.node.name
+        if self.member is not None:
+            return self.member.name or self.member.id
+        return NOBODY
+
+    @property
+    def state(self) -> Health:
+        node, member = self.node, self.member
+        if node is not None and node.error:
+            return Health.UNREACHABLE
+        if node is not None and not node.process.is_serving:
+            return Health.NOT_SERVING
+        if member is not None and member.active is False:
+            return Health.SILENT
+        if node is not None and node.process.is_disk_stalled:
+            return Health.DISK_STALLED
+        if self.lag is not None and self.lag > LAG_MAX:
+            return Health.LAGGING
+        is_known = node is not None or (member is not None and member.active)
+        return Health.OK if is_known else Health.UNKNOWN
+
+    @property
+    def seen(self) -> Seen:
+        """As findings are judged by it."""
+        node, name, why = self.node, self.name, ""
+        if node is not None and node.error:
+            where = node.endpoint.removeprefix("http://")
+            name = where if name == NOBODY else f"{name} ({where})"
+            why = node.error.removeprefix("cannot be reached: ")
+        elif node is not None:
+            why = node.process.refusal
+        return Seen(
+            name=name,
+            health=self.state,
+            is_voter=self.member is not None and self.member.role == "voter",
+            lag=self.lag,
+            why=why,
+            mismatches=0 if node is None else node.process.mismatches,
+        )
+
+
+def rows_of(sample: ClusterSample) -> list[Row]:
+    """Members in their order, each with its endpoint; then endpoints of nobody known."""
+    left = list(sample.nodes)
+    committed = max((node.number("commitIndex") for node in sample.reachable), default=0)
+    rows = []
+    for member in sample.members:
+        found = next((node for node in left if _is_one(node, member, sample)), None)
+        if found is not None:
+            left.remove(found)
+        rows.append(Row(member, found, _lag(member, found, committed)))
+    rows = _with_the_lost(rows, left)
+    return [*rows, *(Row(None, node, _lag(None, node, committed)) for node in left)]
+
+
+def _with_the_lost(rows: list[Row], left: list[NodeSample]) -> list[Row]:
+    """One member without an endpoint, and one endpoint that is silent: they are the same."""
+    lost = [row for row in rows if row.node is None]
+    silent = [node for node in left if node.error]
+    if len(lost) != 1 or len(silent) != 1 or lost[0].member is None or lost[0].member.active:
+        return rows
+    left.remove(silent[0])
+    found = Row(lost[0].member, silent[0], lost[0].lag)
+    return [found if row is lost[0] else row for row in rows]
+
+
+def _is_one(node: NodeSample, member: Member, sample: ClusterSample) -> bool:
+    """By the name: an id says where other nodes reach it, an endpoint where clients do."""
+    view = sample.view
+    if view is None or not node.name or node.name != member.name:
+        return False
+    return bool(node.error) or node.info.get("clusterId") == view.info.get("clusterId")
+
+
+def _lag(member: Member | None, node: NodeSample | None, committed: int) -> int | None:
+    """Entries that it has yet to store or, if that is more, to apply.
+
+    Nodes tell of different moments, between which busy clusters commit many entries. So what one
+    has applied is held against what others have committed only if there is no better figure.
+    """
+    behind = [] if member is None or member.lag is None else [member.lag]
+    if node is not None and not node.error:
+        compared = max(0, committed - node.number("lastApplied"))
+        behind.append(compared if node.lag is None else node.lag)
+    return max(behind, default=None)
+
+
+def alarms_of(sample: ClusterSample, rows: list[Row]) -> list[Finding]:
+    """The worst first."""
+    seen = [row.seen for row in rows]
+    if not sample.reachable:
+        is_unknown = any(node.error == UNKNOWN_AUTHORITY for node in sample.nodes)
+        advice = "name their authority with --cacert" if is_unknown else "is a node running there?"
+        is_nobody = all(node.error.startswith("cannot be reached") for node in sample.nodes)
+        nobody = f"no endpoint can be reached: {advice}" if is_nobody else "no endpoint serves us"
+        return [Finding(Kind.UNREACHABLE, nobody), *health_issues.of_members(seen)]
+    stores = [
+        Fullness(
+            node.store.get("sizeBytes", 0),
+            node.store.get("quotaBytes", 0),
+            bool(node.store.get("isFull")),
+        )
+        for node in sample.reachable
+    ]
+    releases = [node.process.release for node in sample.reachable if node.process.release]
+    found = [
+        *_of_clusters(sample),
+        *health_issues.of_leadership(has_leader=bool(sample.leader_id)),
+        *health_issues.of_releases(releases),
+        *health_issues.of_stores(stores),
+        *health_issues.of_members(seen),
+        *health_issues.of_margin(seen),
+    ]
+    return health_issues.worst_first(found)
+
+
+def _of_clusters(sample: ClusterSample) -> Iterator[Finding]:
+    clusters = sorted({str(node.info.get("clusterId", "")) for node in sample.reachable})
+    if len(clusters) > 1:
+        told = f"the endpoints belong to several clusters: {', '.join(clusters)}"
+        yield Finding(Kind.SEVERAL_CLUSTERS, told)
+
+
+def margin(rows: list[Row]) -> tuple[int, int]:
+    """How many voters there are, and how many of them are well."""
+    return health_issues.margin([row.seen for row in rows])
+
+
+# --- table:
+# The table of `kvorum status`: cells as text, then as plain lines or for a terminal.
+
+_HEADS = (
+    *("NODE", "ROLE", "STATE", "TERM", "APPLIED", "LAG"),
+    *("KEYS", "SIZE", "UP", "RELEASE", "ENDPOINT"),
+)
+_LESS = ("RELEASE", "UP", "SIZE", "KEYS", "TERM", "APPLIED", "LAG", "ROLE")
+"""What a narrow terminal goes without, the first one first."""
+_BETWEEN = 2
+_NUMBERS = frozenset({"TERM", "APPLIED", "LAG", "KEYS", "SIZE", "UP"})
+_NONE = "-"
+_STYLES: Mapping[Health, str] = {
+    Health.OK: "green",
+    Health.LAGGING: "yellow",
+    Health.SILENT: "red",
+    Health.DISK_STALLED: "red",
+    Health.UNREACHABLE: "red",
+    Health.NOT_SERVING: "bold red",
+    Health.UNKNOWN: "dim",
+}
+
+
+class Picture(Struct, frozen=True):
+    """One look at a cluster, judged, ready to be shown in any form."""
+
+    sample: ClusterSample
+    rows: list[Row]
+    alarms: list[Finding]
+
+    @classmethod
+    def of(cls, sample: ClusterSample) -> "Picture":
+        rows = rows_of(sample)
+        return cls(sample, rows, alarms_of(sample, rows))
+
+
+# --- cells ---------------------------------------------------------------------------------
+
+
+def headline(picture: Picture) -> str:
+    sample = picture.sample
+    if sample.view is None:
+        return "no cluster"
+    cluster = sample.view.info.get("clusterId", "")
+    voters, well = margin(picture.rows)
+    leader = f"{sample.leader_id} leads" if sample.leader_id else "no leader"
+    term = f"term {sample.view.number('currentTerm')}"
+    if any(row.state is Health.UNKNOWN for row in picture.rows):
+        return f"cluster {cluster}: {leader}, {term}, {counted(voters, 'voter')}"
+    if not sample.leader_id:
+        return f"cluster {cluster}: {leader}, {term}; {well} of {voters} voters answer"
+    spare = max(0, well - (voters // 2 + 1))
+    return f"cluster {cluster}: {leader}, {term}; {well} of {voters} voters well, {spare} may fail"
+
+
+def store_line(sample: ClusterSample) -> str:
+    store = sample.view.store if sample.view is not None else {}
+    if not store:
+        return ""
+    quota = store.get("quotaBytes", 0)
+    of_quota = f" of {size_text(quota)}" if quota else ""
+    oldest = store.get("compactedRevision", 0)
+    history = f"history since {oldest}" if oldest else "all history kept"
+    return (
+        f"store: {counted(store.get('keys', 0), 'key')}, {size_text(store.get('sizeBytes', 0))}"
+        f"{of_quota}; revision {store.get('revision', 0)}, {history}; "
+        f"{counted(store.get('leases', 0), 'lease')}, "
+        f"{counted(store.get('watchers', 0), 'watch', 'watches')} here"
+        + (f"; format level {store['formatLevel']}" if "formatLevel" in store else "")
+    )
+
+
+def notes(picture: Picture) -> list[str]:
+    """What is no alarm, but good to know."""
+    sample = picture.sample
+    if sample.view is None:
+        return []
+    found = []
+    if sample.view.members is not None and sample.view.members.is_joint:
+        found.append("a change of voters is under way")
+    store = sample.view.store
+    if store.get("formatLevel", 0) < store.get("formatLevelMax", 0):
+        found.append(
+            f"format level {store['formatLevelMax']} comes into force once all members are "
+            "connected and run a release that knows it; until then an upgrade can be taken back"
+        )
+    if sample.leader is None and sample.leader_id:
+        found.append(
+            f"{sample.leader_id}, which leads, was not asked: only it knows how the others are; "
+            "name all nodes with --endpoint"
+        )
+    if margin(picture.rows)[0] == 1:
+        found.append("with one voter nothing is replicated, and its disk must not fail")
+    found += dict.fromkeys(node.open_peers for node in sample.reachable if node.open_peers)
+    return found
+
+
+def cells(row: Row) -> tuple[str, ...]:
+    node = row.node if row.node is not None and not row.node.error else None
+    return (
+        row.name,
+        _role(row),
+        row.state.value,
+        str(node.number("currentTerm")) if node else _NONE,
+        str(node.number("lastApplied")) if node else _NONE,
+        _NONE if row.lag is None else str(row.lag),
+        str(node.store.get("keys", _NONE)) if node else _NONE,
+        size_text(node.store["sizeBytes"]) if node and "sizeBytes" in node.store else _NONE,
+        _uptime(row),
+        (node.process.release if node else "") or _NONE,
+        (row.node.endpoint.removeprefix("http://") if row.node else "") or _NONE,
+    )
+
+
+def _role(row: Row) -> str:
+    role = str(row.node.info.get("role", "")) if row.node is not None else ""
+    if row.member is None:
+        return role or _NONE
+    if row.member.role != "voter":
+        return row.member.role
+    return role or ("leader" if row.member.is_leader else "voter")
+
+
+def _uptime(row: Row) -> str:
+    uptime_s = None if row.node is None else row.node.process.uptime_s
+    return _NONE if uptime_s is None else duration_text(uptime_s)
+
+
+# --- forms ---------------------------------------------------------------------------------
+
+
+def plain(picture: Picture) -> str:
+    """For a file, a pipe, or a terminal that is asked once."""
+    table = columns([_HEADS, *(cells(row) for row in picture.rows)]) if picture.rows else []
+    parts = [headline(picture), store_line(picture.sample), "", *table, "", *_remarks(picture)]
+    return "\n".join(parts).rstrip()
+
+
+def _remarks(picture: Picture) -> list[str]:
+    return [
+        *(f"ALARM {printable(alarm.text)}" for alarm in picture.alarms),
+        *(f"note: {printable(note)}" for note in notes(picture)),
+    ]
+
+
+def fields(picture: Picture) -> dict[str, object]:
+    """For programs."""
+    sample, (voters, well) = picture.sample, margin(picture.rows)
+    view = sample.view
+    return {
+        "clusterId": view.info.get("clusterId", "") if view is not None else "",
+        "leaderId": sample.leader_id,
+        "voters": voters,
+        "votersWell": well,
+        "store": view.store if view is not None else {},
+        "nodes": [_row_fields(row) for row in picture.rows],
+        "alarms": [_alarm_fields(alarm) for alarm in picture.alarms],
+        "notes": notes(picture),
+    }
+
+
+def _alarm_fields(alarm: Finding) -> dict[str, str]:
+    return {
+        "kind": alarm.kind,
+        "text": alarm.text,
+        "severity": alarm.severity,
+        "runbook": alarm.runbook,
+    }
+
+
+def _row_fields(row: Row) -> dict[str, object]:
+    node, member = row.node, row.member
+    told: dict[str, object] = {
+        "name": row.name,
+        "member": member.id if member is not None else None,
+        "role": _role(row),
+        "state": row.state,
+        "lag": row.lag,
+        "endpoint": (node.endpoint or None) if node is not None else None,
+    }
+    if node is None or node.error:
+        return told | ({"error": node.error} if node is not None else {})
+    return told | {
+        "term": node.number("currentTerm"),
+        "commitIndex": node.number("commitIndex"),
+        "lastApplied": node.number("lastApplied"),
+        "lastIndex": node.number("lastIndex"),
+        "store": node.store,
+        "version": node.process.release,
+        "uptimeSeconds": node.process.uptime_s,
+    }
+
+
+def _fitting(table: Sequence[Sequence[str]], width: int) -> list[int]:
+    """The columns that there is room for; names, states and endpoints in any case."""
+    wide = [max(map(len, column)) + _BETWEEN for column in zip(*table, strict=True)]
+    shown = list(range(len(wide)))
+    for name in _LESS:
+        if sum(wide[column] for column in shown) - _BETWEEN <= width:
+            break
+        shown.remove(_HEADS.index(name))
+    return shown
+
+
+def rich_picture(picture: Picture, width: int = 1 << 16) -> "RenderableType":
+    """For a terminal of that width that shows it again and again."""
+    from rich.console import Group  # noqa: PLC0415  # slow, and only a terminal needs it
+    from rich.table import Table  # noqa: PLC0415
+    from rich.text import Text  # noqa: PLC0415
+
+    table = Table(box=None, pad_edge=False, header_style="bold")
+    rows = [[printable(cell) for cell in cells(row)] for row in picture.rows]
+    shown = _fitting([_HEADS, *rows], width)
+    for name in (_HEADS[column] for column in shown):
+        table.add_column(name, justify="right" if name in _NUMBERS else "left", no_wrap=True)
+    for row, found in zip(picture.rows, rows, strict=True):
+        texts = [Text(cell) for cell in found]
+        texts[2].stylize(_STYLES[row.state])
+        if texts[1].plain == "leader":
+            texts[1].stylize("bold")
+        table.add_row(*(texts[column] for column in shown))
+    remarks = [
+        Text(line, "bold red" if line.startswith("ALARM") else "yellow")
+        for line in _remarks(picture)
+    ]
+    head = Text(headline(picture), "bold")
+    store = Text(store_line(picture.sample))
+    return Group(head, store, Text(), table, Text(), *remarks)
+
+
+# --- status
+
+_TIMEOUT_S = 2.0
+"""Of one question to one endpoint, unless --timeout says otherwise."""
+_NOBODY_SERVES = frozenset({Kind.NO_LEADER, Kind.UNREACHABLE})
+
+
+@asks
+def run_status(client: Client, arguments: Namespace, console: Console) -> int:
+    timeout_s = arguments.timeout or _TIMEOUT_S
+    is_live = console.stdout.isatty() and not arguments.once and arguments.output in (None, "table")
+    if is_live:
+        return _follow(client, timeout_s, arguments.interval, console)
+    picture = Picture.of(take_sample(client, timeout_s))
+    console.say(json_block(fields(picture)) if arguments.output == "json" else plain(picture))
+    return exit_of(picture)
+
+
+def exit_of(picture: Picture) -> Exit:
+    """DONE if all is well."""
+    is_served = bool(picture.sample.leader_id)
+    if not is_served and any(alarm.kind in _NOBODY_SERVES for alarm in picture.alarms):
+        return Exit.UNAVAILABLE
+    return Exit.CONFLICT if picture.alarms else Exit.DONE
+
+
+def _follow(client: Client, timeout_s: float, interval_s: float, console: Console) -> int:
+    """Until Ctrl-C, which is how one leaves it."""
+    from rich.console import Console as RichConsole  # noqa: PLC0415  # slow, and seldom needed
+    from rich.live import Live  # noqa: PLC0415  # as above
+
+    pause = Notice()
+    sample = take_sample(client, timeout_s)
+    picture = Picture.of(sample)
+    terminal = RichConsole(file=console.stdout)
+    try:
+        with Live(
+            rich_picture(picture, terminal.width), console=terminal, auto_refresh=False
+        ) as live:
+            while True:
+                live.update(rich_picture(picture, terminal.width), refresh=True)
+                pause.wait(interval_s)
+                sample = take_sample(client, timeout_s, sample)
+                picture = Picture.of(sample)
+    except KeyboardInterrupt:
+        return exit_of(picture)

@@ -1,1 +1,0 @@
-"""`kvorum login|logout|auth|user|role|token`: who may do what."""

@@ -1,0 +1,386 @@
+"""`kvorum wal-dump`: what a data directory holds, read without changing or locking anything."""
+
+from argparse import Namespace
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+
+import msgspec
+
+from kvorum.cli.console import Console, Exit
+from kvorum.cli.output import counted, json_line, printable, shortened
+from kvorum.errors import DataDirectoryError
+from kvorum.mvcc.command import ChangeUsers, Command, decode_batch
+from kvorum.mvcc.format_level import decode_level
+from kvorum.mvcc.users.description import described
+from kvorum.raft.membership import Membership, decode_membership
+from kvorum.raft.types import ORIGIN, Entry, EntryId, EntryKind, HardState
+from kvorum.sizes import size_text
+from kvorum.storage.directory.identity import FormerIdentity, Identity, read_identity
+from kvorum.storage.directory.layout import IDENTITY, SNAPSHOTS, WAL
+from kvorum.storage.files.file_system import FileSystem, OsFileSystem
+from kvorum.storage.inspection import (
+    Damage,
+    FoundRecord,
+    FoundSegment,
+    FoundSnapshot,
+    Verdict,
+    judge,
+    read_log,
+    read_snapshots,
+)
+from kvorum.storage.log.recovery import Recovered
+
+# --- log_words:
+# What stands in a log, as fields for programs and as lines for people.
+
+_VALUE_CHARACTERS_MAX = 60
+_KEY_FIELDS = ("key", "end")
+_SUBJECTS = ("key", "member", "lease")
+_IMPLIED = frozenset({"request_id", "after_index"})
+
+Fields = dict[str, object]
+
+
+def entry_fields(entry: Entry) -> Fields:
+    """Everything about an entry; ``unreadable`` says why its data cannot be decoded."""
+    fields: Fields = {
+        "index": entry.index,
+        "term": entry.term,
+        "kind": entry.kind.name.lower(),
+        "bytes": len(entry.data),
+    }
+    try:
+        return fields | _contents(entry)
+    except ValueError as error:
+        return fields | {"unreadable": str(error)}
+
+
+def _contents(entry: Entry) -> Fields:
+    match entry.kind:
+        case EntryKind.COMMANDS:
+            stamp, commands = decode_batch(entry.data)
+            return {"stamp": stamp, "commands": [command_fields(one) for one in commands]}
+        case EntryKind.MEMBERSHIP:
+            return {"membership": membership_fields(decode_membership(entry.data))}
+        case EntryKind.LEVEL:
+            return {"level": decode_level(entry.data)}
+        case _:
+            return {}
+
+
+def command_fields(command: Command) -> Fields:
+    """``type`` and the fields that are set; keys as text, values as JSON or base64."""
+    return {"type": _kind(command), "id": command.request_id, **_fields_of(command)}
+
+
+def _kind(command: msgspec.Struct) -> str:
+    """``CompareAndSet`` → ``compare_and_set``, ``PutOp`` → ``put``."""
+    name = type(command).__name__.removesuffix("Op")
+    return "".join(f"_{c.lower()}" if c.isupper() else c for c in name).strip("_")
+
+
+def _fields_of(struct: msgspec.Struct) -> Fields:
+    if isinstance(struct, ChangeUsers):
+        return described(struct.change)
+    fields: Fields = {}
+    for field in msgspec.structs.fields(struct):
+        value = getattr(struct, field.name)
+        if field.name in _IMPLIED or value == field.default:
+            continue
+        fields[field.name] = _plain(field.name, value)
+    return fields
+
+
+def _plain(name: str, value: object) -> object:
+    if isinstance(value, bytes):
+        return value.decode(errors="backslashreplace") if name in _KEY_FIELDS else _value(value)
+    if isinstance(value, tuple):
+        return [_plain(name, item) for item in value]
+    if isinstance(value, msgspec.Struct):
+        kind = {"type": _kind(value)} if name in ("then", "orelse") else {}
+        return {**kind, **_fields_of(value)}
+    return value
+
+
+def _value(raw: bytes) -> object:
+    """JSON as it stands there; other bytes as {"base64": …}."""
+    try:
+        msgspec.json.decode(raw)
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        return {"base64": raw}
+    return msgspec.Raw(raw)
+
+
+def membership_fields(membership: Membership) -> Mapping[str, object]:
+    named = {
+        "voters": membership.voters,
+        "outgoing": membership.outgoing,
+        "learners": membership.learners,
+        "heirs": membership.heirs,
+    }
+    return {role: list(ids) for role, ids in named.items() if ids}
+
+
+# --- for people ----------------------------------------------------------------------------
+
+
+def entry_lines(entry: Entry) -> list[str]:
+    """One line for the entry, and one for each of its commands."""
+    commands: Sequence[Command] = ()
+    try:
+        match entry.kind:
+            case EntryKind.COMMANDS:
+                stamp, commands = decode_batch(entry.data)
+                time = f"at {stamp.time_ms / 1000:.3f} s of the log's time"
+                told = f"{counted(len(commands), 'command')}, {len(entry.data)} bytes, {time}"
+            case EntryKind.MEMBERSHIP:
+                told = f"membership: {decode_membership(entry.data).describe()}"
+            case EntryKind.LEVEL:
+                told = f"raises the format level to {decode_level(entry.data)}"
+            case _:
+                told = "opens the term"
+    except ValueError as error:
+        told = f"{entry.kind.name.lower()}, {len(entry.data)} bytes, cannot be read: {error}"
+    head = f"    {entry.index:>8}  term {entry.term}  {told}"
+    return [head, *(f"{'':14}{command_line(one)}" for one in commands)]
+
+
+def command_line(command: Command) -> str:
+    """``put greeting value="hello"  (2a599f-1)``."""
+    fields = _fields_of(command)
+    subject = fields.pop(next((name for name in _SUBJECTS if name in fields), ""), "")
+    details = [f"{name}={_shown(value)}" for name, value in fields.items()]
+    words = [_kind(command), _shown(subject) if subject else "", *details]
+    return f"{' '.join(filter(None, words))}  ({printable(command.request_id)})"
+
+
+def _shown(value: object) -> str:
+    text = value if isinstance(value, str) else msgspec.json.encode(value).decode(errors="replace")
+    return shortened(printable(text), _VALUE_CHARACTERS_MAX)
+
+
+# --- dump_words:
+# The lines of `kvorum wal-dump`, but for entries.
+
+Line = tuple[dict[str, object], list[str]]
+"""One thing that was found: for programs, and for people."""
+
+
+def directory_line(path: Path, identity: Identity | FormerIdentity | None, trouble: str) -> Line:
+    fields: dict[str, object] = {"found": "directory", "path": str(path)}
+    if identity is None:
+        return fields | {"trouble": trouble}, [f"{path}: {trouble}"]
+    formers = ", ".join(identity.members) or "others (this node joined, was restored or recovered)"
+    lines = [
+        f"{path}",
+        f"  node       {identity.node_id}",
+        f"  cluster    {identity.cluster_id}, formed by {formers}",
+    ]
+    if isinstance(identity, Identity):
+        lines.insert(2, f"  member     {identity.member_id}, directory {identity.uid}")
+        fields |= {"member": identity.member_id, "uid": identity.uid}
+        if identity.restoring or identity.rescue:
+            what = "a restore" if identity.restoring else "a rescue"
+            lines.append(f"  unfinished {what} was begun here, and not completed")
+            fields["unfinished"] = what
+    named = {"node": identity.node_id, "cluster": identity.cluster_id, "members": identity.members}
+    return fields | named, lines
+
+
+def snapshot_line(snapshot: FoundSnapshot) -> Line:
+    fields: dict[str, object] = {
+        "found": "snapshot",
+        "path": str(snapshot.path),
+        "bytes": snapshot.size_bytes,
+        "sound": not snapshot.damage,
+    }
+    lines = [f"snapshot {snapshot.path.name}, {size_text(snapshot.size_bytes)}"]
+    head = snapshot.head
+    if head is not None:
+        fields |= {
+            "index": head.last.index,
+            "term": head.last.term,
+            "cluster": head.cluster_id,
+            "membership": membership_fields(head.membership),
+            "blocks": snapshot.blocks,
+        }
+        lines.append(f"  covers entry {head.last.index} of term {head.last.term} and all before it")
+        lines.append(f"  {head.membership.describe()}")
+    if snapshot.damage:
+        fields["damage"] = snapshot.damage
+        lines.append(f"  DAMAGED {snapshot.damage}")
+    else:
+        lines.append(f"  sound: {snapshot.blocks} blocks")
+    return fields, lines
+
+
+def segment_line(segment: FoundSegment) -> Line:
+    fields: dict[str, object] = {
+        "found": "segment",
+        "path": str(segment.path),
+        "bytes": segment.size_bytes,
+        "first": segment.first,
+        "following": segment.following,
+    }
+    then = "the newest" if segment.following is None else f"full; then record {segment.following}"
+    text = (
+        f"segment {segment.path.name}, {size_text(segment.size_bytes)}, from record "
+        f"{segment.first}, {then}"
+    )
+    return fields, [text]
+
+
+def record_line(record: FoundRecord, log_end: int) -> Line:
+    """``log_end``: the last entry that was stored before it."""
+    batch = record.batch
+    fields: dict[str, object] = {
+        "found": "record",
+        "sequence": record.sequence,
+        "offset": record.offset,
+        "bytes": record.size_bytes,
+        "entries": len(batch.entries),
+    }
+    words = [counted(len(batch.entries), "entry", "entries")] if batch.entries else []
+    if batch.hard_state is not None:
+        fields["hardState"] = batch.hard_state
+        words.append(_state(batch.hard_state))
+    if batch.base is not None:
+        fields["base"] = {"term": batch.base.term, "index": batch.base.index}
+        words.append(f"begins behind a snapshot of entry {batch.base.index}")
+    if batch.entries and batch.entries[0].index <= log_end and batch.base is None:
+        replaces = batch.entries[0].index
+        fields["replacesFrom"] = replaces
+        words.append(f"replaces entries {replaces} to {log_end}")
+    head = f"  record {record.sequence} at byte {record.offset}, {record.size_bytes} bytes"
+    return fields, [f"{head}: {'; '.join(words) or 'empty'}"]
+
+
+def _state(state: HardState) -> str:
+    vote = f"voted for {state.vote}" if state.vote else "no vote"
+    return f"term {state.term}, {vote}, committed up to {state.commit}"
+
+
+def damage_line(damage: Damage) -> Line:
+    fields: dict[str, object] = {
+        "found": "damage",
+        "path": str(damage.path),
+        "offset": damage.offset,
+        "reason": damage.reason,
+    }
+    return fields, [f"  DAMAGED {damage.path.name} at byte {damage.offset}: {damage.reason}"]
+
+
+def verdict_line(verdict: Verdict) -> Line:
+    """What a start would make of it."""
+    fields: dict[str, object] = {"found": "verdict", "starts": verdict.recovered is not None}
+    recovered, wrong = verdict.recovered, ""
+    if verdict.wrong_at is not None:
+        fields["wrongAt"] = verdict.wrong_at
+        wrong = f"; WRONG: its state differed from the majority's at entry {verdict.wrong_at}"
+    if recovered is None:
+        kept = ""
+        if verdict.as_last_copy is not None:
+            last = _last(verdict.as_last_copy)
+            fields["recoverable"] = {"term": last.term, "index": last.index}
+            kept = f"; `kvorum recover` would keep all up to entry {last.index} of term {last.term}"
+        return fields | {"reason": verdict.refusal}, [
+            f"a node would not start from it: {verdict.refusal}{kept}{wrong}"
+        ]
+    last = _last(recovered)
+    fields |= {
+        "warnings": recovered.warnings,
+        "snapshotIndex": recovered.base.index,
+        "lastIndex": last.index,
+        "lastTerm": last.term,
+        "hardState": recovered.hard_state,
+    }
+    told = counted(len(recovered.entries), "entry", "entries")
+    if recovered.base.index:
+        told = f"the snapshot of entry {recovered.base.index} and {told} behind it"
+    return fields, [
+        *(f"a start would warn: {warning}" for warning in recovered.warnings),
+        f"a node would start from {told}, up to entry {last.index} of term {last.term}{wrong}",
+        f"  {_state(recovered.hard_state)}",
+    ]
+
+
+def _last(recovered: Recovered) -> EntryId:
+    return recovered.entries[-1].id if recovered.entries else recovered.base
+
+
+# --- wal_dump
+
+
+def run_wal_dump(arguments: Namespace, console: Console) -> int:
+    return dump(
+        OsFileSystem(),
+        arguments.data_dir,
+        first=getattr(arguments, "from"),
+        last=arguments.to,
+        as_json=arguments.output == "json",
+        console=console,
+    )
+
+
+def dump(
+    fs: FileSystem, path: Path, *, first: int, last: int | None, as_json: bool, console: Console
+) -> int:
+    """DONE if a node could start from it, FAILED if not, or if it is no data directory."""
+    fields: Mapping[str, object] = {}
+    try:
+        if not fs.exists(path / WAL):
+            console.warn(f"kvorum: {path} is no data directory of a node: it has no {WAL}/")
+            return Exit.FAILED
+        for fields, lines in _found_in(fs, path, first, last):
+            for line in [json_line(fields)] if as_json else lines:
+                console.say(line)
+    except BrokenPipeError:  # whoever reads it has seen enough
+        raise
+    except OSError as error:
+        console.warn(f"kvorum: {error.filename or path} cannot be read: {error.strerror}")
+        return Exit.FAILED
+    return Exit.DONE if fields["starts"] else Exit.FAILED
+
+
+def _found_in(fs: FileSystem, path: Path, first: int, last: int | None) -> Iterator[Line]:
+    """Everything in its order; the verdict comes last."""
+    identity, trouble = _identity(fs, path)
+    yield directory_line(path, identity, trouble)
+    snapshots = list(read_snapshots(fs, path / SNAPSHOTS))
+    yield from map(snapshot_line, snapshots)
+    end = 0  # the last entry of the log as far as it was read
+    for found in read_log(fs, path / WAL):
+        match found:
+            case FoundSegment():
+                yield segment_line(found)
+            case Damage():
+                yield damage_line(found)
+            case FoundRecord(batch=batch):
+                wanted = [
+                    entry
+                    for entry in batch.entries
+                    if first <= entry.index and (last is None or entry.index <= last)
+                ]
+                if wanted or (first == 1 and last is None):
+                    yield record_line(found, end)
+                for entry in wanted:
+                    yield {"found": "entry", **entry_fields(entry)}, entry_lines(entry)
+                if batch.base is not None:
+                    end = batch.base.index
+                if batch.entries:
+                    end = batch.entries[-1].index
+    if isinstance(identity, Identity) and identity.restoring:
+        identity, trouble = None, "a backup was not restored completely"
+    yield verdict_line(
+        judge(fs, path, snapshots, identity) if identity else Verdict(None, ORIGIN, trouble)
+    )
+
+
+def _identity(fs: FileSystem, path: Path) -> tuple[Identity | FormerIdentity | None, str]:
+    """And what is wrong with it."""
+    try:
+        return read_identity(fs, path), ""
+    except FileNotFoundError:
+        return None, f"{IDENTITY} is missing: nobody knows whose it is"
+    except DataDirectoryError as error:
+        return None, str(error)
