@@ -13,7 +13,7 @@ from tools.generated_files import ROOT, bring_up_to_date
 
 CLIENT = ROOT / "service" / "kvorum" / "client"
 MODULES = (
-    *("backup", "claims", "client", "cluster", "lease", "leases", "session", "streams"),
+    *("backup", "claims", "client", "cluster", "lease", "leases", "shell", "streams"),
     "users",
 )
 

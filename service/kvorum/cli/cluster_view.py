@@ -14,8 +14,8 @@ from kvorum.cli.members import ClusterStatus, MemberStatus, status_call
 from kvorum.client import Client, calls
 from kvorum.client.errors import ClientError, NotSignedIn, PermissionDenied
 from kvorum.client.model import Member, Members, NodeStatus
-from kvorum.client.request import Answer, Call
-from kvorum.client.retry import Router, lone_router
+from kvorum.client.request import Call, Response
+from kvorum.client.retry import Router, single_endpoint_router
 
 # --- metrics:
 # What `GET /metrics` says, as far as these commands look at it.
@@ -62,7 +62,7 @@ def metrics_call() -> Call[Metrics]:
     return Call("metrics", "GET", "/metrics", parse_metrics, prefers_leader=False)
 
 
-def parse_metrics(answer: Answer) -> Metrics:
+def parse_metrics(answer: Response) -> Metrics:
     """Raises ValueError for what is no text of metrics."""
     values: dict[str, float] = {}
     buckets: dict[str, list[tuple[float, float]]] = {}
@@ -194,7 +194,7 @@ def take_sample(
         return NodeSample(endpoint, error=why, former_name=names.get(endpoint, ""))
 
     def ask(endpoint: str) -> list[NodeSample]:
-        router = lone_router(endpoint)
+        router = single_endpoint_router(endpoint)
         try:
             if not with_metrics:
                 status = client.run(status_call(), timeout_s, router=router)

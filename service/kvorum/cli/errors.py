@@ -19,7 +19,7 @@ from kvorum.client.errors import (
     OutcomeUnknown,
     PreconditionFailed,
 )
-from kvorum.client.http import UNKNOWN_AUTHORITY
+from kvorum.client.http import UNKNOWN_CA
 
 # --- command_failed
 
@@ -149,7 +149,7 @@ def report(
     console.warn(f"kvorum: {_text(error)}")
     hint = hint_of(error)
     if isinstance(error, DeadlineExceeded) and not is_nobody_there(error):
-        hint = CACERT_HINT if UNKNOWN_AUTHORITY in error.reasons.values() else ""
+        hint = CACERT_HINT if UNKNOWN_CA in error.reasons.values() else ""
     if takes_request_id and isinstance(error, OutcomeUnknown) and error.request_id:
         hint = (
             f"Run it again with --request-id {error.request_id}: the change is then made only once."

@@ -28,10 +28,10 @@ from kvorum.cli.session import asks, warn_of_replay
 from kvorum.cli.signals import ending_in_order
 from kvorum.cli.values import from_word, given
 from kvorum.client import Client
-from kvorum.client.calls import reading
+from kvorum.client.calls import read_call
 from kvorum.client.errors import ClientError, NotFound, OutcomeUnknown, ValueMismatch
 from kvorum.client.model import Event, KeyValue, Written
-from kvorum.client.request import Answer, Call, WireKeyValue, decoded
+from kvorum.client.request import Call, Response, WireKeyValue, decoded
 
 # --- put_del_cas
 
@@ -277,12 +277,12 @@ def _names(client: Client, arguments: Namespace) -> Iterator[Named]:
 
 
 def _level_call(prefix: str, cursor: str, *, stale: bool) -> Call[_Level]:
-    def read(answer: Answer) -> _Level:
+    def read(answer: Response) -> _Level:
         return decoded(answer, _Level)
 
     begin = ("cursor", cursor) if cursor else ("prefix", prefix)
     query = (("delimiter", "/"), ("keysOnly", "true"), begin)
-    return reading("range", "/keys", read, query, stale=stale)
+    return read_call("range", "/keys", read, query, stale=stale)
 
 
 # --- reading:

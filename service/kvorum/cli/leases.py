@@ -20,7 +20,7 @@ from kvorum.cli.signals import ENDING, FROM_TERMINAL, ending_in_order, reaches_c
 from kvorum.cli.values import from_word
 from kvorum.client import Client
 from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound
-from kvorum.client.leasing import Keeper, lease_clock, may_pass
+from kvorum.client.leasing import Keeper, is_transient, lease_clock
 from kvorum.client.model import Claim, LeaseInfo
 from kvorum.client.sync.connections import Lost
 
@@ -158,7 +158,7 @@ def _keep_alive(client: Client, arguments: Namespace, console: Console) -> None:
             lease = client.leases.keep_alive(arguments.id, timeout_s=timeout_s)
         except ClientError as error:
             is_over = keeper.has_ended(lease_clock()) and not isinstance(error, DeadlineExceeded)
-            if is_over or not may_pass(error):
+            if is_over or not is_transient(error):
                 raise
             console.warn(f"kvorum: not renewed, will try again: {error}")
         else:

@@ -16,10 +16,10 @@ from kvorum.cli.output import columns, counted
 from kvorum.cli.session import Access, Run, access_of, reports_errors
 from kvorum.client import Client, calls
 from kvorum.client.errors import ClientError, DeadlineExceeded, OutcomeUnknown
-from kvorum.client.http import UNKNOWN_AUTHORITY
+from kvorum.client.http import UNKNOWN_CA
 from kvorum.client.model import Member, Members
-from kvorum.client.request import Answer, Call, decoded
-from kvorum.client.retry import lone_router
+from kvorum.client.request import Call, Response, decoded
+from kvorum.client.retry import single_endpoint_router
 from kvorum.health_issues import Kind
 
 # --- asking:
@@ -74,7 +74,7 @@ class Cluster:
             answered = endpoints.index(client.router.current)
             for endpoint in endpoints[answered + 1 :]:  # those before it have failed
                 with suppress(ClientError):
-                    other = client.run(call, router=lone_router(endpoint))
+                    other = client.run(call, router=single_endpoint_router(endpoint))
                     if other[1].is_leader:
                         return other
         return first
@@ -97,15 +97,15 @@ class Cluster:
 
 
 def _with_body(call: Call[T]) -> Call[tuple[bytes, T]]:
-    def read(answer: Answer) -> tuple[bytes, T]:
+    def read(answer: Response) -> tuple[bytes, T]:
         return answer.body, call.read(answer)
 
-    def forgive(error: ClientError) -> tuple[bytes, T]:
-        if call.forgive is None:
+    def on_error(error: ClientError) -> tuple[bytes, T]:
+        if call.on_error is None:
             raise error
-        return b"", call.forgive(error)
+        return b"", call.on_error(error)
 
-    return replace(call, read=read, forgive=forgive)  # type: ignore[arg-type, return-value]  # it changes T
+    return replace(call, read=read, on_error=on_error)  # type: ignore[arg-type, return-value]  # it changes T
 
 
 def _failure(error: ClientError) -> CommandFailed:
@@ -113,7 +113,7 @@ def _failure(error: ClientError) -> CommandFailed:
         return CommandFailed(Exit.UNKNOWN, f"{error.detail}: `kvorum member list` shows it.")
     if isinstance(error, DeadlineExceeded):
         lines = [_refusal(endpoint, reason) for endpoint, reason in error.reasons.items()]
-        if UNKNOWN_AUTHORITY in error.reasons.values():
+        if UNKNOWN_CA in error.reasons.values():
             lines.append(CACERT_HINT)
         elif not all(reason.startswith(_NOT_NOW) for reason in error.reasons.values()):
             lines.append(_HINT)
@@ -321,11 +321,11 @@ class ClusterStatus(Struct, rename="camel"):
 def status_call() -> Call[ClusterStatus | None]:
     """None: the release is too old for it."""
 
-    def read(answer: Answer) -> ClusterStatus | None:
+    def read(answer: Response) -> ClusterStatus | None:
         return decoded(answer, ClusterStatus)
 
-    def forgive(error: ClientError) -> None:
+    def on_error(error: ClientError) -> None:
         if error.status != 404:
             raise error
 
-    return Call("status", "GET", "/cluster/status", read, prefers_leader=False, forgive=forgive)
+    return Call("status", "GET", "/cluster/status", read, prefers_leader=False, on_error=on_error)

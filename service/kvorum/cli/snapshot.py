@@ -20,8 +20,8 @@ from kvorum.cli.session import asks, reports_errors
 from kvorum.cli.signals import ending_in_order
 from kvorum.client import Client, calls
 from kvorum.client.errors import ClientError, DeadlineExceeded
-from kvorum.client.feeds import BEGINNING_S
-from kvorum.client.retry import lone_router
+from kvorum.client.feeds import BACKUP_START_TIMEOUT_S
+from kvorum.client.retry import single_endpoint_router
 from kvorum.client.sync.backup import Backup as SavedBackup
 from kvorum.errors import DataDirectoryError, SnapshotDamaged
 from kvorum.mvcc.snapshot import Head, decode_head
@@ -108,7 +108,7 @@ def _pass_over_silent(client: Client, answer_s: float) -> None:
 
     def is_silent(endpoint: str) -> bool:
         try:
-            client.run(calls.node_status(), answer_s, router=lone_router(endpoint))
+            client.run(calls.node_status(), answer_s, router=single_endpoint_router(endpoint))
         except DeadlineExceeded as error:
             return not error.reasons.get(endpoint, "").startswith("503 ")
         except ClientError:
@@ -124,7 +124,7 @@ def _pass_over_silent(client: Client, answer_s: float) -> None:
         client.run(calls.node_status())  # one may have been slow; otherwise this says what is wrong
         return
     for endpoint in silent:
-        client.router.failed(endpoint, client.clock(), BEGINNING_S)
+        client.router.failed(endpoint, client.clock(), BACKUP_START_TIMEOUT_S)
 
 
 def _refuse_early(path: Path, *, force: bool) -> None:

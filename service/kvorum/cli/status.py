@@ -12,7 +12,7 @@ from kvorum.cli.console import Console, Exit
 from kvorum.cli.output import Notice, columns, counted, json_block, printable
 from kvorum.cli.session import asks
 from kvorum.client import Client
-from kvorum.client.http import UNKNOWN_AUTHORITY
+from kvorum.client.http import UNKNOWN_CA
 from kvorum.client.model import Member
 from kvorum.health_issues import LAG_MAX, Finding, Fullness, Health, Kind, Seen
 from kvorum.sizes import duration_text, size_text
@@ -129,7 +129,7 @@ def alarms_of(sample: ClusterSample, rows: list[Row]) -> list[Finding]:
     """The worst first."""
     seen = [row.seen for row in rows]
     if not sample.reachable:
-        is_unknown = any(node.error == UNKNOWN_AUTHORITY for node in sample.nodes)
+        is_unknown = any(node.error == UNKNOWN_CA for node in sample.nodes)
         advice = "name their authority with --cacert" if is_unknown else "is a node running there?"
         is_nobody = all(node.error.startswith("cannot be reached") for node in sample.nodes)
         nobody = f"no endpoint can be reached: {advice}" if is_nobody else "no endpoint serves us"

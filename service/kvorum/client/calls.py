@@ -41,9 +41,9 @@ from kvorum.client.model import (
     Written,
 )
 from kvorum.client.request import (
-    Answer,
     Call,
     Query,
+    Response,
     WireKeyValue,
     decoded,
     encode,
@@ -62,18 +62,18 @@ from kvorum.client.txn import Comparison, Operation, Write, many_of, wire_operat
 T = TypeVar("T")
 
 
-def writing(
+def write_call(
     operation: str,
     method: str,
     path: str,
-    read: Callable[[Answer], T],
+    read: Callable[[Response], T],
     body: Mapping[str, object] | None = None,
     *,
     query: Query = (),
     headers: Query = (),
     request_id: str | None = None,
-    patience_s: float = 0.0,
-    forgive: Callable[[ClientError], T] | None = None,
+    long_poll_s: float = 0.0,
+    on_error: Callable[[ClientError], T] | None = None,
 ) -> Call[T]:
     """Under a request id, so that it happens once; None: programs cannot choose it."""
     return Call(
@@ -86,8 +86,8 @@ def writing(
         content=None if body is None else encode(body),
         request_id=write_id(request_id),
         takes_request_id=request_id is not None,
-        patience_s=patience_s,
-        forgive=forgive,
+        long_poll_s=long_poll_s,
+        on_error=on_error,
     )
 
 
@@ -101,7 +101,7 @@ class _Written(Struct, rename="camel"):
     previous: WireKeyValue | UnsetType | None = UNSET
 
 
-class _Forgetful(Written, frozen=True):
+class _WrittenWithoutPrevious(Written, frozen=True):
     """In place of a result whose ``previous`` no node knows any more: whoever looks is told."""
 
     @property  # type: ignore[misc]  # in place of a field
@@ -122,16 +122,16 @@ def key_path(key: str) -> str:
 def get(key: str, *, revision: int = 0, stale: bool = False) -> Call[KeyValue]:
     """``revision`` 0: now."""
 
-    def read(answer: Answer) -> KeyValue:
-        return decoded(answer, WireKeyValue).item(key)
+    def read(response: Response) -> KeyValue:
+        return decoded(response, WireKeyValue).item(key)
 
-    return reading("get", key_path(key), read, revision=revision, stale=stale)
+    return read_call("get", key_path(key), read, revision=revision, stale=stale)
 
 
-def reading(
+def read_call(
     operation: str,
     path: str,
-    read: Callable[[Answer], T],
+    read: Callable[[Response], T],
     query: Query = (),
     *,
     revision: int = 0,
@@ -158,7 +158,7 @@ def put(
     request_id: str = "",
 ) -> Call[Written]:
     """Set ``key``, by POST: proxies repeat a PUT by themselves, and then tell of its end only."""
-    return writing(
+    return write_call(
         "put",
         "POST",
         key_path(key),
@@ -179,7 +179,7 @@ def delete(
     request_id: str = "",
 ) -> Call[Written]:
     """Remove ``key``."""
-    return writing(
+    return write_call(
         "delete",
         "DELETE",
         key_path(key),
@@ -187,7 +187,7 @@ def delete(
         query=flag("previous", previous),
         headers=_conditions(if_revision, if_absent=False),
         request_id=request_id,
-        forgive=_nothing_there if missing_ok else None,
+        on_error=_ignore_missing if missing_ok else None,
     )
 
 
@@ -195,7 +195,7 @@ def cas(key: str, old: Json, new: Json, *, request_id: str = "") -> Call[Written
     """Set ``key`` to ``new`` if it holds ``old``."""
     body = {"oldValue": Raw(json_text(old)), "newValue": Raw(json_text(new))}
     read = _read_written(key)
-    return writing("cas", "PATCH", key_path(key), read, body, request_id=request_id)
+    return write_call("cas", "PATCH", key_path(key), read, body, request_id=request_id)
 
 
 def _conditions(if_revision: int | None, if_absent: bool) -> Query:
@@ -207,20 +207,24 @@ def _conditions(if_revision: int | None, if_absent: bool) -> Query:
     return () if if_revision is None else (("if-match", f'"{if_revision}"'),)
 
 
-def _read_written(key: str, *, previous: bool = False) -> Callable[[Answer], Written]:
+def _read_written(key: str, *, previous: bool = False) -> Callable[[Response], Written]:
     """``previous``: whether that was asked for."""
 
-    def read(answer: Answer) -> Written:
-        said = decoded(answer, _Written)
-        if previous and said.previous is UNSET:
-            return _Forgetful(said.revision, said.request_id, replayed=answer.is_replay)
-        before = said.previous.item(key) if said.previous else None
-        return Written(said.revision, said.request_id, previous=before, replayed=answer.is_replay)
+    def read(response: Response) -> Written:
+        parsed = decoded(response, _Written)
+        if previous and parsed.previous is UNSET:
+            return _WrittenWithoutPrevious(
+                parsed.revision, parsed.request_id, replayed=response.is_replay
+            )
+        before = parsed.previous.item(key) if parsed.previous else None
+        return Written(
+            parsed.revision, parsed.request_id, previous=before, replayed=response.is_replay
+        )
 
     return read
 
 
-def _nothing_there(error: ClientError) -> Written:
+def _ignore_missing(error: ClientError) -> Written:
     if not isinstance(error, NotFound) or error.problem is None:
         raise error
     problem = error.problem
@@ -232,8 +236,8 @@ def _nothing_there(error: ClientError) -> Written:
 def outcome(request_id: str) -> Call[Outcome]:
     """What became of a write under this id."""
 
-    def read(answer: Answer) -> Outcome:
-        return decoded(answer, _Command).info
+    def read(response: Response) -> Outcome:
+        return decoded(response, _Command).info
 
     return Call("outcome", "GET", f"/command/{quoted(request_id, 'request id')}", read)
 
@@ -265,16 +269,16 @@ class Range(Struct, frozen=True, kw_only=True):
         else:
             query += (*self.selected, *flag("reverse", self.reverse))
 
-        def read(answer: Answer) -> Page[KeyValue]:
-            said = decoded(answer, _Page)
+        def read(response: Response) -> Page[KeyValue]:
+            parsed = decoded(response, _Page)
             return Page(
-                tuple(item.item() for item in said.items),
-                said.cursor if said.more else "",
-                said.revision,
+                tuple(item.item() for item in parsed.items),
+                parsed.cursor if parsed.more else "",
+                parsed.revision,
             )
 
         revision = 0 if cursor else self.revision
-        return reading("range", "/keys", read, query, revision=revision, stale=self.stale)
+        return read_call("range", "/keys", read, query, revision=revision, stale=self.stale)
 
 
 class _Page(Struct, rename="camel"):
@@ -314,14 +318,16 @@ class _Batch(Struct, rename="camel"):
     request_id: str = ""
 
 
-def count(asked: Range) -> Call[int]:
+def count(query_range: Range) -> Call[int]:
     """How many keys there are."""
 
-    def read(answer: Answer) -> int:
-        return decoded(answer, _Count).count
+    def read(response: Response) -> int:
+        return decoded(response, _Count).count
 
-    query = (*asked.selected, ("countOnly", "true"))
-    return reading("count", "/keys", read, query, revision=asked.revision, stale=asked.stale)
+    query = (*query_range.selected, ("countOnly", "true"))
+    return read_call(
+        "count", "/keys", read, query, revision=query_range.revision, stale=query_range.stale
+    )
 
 
 def delete_range(
@@ -346,27 +352,27 @@ def delete_range(
     if limit is not None:
         query += (("limit", str(limit)),)
 
-    def read(answer: Answer) -> RangeDeleted:
-        said = decoded(answer, _Deleted)
+    def read(response: Response) -> RangeDeleted:
+        parsed = decoded(response, _Deleted)
         return RangeDeleted(
-            said.revision, said.request_id, said.deleted, said.more, answer.is_replay
+            parsed.revision, parsed.request_id, parsed.deleted, parsed.more, response.is_replay
         )
 
-    return writing("delete_range", "DELETE", "/keys", read, query=query, request_id=request_id)
+    return write_call("delete_range", "DELETE", "/keys", read, query=query, request_id=request_id)
 
 
-class _Forgotten(tuple[OpResult, ...]):
+class _UnavailableResults(tuple[OpResult, ...]):
     """In place of results that the nodes did not send: whoever looks at them is told."""
 
     __slots__ = ()
 
-    def _tell(self, *_: object) -> NoReturn:
+    def _raise(self, *_: object) -> NoReturn:
         raise ClientError(
             "the transaction was carried out, but what it read is forgotten by now, or too large "
             "for one answer: read again what you need"
         )
 
-    __getitem__ = __iter__ = __len__ = _tell
+    __getitem__ = __iter__ = __len__ = _raise
 
 
 def txn(
@@ -383,20 +389,22 @@ def txn(
         "else": [wire_operation(operation) for operation in many_of(Operation, otherwise)],
     }
 
-    def read(answer: Answer) -> TxnResult:
-        said = decoded(answer, _Txn)
-        if said.results is None:
-            results: tuple[OpResult, ...] = _Forgotten()
+    def read(response: Response) -> TxnResult:
+        parsed = decoded(response, _Txn)
+        if parsed.results is None:
+            results: tuple[OpResult, ...] = _UnavailableResults()
         else:
-            results = tuple(_op_result(result) for result in said.results)
-        return TxnResult(said.succeeded, said.revision, said.request_id, results, answer.is_replay)
+            results = tuple(_op_result(result) for result in parsed.results)
+        return TxnResult(
+            parsed.succeeded, parsed.revision, parsed.request_id, results, response.is_replay
+        )
 
-    return writing("txn", "POST", "/txn", read, body, request_id=request_id)
+    return write_call("txn", "POST", "/txn", read, body, request_id=request_id)
 
 
 def _op_result(result: dict[str, _OpResult]) -> OpResult:
-    for said in result.values():
-        return OpResult(tuple(item.item() for item in said.items), said.more, said.deleted)
+    for parsed in result.values():
+        return OpResult(tuple(item.item() for item in parsed.items), parsed.more, parsed.deleted)
     return OpResult()
 
 
@@ -404,11 +412,11 @@ def batch(operations: Write | Iterable[Write], *, request_id: str = "") -> Call[
     """Writes that are done together or not at all."""
     body = {"operations": [wire_operation(operation) for operation in many_of(Write, operations)]}
 
-    def read(answer: Answer) -> BatchResult:
-        said = decoded(answer, _Batch)
-        return BatchResult(said.revision, said.request_id, said.changed, answer.is_replay)
+    def read(response: Response) -> BatchResult:
+        parsed = decoded(response, _Batch)
+        return BatchResult(parsed.revision, parsed.request_id, parsed.changed, response.is_replay)
 
-    return writing("batch", "POST", "/batch", read, body, request_id=request_id)
+    return write_call("batch", "POST", "/batch", read, body, request_id=request_id)
 
 
 # --- leases:
@@ -437,8 +445,8 @@ class _Revoked(Struct):
     deleted: int = 0
 
 
-def _read_lease(answer: Answer) -> LeaseInfo:
-    return decoded(answer, _Lease).info()
+def _read_lease(response: Response) -> LeaseInfo:
+    return decoded(response, _Lease).info()
 
 
 def grant_lease(ttl_s: float, lease: str = "", *, request_id: str | None = None) -> Call[LeaseInfo]:
@@ -447,17 +455,17 @@ def grant_lease(ttl_s: float, lease: str = "", *, request_id: str | None = None)
     if lease:
         body["id"] = lease
 
-    def read(answer: Answer) -> LeaseInfo:
-        said = decoded(answer, _Lease)
-        return LeaseInfo(said.id, said.ttl_seconds, said.ttl_seconds)
+    def read(response: Response) -> LeaseInfo:
+        parsed = decoded(response, _Lease)
+        return LeaseInfo(parsed.id, parsed.ttl_seconds, parsed.ttl_seconds)
 
-    return writing("lease_grant", "POST", "/leases", read, body, request_id=request_id)
+    return write_call("lease_grant", "POST", "/leases", read, body, request_id=request_id)
 
 
 def keep_alive(lease: str) -> Call[LeaseInfo]:
     """Its time begins anew; doing it twice does no harm."""
     path = f"/leases/{quoted(lease, 'lease')}/keepalive"
-    return writing("lease_keepalive", "POST", path, _read_lease, {})
+    return write_call("lease_keepalive", "POST", path, _read_lease, {})
 
 
 def show_lease(lease: str, *, keys: bool = False) -> Call[LeaseInfo]:
@@ -473,10 +481,10 @@ def show_lease(lease: str, *, keys: bool = False) -> Call[LeaseInfo]:
 def list_leases(after: str, limit: int) -> Call[Page[LeaseInfo]]:
     """Leases whose ids come after ``after``."""
 
-    def read(answer: Answer) -> Page[LeaseInfo]:
-        said = decoded(answer, _Leases)
-        found = tuple(lease.info() for lease in said.leases)
-        return Page(found, found[-1].id if said.more and found else "")
+    def read(response: Response) -> Page[LeaseInfo]:
+        parsed = decoded(response, _Leases)
+        found = tuple(lease.info() for lease in parsed.leases)
+        return Page(found, found[-1].id if parsed.more and found else "")
 
     query = (("after", after),) if after else ()
     return Call("lease_list", "GET", "/leases", read, query=(*query, ("limit", str(limit))))
@@ -485,11 +493,11 @@ def list_leases(after: str, limit: int) -> Call[Page[LeaseInfo]]:
 def revoke_lease(lease: str, *, request_id: str | None = None) -> Call[int]:
     """End it now; how many keys went with it at once. ``request_id`` as for :func:`grant`."""
 
-    def read(answer: Answer) -> int:
-        return decoded(answer, _Revoked).deleted
+    def read(response: Response) -> int:
+        return decoded(response, _Revoked).deleted
 
     path = f"/leases/{quoted(lease, 'lease')}"
-    return writing("lease_revoke", "DELETE", path, read, request_id=request_id)
+    return write_call("lease_revoke", "DELETE", path, read, request_id=request_id)
 
 
 # --- claims:
@@ -543,17 +551,17 @@ def acquire(
         "queue": queue,
     }
 
-    def read(answer: Answer) -> Claim:
-        return decoded(answer, Claim)
+    def read(response: Response) -> Claim:
+        return decoded(response, Claim)
 
-    return writing(
+    return write_call(
         f"{kind.noun}_acquire",
         "POST",
         claim_path(kind, name),
         read,
         body,
-        patience_s=wait_s,
-        forgive=_taken,
+        long_poll_s=wait_s,
+        on_error=_taken,
     )
 
 
@@ -566,11 +574,11 @@ def _taken(error: ClientError) -> Claim:
 def show_queue(kind: Kind, name: str) -> Call[ClaimQueue]:
     """Who holds it, and who waits."""
 
-    def read(answer: Answer) -> ClaimQueue:
-        said = decoded(answer, _Queue)
-        first = said.holder or said.leader
+    def read(response: Response) -> ClaimQueue:
+        parsed = decoded(response, _Queue)
+        first = parsed.holder or parsed.leader
         holder = structs.replace(first, held=True) if first else None
-        return ClaimQueue(name, holder, said.queue, said.more)
+        return ClaimQueue(name, holder, parsed.queue, parsed.more)
 
     return Call(
         f"{kind.noun}_show", "GET", claim_path(kind, name), read, query=(("limit", "1000"),)
@@ -580,9 +588,9 @@ def show_queue(kind: Kind, name: str) -> Call[ClaimQueue]:
 def list_queues(kind: Kind, after: str, limit: int) -> Call[Page[str]]:
     """Names that somebody holds or waits for, behind ``after``."""
 
-    def read(answer: Answer) -> Page[str]:
-        said = decoded(answer, _Names)
-        return Page(said.names, said.names[-1] if said.more and said.names else "")
+    def read(response: Response) -> Page[str]:
+        parsed = decoded(response, _Names)
+        return Page(parsed.names, parsed.names[-1] if parsed.more and parsed.names else "")
 
     query = (("after", after),) if after else ()
     return Call(
@@ -597,22 +605,22 @@ def list_queues(kind: Kind, after: str, limit: int) -> Call[Page[str]]:
 def release(kind: Kind, name: str, lease: str) -> Call[bool]:
     """Give it up, or leave the queue; whether there was a claim."""
 
-    def read(answer: Answer) -> bool:
-        return decoded(answer, _Released).released
+    def read(response: Response) -> bool:
+        return decoded(response, _Released).released
 
     query = (("lease", lease),)
-    return writing(f"{kind.noun}_release", "DELETE", claim_path(kind, name), read, query=query)
+    return write_call(f"{kind.noun}_release", "DELETE", claim_path(kind, name), read, query=query)
 
 
 def proclaim(name: str, lease: str, value: Json) -> Call[None]:
     """Change what the leader says; :class:`Conflict` unless ``lease`` leads."""
     body = {"lease": lease, "value": Raw(json_text(value))}
     path = claim_path(Kind.ELECTION, name)
-    return writing("election_proclaim", "PUT", path, _proclaimed, body)
+    return write_call("election_proclaim", "PUT", path, _proclaimed, body)
 
 
-def _proclaimed(answer: Answer) -> None:
-    decoded(answer, Claim)  # a proxy may have answered
+def _proclaimed(response: Response) -> None:
+    decoded(response, Claim)  # a proxy may have answered
 
 
 # --- cluster:
@@ -620,7 +628,7 @@ def _proclaimed(answer: Answer) -> None:
 
 _MEMBERS = "/cluster/members"
 
-_SILENCE_S = 60.0
+_BACKUP_READ_TIMEOUT_S = 60.0
 """Without a byte for so long a backup has broken off."""
 
 
@@ -642,14 +650,14 @@ class _Compacted(Struct, rename="camel"):
 def node_status() -> Call[NodeStatus]:
     """Where the node that answers stands."""
 
-    def read(answer: Answer) -> NodeStatus:
-        said = decoded(answer, _Info)
+    def read(response: Response) -> NodeStatus:
+        parsed = decoded(response, _Info)
         return NodeStatus(
-            answer.endpoint,
-            is_leader=said.is_leader,
-            leader_id=said.leader_id,
-            info=said.info,
-            store=said.store or said.info.get("store", {}),
+            response.endpoint,
+            is_leader=parsed.is_leader,
+            leader_id=parsed.leader_id,
+            info=parsed.info,
+            store=parsed.store or parsed.info.get("store", {}),
         )
 
     return Call("status", "GET", "/cluster/info", read, prefers_leader=False)
@@ -660,8 +668,8 @@ def members() -> Call[Members]:
     return Call("members", "GET", _MEMBERS, _read_members)
 
 
-def _read_members(answer: Answer) -> Members:
-    return decoded(answer, Members)
+def _read_members(response: Response) -> Members:
+    return decoded(response, Members)
 
 
 # Changes of members and leadership have no request id, so none is sent again.
@@ -694,8 +702,8 @@ def drain_member(member: str, seconds: float) -> Call[Members]:
 def transfer_leadership(member: str | None) -> Call[str]:
     """Another node leads, None: whichever has the most of the log; the name of the new leader."""
 
-    def read(answer: Answer) -> str:
-        return decoded(answer, _Leadership).leader_id
+    def read(response: Response) -> str:
+        return decoded(response, _Leadership).leader_id
 
     return Call("transfer", "POST", "/cluster/transfer", read, content=encode({"target": member}))
 
@@ -712,13 +720,13 @@ def compact(
         raise InvalidRequest("say either which revision to compact to, or how many to keep")
     body = {"keepRevisions": keep_revisions} if revision is None else {"revision": revision}
 
-    def read(answer: Answer) -> int:
-        return decoded(answer, _Compacted).compacted_revision
+    def read(response: Response) -> int:
+        return decoded(response, _Compacted).compacted_revision
 
-    return writing("compact", "POST", "/compact", read, body, request_id=request_id)
+    return write_call("compact", "POST", "/compact", read, body, request_id=request_id)
 
 
-def snapshot(work_s: float, *, stale: bool = False) -> Call[Answer]:
+def snapshot(first_byte_s: float, *, stale: bool = False) -> Call[Response]:
     """A backup, as a stream; the answer is its head, for which a node may work so long."""
     return Call(
         "snapshot",
@@ -728,14 +736,14 @@ def snapshot(work_s: float, *, stale: bool = False) -> Call[Answer]:
         query=(("consistency", "stale"),) if stale else (),
         headers=(("accept-encoding", "identity"),),
         is_stream=True,
-        work_s=work_s,
-        silence_s=_SILENCE_S,
+        first_byte_s=first_byte_s,
+        read_timeout_s=_BACKUP_READ_TIMEOUT_S,
         prefers_leader=False,
     )
 
 
-def _itself(answer: Answer) -> Answer:
-    return answer
+def _itself(response: Response) -> Response:
+    return response
 
 
 # --- users:
@@ -774,7 +782,7 @@ def set_mode(wanted: UsersModeName, root_password: str | None) -> Call[UserChang
 
 
 def users() -> Call[tuple[User, ...]]:
-    return _view("/auth/users", lambda answer: decoded(answer, _Users).users)
+    return _view("/auth/users", lambda response: decoded(response, _Users).users)
 
 
 def user(name: str) -> Call[User]:
@@ -807,7 +815,7 @@ def revoke_role(name: str, role: str) -> Call[UserChange]:
 
 
 def roles() -> Call[tuple[Role, ...]]:
-    return _view("/auth/roles", lambda answer: decoded(answer, _Roles).roles)
+    return _view("/auth/roles", lambda response: decoded(response, _Roles).roles)
 
 
 def role(name: str) -> Call[Role]:
@@ -854,7 +862,7 @@ def logout() -> Call[UserChange]:
 
 def tokens(owner: str) -> Call[tuple[Token, ...]]:
     query = (("user", owner),) if owner else ()
-    return _view("/auth/tokens", lambda answer: decoded(answer, _Tokens).tokens, query)
+    return _view("/auth/tokens", lambda response: decoded(response, _Tokens).tokens, query)
 
 
 def create_token(name: str, owner: str, lasts_s: int | None) -> Call[NewToken]:
@@ -903,22 +911,22 @@ def _given(**fields: object) -> dict[str, object]:
     return {name: value for name, value in fields.items() if value is not None}
 
 
-def _as(shape: type[T]) -> Callable[[Answer], T]:
-    return lambda answer: decoded(answer, shape)
+def _as(shape: type[T]) -> Callable[[Response], T]:
+    return lambda response: decoded(response, shape)
 
 
-def _view(path: str, read: Callable[[Answer], T], query: Query = ()) -> Call[T]:
+def _view(path: str, read: Callable[[Response], T], query: Query = ()) -> Call[T]:
     return Call("auth_view", "GET", path, read, query=query)
 
 
 def _change(
     method: str,
     path: str,
-    read: Callable[[Answer], T],
+    read: Callable[[Response], T],
     body: Mapping[str, object] | None = None,
     query: Query = (),
 ) -> Call[T]:
-    return writing("auth_change", method, path, read, body, query=query)
+    return write_call("auth_change", method, path, read, body, query=query)
 
 
 def _secret(path: str, body: Mapping[str, object]) -> Call[NewToken]:

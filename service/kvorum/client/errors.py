@@ -51,8 +51,8 @@ class Problem(Struct, frozen=True):
 
     def __reduce__(self) -> tuple[type["Problem"], tuple[object, ...]]:
         """The default of ``fields`` cannot be pickled."""
-        told = (self.status, self.kind, self.detail, self.endpoint, self.request_id)
-        return type(self), (*told, dict(self.fields), self.is_replay)
+        reported = (self.status, self.kind, self.detail, self.endpoint, self.request_id)
+        return type(self), (*reported, dict(self.fields), self.is_replay)
 
     def number(self, name: str) -> int:
         """An integer among the fields; 0 if it is missing."""
@@ -145,8 +145,8 @@ class Compacted(Refused):
         self, detail: str, *, oldest_revision: int = 0, problem: Problem | None = None
     ) -> None:
         super().__init__(detail, problem=problem)
-        told = problem.number("oldestRevision") if problem else 0
-        self.oldest_revision = oldest_revision or told
+        reported = problem.number("oldestRevision") if problem else 0
+        self.oldest_revision = oldest_revision or reported
         """The oldest that can be read, or from which can be watched; 0 if the node did not say."""
 
 

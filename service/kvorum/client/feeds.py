@@ -22,7 +22,7 @@ from kvorum.client.errors import (
     UnexpectedAnswer,
 )
 from kvorum.client.model import Change, Claim, Event, Observation, Page
-from kvorum.client.request import Answer, Call, Query, WireKeyValue, flag, from_json, selector
+from kvorum.client.request import Call, Query, Response, WireKeyValue, flag, from_json, selector
 
 # --- feeds
 
@@ -32,25 +32,25 @@ S = TypeVar("S")
 HEARTBEAT_S = 15
 
 
-class Cut(Exception):
+class StreamInterrupted(Exception):
     """The node ended the stream; go on at another one."""
 
 
 class Feed(Protocol[I_co]):
     """A resumable stream of items."""
 
-    def call(self) -> Call[Answer]:
+    def call(self) -> Call[Response]:
         """Opens it where the reader stands."""
         ...
 
-    def begin(self, head: Answer) -> None:
+    def begin(self, head: Response) -> None:
         """What the stream said when it was opened."""
         ...
 
     def accept(self, event: str, data: str) -> I_co | None:
         """The item that the event brings, if any.
 
-        Raises :class:`Cut` if the stream is over and can go on elsewhere, and
+        Raises :class:`StreamInterrupted` if the stream is over and can go on elsewhere, and
         ``ClientError`` if it cannot.
         """
         ...
@@ -82,7 +82,7 @@ class _Cancelled(Struct, rename="camel"):
     detail: str = ""
 
 
-class Watched(Struct, frozen=True, kw_only=True):
+class WatchOptions(Struct, frozen=True, kw_only=True):
     """What a watch asks for; see :meth:`kvorum.client.Client.watch`."""
 
     key: str | None = None
@@ -99,7 +99,7 @@ class Watched(Struct, frozen=True, kw_only=True):
 class WatchFeed:
     """Changes of keys. Bookmarks keep ``progress`` fresh while nothing that is watched changes."""
 
-    def __init__(self, watched: Watched) -> None:
+    def __init__(self, watched: WatchOptions) -> None:
         self._watched = watched
         self._selected = selector(
             key=watched.key, prefix=watched.prefix, start=watched.start, end=watched.end
@@ -114,7 +114,7 @@ class WatchFeed:
         self.progress: int | None = None if begin is None else begin - 1
         """All changes up to this revision were handed out; None: it has not begun."""
 
-    def call(self) -> Call[Answer]:
+    def call(self) -> Call[Response]:
         watched = self._watched
         query: Query = (
             *self._selected.items(),
@@ -136,17 +136,17 @@ class WatchFeed:
             self._cancelled(_parsed(data, _Cancelled))
         return None  # an event of a later release
 
-    def begin(self, head: Answer) -> None:
+    def begin(self, head: Response) -> None:
         """From now on no change is missed, although none has come; older nodes do not say it."""
         revision = head.headers.get("kvorum-revision", "")
         if self.progress is None and revision.isdecimal():
             self.progress = int(revision)
 
-    def _change(self, said: _Change) -> Change | None:
-        if self.progress is not None and said.revision <= self.progress:
+    def _change(self, parsed: _Change) -> Change | None:
+        if self.progress is not None and parsed.revision <= self.progress:
             return None
-        self.progress = said.revision
-        return Change(said.revision, tuple(event.event() for event in said.events))
+        self.progress = parsed.revision
+        return Change(parsed.revision, tuple(event.event() for event in parsed.events))
 
     def _advance(self, revision: int, *, is_start: bool) -> None:
         if self.progress is None:
@@ -154,19 +154,19 @@ class WatchFeed:
         elif not is_start:  # at its start the stream has yet to bring what happened meanwhile
             self.progress = max(self.progress, revision)
 
-    def _cancelled(self, said: _Cancelled) -> None:
-        if said.reason == "compacted":
-            oldest = said.oldest_revision or said.resume_revision
+    def _cancelled(self, parsed: _Cancelled) -> None:
+        if parsed.reason == "compacted":
+            oldest = parsed.oldest_revision or parsed.resume_revision
             raise Compacted(
-                said.detail
+                parsed.detail
                 or f"the changes after revision {self.progress} are forgotten: "
                 "read the keys anew, and watch from there on",
                 oldest_revision=oldest,
             )
-        is_whole = said.reason in ("stopping", "lagging")  # everything before it was sent
-        if is_whole and said.resume_revision > (self.progress or 0):
-            self.progress = said.resume_revision - 1
-        raise Cut(said.detail or said.reason)
+        is_whole = parsed.reason in ("stopping", "lagging")  # everything before it was sent
+        if is_whole and parsed.resume_revision > (self.progress or 0):
+            self.progress = parsed.resume_revision - 1
+        raise StreamInterrupted(parsed.detail or parsed.reason)
 
 
 class _Observed(Struct):
@@ -180,15 +180,15 @@ class LeaderFeed:
         self._path = f"{claim_path(Kind.ELECTION, name)}/observe"
         self._last: Observation | None = None
 
-    def call(self) -> Call[Answer]:
+    def call(self) -> Call[Response]:
         return _stream("election_observe", self._path)
 
-    def begin(self, head: Answer) -> None:
+    def begin(self, head: Response) -> None:
         """It begins with the present leader in any case."""
 
     def accept(self, event: str, data: str) -> Observation | None:
         if event == "cancelled":
-            raise Cut(data)
+            raise StreamInterrupted(data)
         if event != "leader":
             return None
         leader = _parsed(data, _Observed).leader
@@ -205,7 +205,7 @@ def _stream(
     query: Query = (),
     headers: Query = (),
     heartbeat_s: int = HEARTBEAT_S,
-) -> Call[Answer]:
+) -> Call[Response]:
     return Call(
         operation,
         "GET",
@@ -214,19 +214,19 @@ def _stream(
         query=query,
         headers=(("accept", "text/event-stream"), ("cache-control", "no-store"), *headers),
         is_stream=True,
-        silence_s=_silence_s(heartbeat_s),
+        read_timeout_s=_read_timeout_s(heartbeat_s),
         prefers_leader=False,
     )
 
 
-def _head(answer: Answer) -> Answer:
-    kind = answer.headers.get("content-type", "").partition(";")[0].strip()
+def _head(response: Response) -> Response:
+    kind = response.headers.get("content-type", "").partition(";")[0].strip()
     if kind != "text/event-stream":
-        raise UnexpectedAnswer(f"{answer.endpoint} answered a watch with {kind or 'no type'}")
-    return answer
+        raise UnexpectedAnswer(f"{response.endpoint} answered a watch with {kind or 'no type'}")
+    return response
 
 
-def _silence_s(heartbeat_s: float) -> float:
+def _read_timeout_s(heartbeat_s: float) -> float:
     """A connection without a byte for so long is dead: two heartbeats were missed."""
     return 2 * heartbeat_s + 3
 
@@ -282,7 +282,7 @@ class Pager(Generic[T]):
 # --- backup_head:
 # What the head of a backup says, and what a broken one means.
 
-BEGINNING_S = 600.0
+BACKUP_START_TIMEOUT_S = 600.0
 """A node makes and reads a new snapshot before its first byte: the larger the store, the longer."""
 
 _FILE_NAME = re.compile(r'filename="?([^";]+)"?')
@@ -297,19 +297,19 @@ class BackupHead(Struct, frozen=True):
     size_bytes: int | None
 
 
-def head_of_backup(answer: Answer) -> BackupHead:
-    found = _FILE_NAME.search(answer.headers.get("content-disposition", ""))
-    length = answer.headers.get("content-length", "")
-    revision = answer.headers.get("kvorum-revision", "")
+def parse_backup_head(response: Response) -> BackupHead:
+    found = _FILE_NAME.search(response.headers.get("content-disposition", ""))
+    length = response.headers.get("content-length", "")
+    revision = response.headers.get("kvorum-revision", "")
     return BackupHead(
-        answer.endpoint,
+        response.endpoint,
         found[1] if found else "",
         int(revision) if revision.isdigit() else 0,
         int(length) if length.isdigit() else None,
     )
 
 
-def cut_short(head: BackupHead, size_bytes: int, why: str) -> ClientError:
+def truncated_backup_error(head: BackupHead, size_bytes: int, why: str) -> ClientError:
     return DeadlineExceeded(
         f"the backup from {head.endpoint} broke off after {size_bytes} bytes ({why}): "
         "what came is of no use, take another one"

@@ -25,8 +25,8 @@ from httptools import (
 )
 
 from kvorum.client.errors import ClientError, InvalidRequest, UnexpectedAnswer
-from kvorum.client.request import Answer, Call, Query
-from kvorum.client.retry import NoAnswer, Send
+from kvorum.client.request import Call, Query, Response
+from kvorum.client.retry import NoResponse, Send
 
 if TYPE_CHECKING:
     import httpx
@@ -35,58 +35,58 @@ if TYPE_CHECKING:
 
 # --- http
 
-ANSWER_BYTES_MAX = 256 << 20
+RESPONSE_BYTES_MAX = 256 << 20
 """More than any page or value can have: what is longer does not come from a node."""
 
 USER_AGENT = "kvorum-client"
 
 NO_REST_PORT = "this is no REST port (REST_ADDRESS of a node), it speaks no plain HTTP"
 
-UNKNOWN_AUTHORITY = "cannot be reached: its certificate is of an authority that is not known here"
+UNKNOWN_CA = "cannot be reached: its certificate is of an authority that is not known here"
 
-_REFUSES = "the node refuses the client's certificate"
-_REFUSED = (
-    ("unsupported certificate", f"{_REFUSES}: it was not made for client use"),
-    ("alert unknown ca", f"{_REFUSES}: it is of an authority that is not known there"),
-    ("alert certificate expired", f"{_REFUSES}: it has ended"),
+_REJECTED = "the node refuses the client's certificate"
+_CERTIFICATE_ERRORS = (
+    ("unsupported certificate", f"{_REJECTED}: it was not made for client use"),
+    ("alert unknown ca", f"{_REJECTED}: it is of an authority that is not known there"),
+    ("alert certificate expired", f"{_REJECTED}: it has ended"),
     ("unsuitable certificate purpose", "the certificate there was not made for server use"),
-    ("unable to get local issuer certificate", UNKNOWN_AUTHORITY),
-    ("self-signed certificate", UNKNOWN_AUTHORITY),
-    ("self signed certificate", UNKNOWN_AUTHORITY),  # OpenSSL 1.1
+    ("unable to get local issuer certificate", UNKNOWN_CA),
+    ("self-signed certificate", UNKNOWN_CA),
+    ("self signed certificate", UNKNOWN_CA),  # OpenSSL 1.1
 )
 """What OpenSSL says if one side refuses the other's certificate, and what that means."""
-_IS_REFUSED = "certificate verify failed"
+_VERIFY_FAILED = "certificate verify failed"
 
 _NO_TLS = re.compile("WRONG_VERSION_NUMBER|RECORD_LAYER_FAILURE")  # the latter since OpenSSL 3.2
 
 _log = logging.getLogger("kvorum.client")
 
 
-def broken(error: Exception, *, was_sent: bool, is_nobody: bool = False) -> NoAnswer:
+def connection_failure(error: Exception, *, was_sent: bool, no_server: bool = False) -> NoResponse:
     """A connection that did not come about, or ended before the answer."""
     words = re.sub(r"^\[Errno -?\d+\] ", "", str(error)) or type(error).__name__
     if isinstance(error, TimeoutError):
         words = "timed out"
-    for sign, told in _REFUSED:  # no request is looked at before hands are shaken
+    for sign, reason in _CERTIFICATE_ERRORS:  # no request is looked at before hands are shaken
         if sign in words:
-            return NoAnswer(told, was_sent=False, is_nobody=True, is_lasting=True)
+            return NoResponse(reason, was_sent=False, no_server=True, is_permanent=True)
     if was_sent:
-        return NoAnswer(words, was_sent=True)
+        return NoResponse(words, was_sent=True)
     if _NO_TLS.search(words):
-        told = "this port speaks no TLS: use http://"
-        return NoAnswer(told, was_sent=False, is_nobody=True, is_lasting=True)
-    return NoAnswer(
+        reason = "this port speaks no TLS: use http://"
+        return NoResponse(reason, was_sent=False, no_server=True, is_permanent=True)
+    return NoResponse(
         f"cannot be reached: {words}",
         was_sent=False,
-        is_nobody=is_nobody,
-        is_lasting=_IS_REFUSED in words,
+        no_server=no_server,
+        is_permanent=_VERIFY_FAILED in words,
     )
 
 
-def out_of_time(step: Send, *, has_begun: bool = False) -> NoAnswer:
+def timeout_failure(step: Send, *, has_begun: bool = False) -> NoResponse:
     if has_begun:
-        return NoAnswer("the answer did not come to its end in time", was_sent=True)
-    return NoAnswer(f"no answer within {step.silence_s:.3g} s", was_sent=True)
+        return NoResponse("the answer did not come to its end in time", was_sent=True)
+    return NoResponse(f"no answer within {step.read_timeout_s:.3g} s", was_sent=True)
 
 
 FileName = str | Path | None
@@ -118,29 +118,29 @@ class FileContext(ssl.SSLContext):
         self._files = files
         self._protocols: list[str] = []
         self._loaded = self._versions(), _loaded(*files)
-        self._told = ""
-        self._is_named_read = _reads_named(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
+        self._last_warning = ""
+        self._uses_ssl_cert_file = _can_load_ssl_cert_file(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
 
     @property
     def latest(self) -> ssl.SSLContext:
         """As the files are now."""
         if (present := self._versions()) != self._loaded[0]:
             try:
-                self._loaded = present, self._loaded_again()
-                self._told = ""
+                self._loaded = present, self._reload()
+                self._last_warning = ""
             except InvalidRequest as error:
-                if self._told != str(error):
-                    self._told = str(error)
+                if self._last_warning != str(error):
+                    self._last_warning = str(error)
                     _log.warning("%s. Going on with what was there before", error)
         context = self._loaded[1]
         if self._protocols:
             context.set_alpn_protocols(self._protocols)
         return context
 
-    def _loaded_again(self) -> ssl.SSLContext:
+    def _reload(self) -> ssl.SSLContext:
         context = _loaded(*self._files)
         named = os.environ.get("SSL_CERT_FILE")
-        if named and not self._files[0] and self._is_named_read:
+        if named and not self._files[0] and self._uses_ssl_cert_file:
             try:
                 context.load_verify_locations(named)  # OpenSSL has not said whether it could
             except OSError as error:
@@ -163,7 +163,7 @@ class FileContext(ssl.SSLContext):
         return self.latest.wrap_bio(*arguments, **options)
 
 
-def _reads_named(context: ssl.SSLContext) -> bool:
+def _can_load_ssl_cert_file(context: ssl.SSLContext) -> bool:
     """Whether ``SSL_CERT_FILE`` has authorities: those of ``SSL_CERT_DIR`` may be all."""
     try:
         context.load_verify_locations(os.environ.get("SSL_CERT_FILE") or "")
@@ -185,8 +185,8 @@ def _version(name: FileName) -> tuple[int, int, int] | None:
 
 def _loaded(ca_file: FileName, cert_file: FileName, key_file: FileName) -> ssl.SSLContext:
     """Raises ``InvalidRequest`` for files that cannot be used."""
-    told = (os.environ.get(name, "") for name in ("SSL_CERT_FILE", "SSL_CERT_DIR"))
-    named = any(map(os.path.exists, told))  # OpenSSL would trust nobody, and not say why
+    reason = (os.environ.get(name, "") for name in ("SSL_CERT_FILE", "SSL_CERT_DIR"))
+    named = any(map(os.path.exists, reason))  # OpenSSL would trust nobody, and not say why
     try:
         context = ssl.create_default_context(cafile=ca_file or (None if named else certifi.where()))
     except ssl.SSLError as error:
@@ -288,23 +288,23 @@ for one that another call gives back: a thousand calls at once need no thousand 
 IDLE_S = 4.0
 """For so long: nodes of 0.1 close those that had no request for five seconds."""
 _WITH_BODY = ("PATCH", "POST", "PUT")
-_UNABLE = (503, 504)
+_RECONNECT_STATUSES = (503, 504)
 """The node may be cut off. Behind a load balancer only a new connection leads to another one."""
 
 
-Found = tuple[int, int, int, str, Any]
+AddrInfo = tuple[int, int, int, str, Any]
 """What ``socket.getaddrinfo`` says of an address; its kind is the first."""
 
-AS_NUMBERS = socket.NI_NUMERICHOST | socket.NI_NUMERICSERV
+NUMERIC_NAMEINFO = socket.NI_NUMERICHOST | socket.NI_NUMERICSERV
 
-_chance = SystemRandom().random
+_random = SystemRandom().random
 
 
 class NotHttpError(ConnectionError):
     """What came is no answer of HTTP/1.1."""
 
 
-class Place(NamedTuple):
+class Origin(NamedTuple):
     """Where an endpoint is; ``name`` is what it is called in a request."""
 
     host: str
@@ -314,7 +314,7 @@ class Place(NamedTuple):
 
 
 @lru_cache(1000)
-def place_of(endpoint: str) -> Place:
+def parse_origin(endpoint: str) -> Origin:
     """Raises ``InvalidRequest`` for what is no name of a host."""
     url = urlsplit(endpoint)
     host = url.hostname or ""
@@ -329,29 +329,29 @@ def place_of(endpoint: str) -> Place:
     port = url.port or usual
     name = f"[{host}]" if ":" in host else host
     name = name if port == usual else f"{name}:{port}"
-    return Place(host, port, url.scheme == "https", name)
+    return Origin(host, port, url.scheme == "https", name)
 
 
-def in_turn(found: Sequence[Found], last: int | None) -> list[Found]:
+def order_addresses(found: Sequence[AddrInfo], last: int | None) -> list[AddrInfo]:
     """Addresses of a host, of the kind that answered ``last`` first, else as the system prefers.
 
     Those of one kind are mixed: a node that takes connections and cannot serve hides no other.
     """
     kinds = [one[0] for one in found]
-    return sorted(found, key=lambda one: (one[0] != last, kinds.index(one[0]), _chance()))
+    return sorted(found, key=lambda one: (one[0] != last, kinds.index(one[0]), _random()))
 
 
-def request_of(step: Send, standing: Query) -> bytes:
+def build_request(step: Send, default_headers: Query) -> bytes:
     """``standing`` headers are those of all requests.
 
     Raises ``InvalidRequest`` for what no header can hold.
     """
     call = step.call
-    headers = (*standing, *call.header_list(), *context_headers())
+    headers = (*default_headers, *call.header_list(), *context_headers())
     content = call.content or b""
     if content or call.method in _WITH_BODY:
         headers += (("content-length", str(len(content))),)
-    lines = [f"{call.method} {call.target} HTTP/1.1", f"host: {place_of(step.endpoint).name}"]
+    lines = [f"{call.method} {call.target} HTTP/1.1", f"host: {parse_origin(step.endpoint).name}"]
     lines += [f"{name}: {value}" for name, value in headers]
     head = "\r\n".join(lines) + "\r\n\r\n"
     try:
@@ -364,12 +364,12 @@ def request_of(step: Send, standing: Query) -> bytes:
     return encoded + content
 
 
-class Reading:
+class ResponseReader:
     """One answer. Whatever follows it makes the connection unusable."""
 
     __slots__ = (
         *("_body", "_has_head", "_headers", "_parser", "_size_bytes", "_status"),
-        *("can_go_on", "has_begun", "is_complete"),
+        *("is_reusable", "has_begun", "is_complete"),
     )
 
     def __init__(self) -> None:
@@ -381,7 +381,7 @@ class Reading:
         self._has_head = False
         self.has_begun = False
         self.is_complete = False
-        self.can_go_on = False
+        self.is_reusable = False
         """Whether another request may follow on the connection."""
 
     def take(self, data: bytes) -> None:
@@ -392,15 +392,15 @@ class Reading:
         try:
             self._parser.feed_data(data)
         except HttpParserCallbackError as error:  # around what a signal handler raised: Ctrl-C
-            self.can_go_on = False
+            self.is_reusable = False
             raise (error.__context__ or error) from None
         except (HttpParserError, HttpParserUpgrade) as error:
             if not self.is_complete:
                 raise ConnectionError(f"the answer is no valid HTTP: {error}") from error
-            self.can_go_on = False
+            self.is_reusable = False
         self._size_bytes += len(data)
-        if self._size_bytes > ANSWER_BYTES_MAX:
-            raise UnexpectedAnswer(f"the answer is longer than {ANSWER_BYTES_MAX} bytes")
+        if self._size_bytes > RESPONSE_BYTES_MAX:
+            raise UnexpectedAnswer(f"the answer is longer than {RESPONSE_BYTES_MAX} bytes")
 
     def end(self) -> None:
         """The connection ended. Raises ``ConnectionError`` if that is too early."""
@@ -412,15 +412,15 @@ class Reading:
         self._status = self._parser.get_status_code()
         self.is_complete = True
 
-    def answer(self, endpoint: str) -> Answer:
+    def response(self, endpoint: str) -> Response:
         """Once it is complete."""
-        return Answer(self._status, self._headers, b"".join(self._body), endpoint)
+        return Response(self._status, self._headers, b"".join(self._body), endpoint)
 
     # --- called by the parser ------------------------------------------------------------
 
     def on_message_begin(self) -> None:
         if self.is_complete:
-            self.can_go_on = False
+            self.is_reusable = False
 
     def on_header(self, name: bytes, value: bytes) -> None:
         if self.is_complete:
@@ -446,23 +446,23 @@ class Reading:
             return
         self._status = status
         self.is_complete = True
-        self.can_go_on = self._parser.should_keep_alive() and status not in _UNABLE
+        self.is_reusable = self._parser.should_keep_alive() and status not in _RECONNECT_STATUSES
 
 
-def is_readable(wire: int) -> bool:
+def is_readable(fd: int) -> bool:
     """Of a connection, by its file descriptor, over which nobody asked anything: it was closed."""
     if not hasattr(select, "poll"):  # on Windows
-        return bool(select.select([wire], [], [], 0)[0])
+        return bool(select.select([fd], [], [], 0)[0])
     waiting = select.poll()
-    waiting.register(wire, select.POLLIN)
+    waiting.register(fd, select.POLLIN)
     return bool(waiting.poll(0))
 
 
-def ended(error: OSError) -> NoAnswer:
+def read_failure(error: OSError) -> NoResponse:
     """A request was sent, and the connection broke or made no sense."""
     if isinstance(error, NotHttpError):
-        return NoAnswer(NO_REST_PORT, was_sent=False, is_nobody=True)
-    return broken(error, was_sent=True)
+        return NoResponse(NO_REST_PORT, was_sent=False, no_server=True)
+    return connection_failure(error, was_sent=True)
 
 
 # --- credentials:
@@ -495,20 +495,20 @@ class Identity:
 
     def __init__(self, credentials: Query = (), renew_token: RenewToken | None = None) -> None:
         self._renew_token = renew_token
-        self.headers = _introduction(credentials)
+        self.headers = _default_headers(credentials)
 
-    def is_renewed(self, headers: Query, reply: Answer | NoAnswer) -> bool:
+    def is_renewed(self, headers: Query, reply: Response | NoResponse) -> bool:
         """Whether a node refused ``headers``, and there are others by now."""
-        if self._renew_token is None or not isinstance(reply, Answer) or reply.status != 401:
+        if self._renew_token is None or not isinstance(reply, Response) or reply.status != 401:
             return False
         if self.headers == headers:
             with suppress(InvalidRequest, OSError):  # a file is being written: ask again next time
                 if token := self._renew_token():
-                    self.headers = _introduction(authorization(token=token))
+                    self.headers = _default_headers(authorization(token=token))
         return self.headers != headers
 
 
-def _introduction(credentials: Query) -> Query:
+def _default_headers(credentials: Query) -> Query:
     return (("user-agent", USER_AGENT), *credentials)
 
 
@@ -518,7 +518,7 @@ def _introduction(credentials: Query) -> Query:
 # Whoever has one has imported httpx; nobody else waits for that here.
 
 
-def may_mix_up(transport: "httpx.BaseTransport | httpx.AsyncBaseTransport | None") -> bool:
+def is_fork_unsafe(transport: "httpx.BaseTransport | httpx.AsyncBaseTransport | None") -> bool:
     """Whether it may have connections: processes that share one read each other's answers."""
     if transport is None:
         return False

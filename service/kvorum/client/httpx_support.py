@@ -6,9 +6,9 @@ Threads import it when there is one: httpx takes as long to import as most comma
 import httpx
 
 from kvorum.client.errors import InvalidRequest
-from kvorum.client.http import NO_REST_PORT, broken, context_headers
-from kvorum.client.request import Answer, Query
-from kvorum.client.retry import NoAnswer, Send
+from kvorum.client.http import NO_REST_PORT, connection_failure, context_headers
+from kvorum.client.request import Query, Response
+from kvorum.client.retry import NoResponse, Send
 
 POOL = httpx.Limits(max_connections=1000, max_keepalive_connections=0)
 """Each stream has a connection of its own, which does not outlast it: the next one may lead to
@@ -20,8 +20,8 @@ _NO_HTTP = "illegal request line"
 _NEVER_SENT = (httpx.ConnectError, httpx.ConnectTimeout, httpx.PoolTimeout)
 
 
-def request_of(
-    client: httpx.Client | httpx.AsyncClient, step: Send, standing: Query
+def build_request(
+    client: httpx.Client | httpx.AsyncClient, step: Send, default_headers: Query
 ) -> httpx.Request:
     """As httpx will send it, with the ``standing`` headers of all requests.
 
@@ -32,9 +32,9 @@ def request_of(
         request = client.build_request(
             call.method,
             step.endpoint + call.target,
-            headers=[*standing, *call.header_list(), *context_headers()],
+            headers=[*default_headers, *call.header_list(), *context_headers()],
             content=call.content,
-            timeout=httpx.Timeout(step.silence_s, connect=step.connect_s, pool=step.connect_s),
+            timeout=httpx.Timeout(step.read_timeout_s, connect=step.connect_s, pool=step.connect_s),
         )
     except (httpx.InvalidURL, UnicodeEncodeError) as error:
         raise InvalidRequest(str(error)) from error
@@ -43,21 +43,23 @@ def request_of(
     return request
 
 
-def no_answer(error: httpx.RequestError) -> NoAnswer:
+def httpx_failure(error: httpx.RequestError) -> NoResponse:
     """Only what failed before a connection stood was certainly not sent.
 
     Nor can it be taken by what speaks no HTTP/1.1: another node's gRPC port, or TLS.
     """
     if isinstance(error, httpx.RemoteProtocolError) and str(error) == _NO_HTTP:
-        return NoAnswer(NO_REST_PORT, was_sent=False, is_nobody=True)
+        return NoResponse(NO_REST_PORT, was_sent=False, no_server=True)
     was_sent = not isinstance(error, _NEVER_SENT)
-    return broken(error, was_sent=was_sent, is_nobody=isinstance(error, httpx.ConnectError))
+    return connection_failure(
+        error, was_sent=was_sent, no_server=isinstance(error, httpx.ConnectError)
+    )
 
 
-def head_of(response: httpx.Response, endpoint: str, body: bytes = b"") -> Answer:
-    return Answer(response.status_code, dict(response.headers), body, endpoint)
+def to_response(response: httpx.Response, endpoint: str, body: bytes = b"") -> Response:
+    return Response(response.status_code, dict(response.headers), body, endpoint)
 
 
-def allow_silence(request: httpx.Request, seconds: float) -> None:
+def set_read_timeout(request: httpx.Request, seconds: float) -> None:
     """From now on each read of the stream may take so long; the head had a limit of its own."""
     request.extensions["timeout"]["read"] = seconds

@@ -57,18 +57,18 @@ _TOO_SOON_S = 0.2
 """Before asking again when a node (one that stops, say) did not wait as it was asked to."""
 
 
-class Ask(Struct, frozen=True):
+class CallStep(Struct, frozen=True):
     """A call to make, for a lease's or a claim's sake; how long it may take, None: as any.
 
-    ``hurry_s`` bounds that, whatever it is.
+    ``timeout_cap_s`` bounds that, whatever it is.
     """
 
     call: Call[Any]
     timeout_s: float | None = None
-    hurry_s: float = math.inf
+    timeout_cap_s: float = math.inf
 
 
-Flow = Generator[Ask | Pause, LeaseInfo | Claim | None, T]
+Flow = Generator[CallStep | Pause, LeaseInfo | Claim | None, T]
 """Several calls that belong together. The shell sends in results, and throws in errors."""
 
 
@@ -109,7 +109,7 @@ class Keeper:
         return now_s >= self.ends_s
 
 
-def may_pass(error: BaseException) -> bool:
+def is_transient(error: BaseException) -> bool:
     """Whether the same request may succeed soon: also after a refused token, if it is renewed."""
     return isinstance(error, NotSignedIn) or not isinstance(error, Refused)
 
@@ -160,7 +160,7 @@ class ClaimPlan:
                     raise
                 self.keeper = None
             except ClientError as error:
-                yield from self._sit_out(error, math.inf if give_up_s is None else give_up_s)
+                yield from self._wait_out(error, math.inf if give_up_s is None else give_up_s)
             else:
                 if claim.held:
                     return claim
@@ -170,10 +170,10 @@ class ClaimPlan:
     def withdrawal(self) -> Flow[None]:
         """Leaves nothing behind, whatever came of it; a refusal means that there is nothing."""
         over_s = min(self._left_s(), _WITHDRAW_S) + self._clock()
-        for call in self.undoing():
-            yield Ask(call, max(over_s - self._clock(), _SPARE_S))
+        for call in self.undo_calls():
+            yield CallStep(call, max(over_s - self._clock(), _SPARE_S))
 
-    def undoing(self) -> Iterator[Call[Any]]:
+    def undo_calls(self) -> Iterator[Call[Any]]:
         """The calls that withdraw it, in turn; they may be repeated."""
         if self.owns_lease:
             yield calls.revoke_lease(self.lease)
@@ -182,18 +182,18 @@ class ClaimPlan:
             yield replace(self.release, request_id=request_id)
         yield self.release
 
-    def was_refused_entry(self, error: BaseException) -> bool:
+    def left_no_trace(self, error: BaseException) -> bool:
         """Whether acquiring ended in ``error`` before anything was made that could stay behind."""
         return self.owns_lease and self.keeper is None and isinstance(error, Unavailable)
 
-    def _sit_out(self, error: ClientError, give_up_s: float) -> Flow[None]:
+    def _wait_out(self, error: ClientError, give_up_s: float) -> Flow[None]:
         """Raises it if there is no use, or no time, to ask again."""
         is_outage = isinstance(error, DeadlineExceeded)  # and has taken its time
         if not is_outage:
             self._failing_s = min(self._failing_s, self._clock())
             give_up_s = min(give_up_s, self._failing_s + self.ttl_s)
         left_s = give_up_s - self._clock()
-        if left_s <= 0 or isinstance(error, ClientClosed) or not may_pass(error):
+        if left_s <= 0 or isinstance(error, ClientClosed) or not is_transient(error):
             raise error
         if not is_outage:
             yield Pause(min(self.ttl_s / 20, left_s))
@@ -205,14 +205,16 @@ class ClaimPlan:
     def _ready_lease(self) -> Flow[None]:
         if not self.owns_lease:
             return
-        sent_s, hurry_s = self._clock(), self._left_s() - 2 * _SPARE_S
+        sent_s, timeout_cap_s = self._clock(), self._left_s() - 2 * _SPARE_S
         if self.keeper is None:
             self.lease = new_lease_id()  # a grant that was not answered may have taken the last one
-            info = yield Ask(calls.grant_lease(self.ttl_s, self.lease), hurry_s=hurry_s)
+            info = yield CallStep(
+                calls.grant_lease(self.ttl_s, self.lease), timeout_cap_s=timeout_cap_s
+            )
         elif not self.keeper.is_due(sent_s):
             return
         else:
-            info = yield Ask(calls.keep_alive(self.lease), hurry_s=hurry_s)
+            info = yield CallStep(calls.keep_alive(self.lease), timeout_cap_s=timeout_cap_s)
         assert isinstance(info, LeaseInfo), "the answer to a call about a lease"
         self.keeper = Keeper(self.lease, info.ttl_s, sent_s)
 
@@ -223,25 +225,27 @@ class ClaimPlan:
             timeout_s = max(self.ttl_s / 3, _CALL_S_MIN)
         if give_up_s is not None:
             wait_s = min(wait_s, max(0.0, give_up_s - self._clock()))
-        asked_s, hurry_s = self._clock(), self._left_s() - wait_s - _SPARE_S
+        asked_s, timeout_cap_s = self._clock(), self._left_s() - wait_s - _SPARE_S
         call = calls.acquire(
             self.kind, self.name, self.lease, value=value, wait_s=wait_s, queue=queue
         )
         self._unsettled.append(call.request_id)
         try:
-            claim = yield Ask(call, timeout_s, hurry_s)
+            claim = yield CallStep(call, timeout_s, timeout_cap_s)
         except (Refused, Unavailable) as error:
             self._unsettled.pop()
             if queue and self.owns_lease and isinstance(error, Taken):
                 # The claim went with its lease, which this raises, or somebody released it. The
                 # clock cannot tell: that of a virtual machine stands still while it is suspended.
-                yield Ask(calls.keep_alive(self.lease), hurry_s=self._left_s() - _SPARE_S)
+                yield CallStep(
+                    calls.keep_alive(self.lease), timeout_cap_s=self._left_s() - _SPARE_S
+                )
             raise
         self._unsettled.pop()
         assert isinstance(claim, Claim), "the answer to a claim"
         self._failing_s = math.inf
         if claim.held and self._is_late():
-            yield Ask(calls.revoke_lease(self.lease), hurry_s=self._left_s() - _SPARE_S)
+            yield CallStep(calls.revoke_lease(self.lease), timeout_cap_s=self._left_s() - _SPARE_S)
             raise LeaseNotFound(f"the lease {self.lease} has ended")
         if not claim.held and self._clock() - asked_s < wait_s / 2:
             yield Pause(min(_TOO_SOON_S, wait_s / 2))
@@ -278,25 +282,25 @@ def _clock() -> Callable[[], float]:
 _CLOCK = _clock()
 
 
-_GLANCE_S = 1.0
+_CLOCK_POLL_S = 1.0
 """Between looks at the clock: what waits for an event stands still while the machine does."""
 
 
-def naps(seconds: float) -> Iterator[float]:
+def sleep_intervals(seconds: float) -> Iterator[float]:
     """How long to sleep, again and again, until that time is over by the clock of leases.
 
     At most about ten times, as thousands of leases may be kept alive.
     """
-    over_s, nap_s = lease_clock() + seconds, max(_GLANCE_S, seconds / 10)
+    over_s, interval_s = lease_clock() + seconds, max(_CLOCK_POLL_S, seconds / 10)
     while (left_s := over_s - lease_clock()) > 0:
-        yield min(left_s, nap_s)
+        yield min(left_s, interval_s)
 
 
-def _for_ever() -> float:
+def _forever() -> float:
     return math.inf
 
 
-class Reliance:
+class LeaseValidity:
     """What the event ``lost`` knows by itself, before anybody has asked the cluster.
 
     A fork copies it to a process that does not keep the lease alive: there it is over at once.
@@ -304,14 +308,14 @@ class Reliance:
 
     def __init__(self) -> None:
         self._pid: int | None = None
-        self._remaining_s = _for_ever
-        self.is_given_back = False
+        self._remaining_s = _forever
+        self.is_released = False
         """Its user ended it: that is no loss to be told."""
 
-    def begin(self, remaining_s: Callable[[], float] = _for_ever) -> None:
+    def begin(self, remaining_s: Callable[[], float] = _forever) -> None:
         """From now on, by this process, for so long."""
         self._pid, self._remaining_s = os.getpid(), remaining_s
-        self.is_given_back = False
+        self.is_released = False
 
     @property
     def is_inherited(self) -> bool:
@@ -323,21 +327,21 @@ class Reliance:
 
     @property
     def is_lost(self) -> bool:
-        return self.is_over and not self.is_given_back
+        return self.is_over and not self.is_released
 
     @property
-    def glance_s(self) -> float:
+    def poll_s(self) -> float:
         """After which whoever waits for the loss looks again."""
-        return _GLANCE_S if self.is_given_back else min(self._remaining_s(), _GLANCE_S)
+        return _CLOCK_POLL_S if self.is_released else min(self._remaining_s(), _CLOCK_POLL_S)
 
 
 # --- held_claim:
 # What a lock or a leadership knows of itself, whichever shell acquires it.
 
-GLANCE_S = 0.05
+QUEUE_POLL_S = 0.05
 """Between looks at whether another holder of the same lease has left a queue."""
 
-_SILENT_GLANCES = 100
+_POLLS_BEFORE_WARNING = 100
 """After which the log says that somebody waits: it may be for itself."""
 
 _log = logging.getLogger("kvorum.client")
@@ -346,7 +350,7 @@ _log = logging.getLogger("kvorum.client")
 class Flag(Protocol):
     """An event of threads or of asyncio."""
 
-    reliance: Reliance
+    validity: LeaseValidity
 
     def is_set(self) -> bool: ...
 
@@ -397,12 +401,12 @@ class Holding:
     @property
     def has_lost_lease(self) -> bool:
         """A forked process may acquire it anew, under the lease of its parent."""
-        return self.lost.is_set() and not self.lost.reliance.is_inherited
+        return self.lost.is_set() and not self.lost.validity.is_inherited
 
     @property
     def is_over(self) -> bool:
         """It was held until the lease was lost or revoked, and is not being given back."""
-        is_revoked = self.lost.reliance.is_given_back
+        is_revoked = self.lost.validity.is_released
         return self._claim is not None and (is_revoked or self.has_lost_lease)
 
     def _place(self, lease_id: str) -> tuple[Kind, str, str]:
@@ -411,7 +415,7 @@ class Holding:
 
     def waits(self, glances: int) -> None:
         """For another holder of the same lease, since so many looks."""
-        if glances == _SILENT_GLANCES:
+        if glances == _POLLS_BEFORE_WARNING:
             _log.warning(
                 "waiting for the %s %r, which this client holds under the same lease: "
                 "it has to be released first",
@@ -426,7 +430,7 @@ class Holding:
 
     def _plan(self) -> ClaimPlan:
         """For acquiring it; RuntimeError if it is held."""
-        if self._claim is not None and not self.lost.reliance.is_inherited:
+        if self._claim is not None and not self.lost.validity.is_inherited:
             raise RuntimeError(f"the {self._kind.noun} {self.name!r} is held: release it first")
         return ClaimPlan(
             self._kind, self.name, ttl_s=self._ttl_s, lease=self._given_lease_id, clock=lease_clock

@@ -27,7 +27,7 @@ Query = tuple[tuple[str, str], ...]
 
 
 @dataclass(frozen=True, slots=True)
-class Answer:
+class Response:
     """What came back; header names are in lower case."""
 
     status: int
@@ -48,16 +48,16 @@ class Call(Generic[T]):
     ``request_id`` travels as Idempotency-Key: such a write may be sent again whatever became of
     the first attempt. ``takes_request_id``: the program may choose it, and so repeat the call.
     ``content`` is JSON.
-    ``patience_s`` is how long the node may hold the request by its own account (long polls).
-    ``work_s`` is how long one may work for its first byte, though the call's time be over: that
+    ``long_poll_s`` is how long the node may hold the request by its own account (long polls).
+    ``first_byte_s`` is how long one may work for its first byte, past the deadline: that
     limits only how long nodes are looked for.
-    ``forgive`` may turn a refusal into a result.
+    ``on_error`` may turn a refusal into a result.
     """
 
     operation: str
     method: str
     path: str
-    read: Callable[[Answer], T]
+    read: Callable[[Response], T]
     query: Query = ()
     headers: Query = ()
     content: bytes | None = None
@@ -65,10 +65,10 @@ class Call(Generic[T]):
     takes_request_id: bool = True
     prefers_leader: bool = True
     is_stream: bool = False
-    patience_s: float = 0.0
-    work_s: float = 0.0
-    silence_s: float = 0.0
-    forgive: Callable[[ClientError], T] | None = None
+    long_poll_s: float = 0.0
+    first_byte_s: float = 0.0
+    read_timeout_s: float = 0.0
+    on_error: Callable[[ClientError], T] | None = None
 
     @property
     def is_write(self) -> bool:
@@ -114,7 +114,7 @@ def write_id(chosen: str | None) -> str:
     return chosen
 
 
-def text_of(given: object, what: str) -> str:
+def to_text(given: object, what: str) -> str:
     """``given``, or the text whose UTF-8 it is; raises ``InvalidRequest`` for anything else."""
     if isinstance(given, str):
         return given
@@ -128,12 +128,12 @@ def text_of(given: object, what: str) -> str:
 
 def without_bytes(given: T, what: str) -> T | str:
     """Bytes as their text, of which JSON would make Base64; anything else as it is."""
-    return text_of(given, what) if isinstance(given, bytes | bytearray) else given
+    return to_text(given, what) if isinstance(given, bytes | bytearray) else given
 
 
 def quoted(given: str, what: str) -> str:
     """As one segment of a path, which no proxy or library can take for anything else."""
-    text = text_of(given, what)
+    text = to_text(given, what)
     if not text:
         raise InvalidRequest(f"the {what} is empty")
     if text in (".", ".."):
@@ -232,14 +232,14 @@ class WireKeyValue(Struct, rename="camel", kw_only=True):
         return bytes(self.value) if isinstance(self.value, Raw) else b""
 
 
-def decoded(answer: Answer, shape: type[S]) -> S:
+def decoded(response: Response, shape: type[S]) -> S:
     """The answer's body; raises :class:`UnexpectedAnswer` if it is something else."""
     try:
-        return from_json(answer.body, shape)
+        return from_json(response.body, shape)
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
         raise UnexpectedAnswer(
-            f"{answer.endpoint} did not answer like a kvorum node of this release: {error}; "
-            f"it said {answer.body[:120].decode(errors='replace')!r}"
+            f"{response.endpoint} did not answer like a kvorum node of this release: {error}; "
+            f"it said {response.body[:120].decode(errors='replace')!r}"
         ) from error
 
 

@@ -43,7 +43,7 @@ from kvorum.client.errors import (
     WriteCutOff,
     WriteUnconfirmed,
 )
-from kvorum.client.request import Answer, Call, from_json
+from kvorum.client.request import Call, Response, from_json
 
 # --- routing:
 # Which endpoint to ask: one that works, the leader's if it is known, none that needs rest.
@@ -53,8 +53,8 @@ from kvorum.client.request import Answer, Call, from_json
 # last has not been seen, calls that gain from it go to endpoints that have not said yet whether
 # they lead, so it is found without a request more than there would have been.
 
-REST_S_MIN = 0.05
-REST_S_MAX = 2.0
+BACKOFF_S_MIN = 0.05
+BACKOFF_S_MAX = 2.0
 
 _NONE: Mapping[str, int] = MappingProxyType({})
 
@@ -91,7 +91,7 @@ def _no_url(text: str) -> InvalidRequest:
 class _Health(Struct):
     """Of one endpoint: when it may be asked again, and how often it failed in a row."""
 
-    rests_until_s: float = 0.0
+    backoff_until_s: float = 0.0
     failures: int = 0
 
 
@@ -118,13 +118,13 @@ class Router:
         self.was_reached = False
         """Whether anybody ever was at any of the endpoints, whatever they said."""
         self._leader_id = ""
-        self._homes: dict[str, str] = {}  # node name → endpoint; bounded by the endpoints
-        self._asked: frozenset[str] = frozenset()  # who is not that leader, or does not answer
+        self._endpoint_by_node: dict[str, str] = {}  # At most one entry per endpoint.
+        self._ruled_out: frozenset[str] = frozenset()  # who is not that leader, or does not answer
 
     @property
     def leader(self) -> str:
         """The endpoint of the leader, "" while it is not known."""
-        return self._homes.get(self._leader_id, "")
+        return self._endpoint_by_node.get(self._leader_id, "")
 
     def choose(
         self, now_s: float, *, prefers_leader: bool, failures: Mapping[str, int] = _NONE
@@ -137,54 +137,54 @@ class Router:
         candidates = self._candidates(prefers_leader)
         candidates.sort(key=lambda endpoint: failures.get(endpoint, 0))
         for endpoint in candidates:
-            if self._health[endpoint].rests_until_s <= now_s:
+            if self._health[endpoint].backoff_until_s <= now_s:
                 return Choice(endpoint, 0.0)
-        endpoint = min(candidates, key=lambda name: self._health[name].rests_until_s)
-        return Choice(endpoint, self._health[endpoint].rests_until_s - now_s)
+        endpoint = min(candidates, key=lambda name: self._health[name].backoff_until_s)
+        return Choice(endpoint, self._health[endpoint].backoff_until_s - now_s)
 
     def _candidates(self, prefers_leader: bool) -> list[str]:
         at = self.endpoints.index(self.current)
-        turn = [*self.endpoints[at:], *self.endpoints[:at]]
+        rotation = [*self.endpoints[at:], *self.endpoints[:at]]
         if not prefers_leader or not self._leader_id:
-            return turn
+            return rotation
         if self.leader:
-            return [self.leader, *turn]
-        return [*(endpoint for endpoint in turn if endpoint not in self._asked), *turn]
+            return [self.leader, *rotation]
+        return [*(endpoint for endpoint in rotation if endpoint not in self._ruled_out), *rotation]
 
     def served(self, endpoint: str) -> None:
         """It answered properly: stay there."""
         health = self._health[endpoint]
-        health.failures, health.rests_until_s = 0, 0.0
+        health.failures, health.backoff_until_s = 0, 0.0
         self.current = endpoint
 
-    def told(self, endpoint: str, *, is_leader: bool, leader_id: str) -> None:
+    def observe_leader(self, endpoint: str, *, is_leader: bool, leader_id: str) -> None:
         """What an answer said of the leader."""
         if leader_id != self._leader_id:
-            self._leader_id, self._asked = leader_id, frozenset()
+            self._leader_id, self._ruled_out = leader_id, frozenset()
         if is_leader and leader_id:
-            self._homes = {name: home for name, home in self._homes.items() if home != endpoint} | {
-                leader_id: endpoint
-            }
+            self._endpoint_by_node = {
+                name: known for name, known in self._endpoint_by_node.items() if known != endpoint
+            } | {leader_id: endpoint}
         else:
-            self._asked |= {endpoint}
-            if self._homes.get(leader_id) == endpoint:  # another node lives there now
-                del self._homes[leader_id]
+            self._ruled_out |= {endpoint}
+            if self._endpoint_by_node.get(leader_id) == endpoint:  # another node lives there now
+                del self._endpoint_by_node[leader_id]
 
     def failed(self, endpoint: str, now_s: float, retry_after_s: float = 0.0) -> None:
         """Let it rest: as long as it asked for, else longer with every failure in a row.
 
         Calls that end while it rests mostly broke together, and are one failure.
         """
-        health, rest_s = self._health[endpoint], retry_after_s
-        if health.rests_until_s <= now_s:
-            step_s = min(REST_S_MIN * 2.0**health.failures, REST_S_MAX)
+        health, backoff_s = self._health[endpoint], retry_after_s
+        if health.backoff_until_s <= now_s:
+            step_s = min(BACKOFF_S_MIN * 2.0**health.failures, BACKOFF_S_MAX)
             health.failures = min(health.failures + 1, 16)
-            rest_s = max(step_s * (0.5 + self._jitter() / 2), retry_after_s)
-        health.rests_until_s = max(health.rests_until_s, now_s + rest_s)
-        self._asked |= {endpoint}
+            backoff_s = max(step_s * (0.5 + self._jitter() / 2), retry_after_s)
+        health.backoff_until_s = max(health.backoff_until_s, now_s + backoff_s)
+        self._ruled_out |= {endpoint}
 
 
-def lone_router(endpoint: str) -> Router:
+def single_endpoint_router(endpoint: str) -> Router:
     """For asking this endpoint and no other."""
     return Router((endpoint,), jitter=lambda: 0.0)
 
@@ -215,14 +215,14 @@ _VERDICTS: Mapping[int, Verdict] = MappingProxyType(
 )
 
 
-def verdict_on(answer: Answer, *, is_write: bool) -> Verdict:
+def classify(response: Response, *, is_write: bool) -> Verdict:
     """Of a write only a node's own word counts for "not applied".
 
     Proxies answer 503 also when the connection behind them broke, with the request on its way.
     """
-    others = Verdict.UNSURE if answer.status > 507 else Verdict.DONE  # those are proxies' own
-    verdict = _VERDICTS.get(answer.status, others)
-    if is_write and verdict is Verdict.NOT_APPLIED and not problem_of(answer).kind:
+    others = Verdict.UNSURE if response.status > 507 else Verdict.DONE  # those are proxies' own
+    verdict = _VERDICTS.get(response.status, others)
+    if is_write and verdict is Verdict.NOT_APPLIED and not parse_problem(response).kind:
         return Verdict.UNSURE
     return verdict
 
@@ -251,40 +251,42 @@ _BY_STATUS: Mapping[int, type[ClientError]] = MappingProxyType(
 )
 
 
-def error_of(answer: Answer, call: Call[Any]) -> ClientError:
+def error_for(response: Response, call: Call[Any]) -> ClientError:
     """The refusal that a 4xx or 507 stands for."""
-    problem = problem_of(answer)
-    if not problem.kind and answer.status not in _BY_STATUS:
+    problem = parse_problem(response)
+    if not problem.kind and response.status not in _BY_STATUS:
         return UnexpectedAnswer(
-            f"{answer.endpoint} answered {answer.status} without saying why in kvorum's way: "
+            f"{response.endpoint} answered {response.status} without saying why in kvorum's way: "
             f"{problem.detail[:200]}",
             problem=problem,
         )
     if "may have been applied and forgotten" in problem.detail:  # an earlier attempt under this id
         return OutcomeUnknown(problem.detail, request_id=call.request_id, problem=problem)
-    unnamed = InvalidRequest if answer.status < 500 else Refused
-    kind = _BY_KIND.get(problem.kind) or _BY_STATUS.get(answer.status, unnamed)
+    unnamed = InvalidRequest if response.status < 500 else Refused
+    kind = _BY_KIND.get(problem.kind) or _BY_STATUS.get(response.status, unnamed)
     return kind(problem.detail, problem=problem)
 
 
-def problem_of(answer: Answer) -> Problem:
+def parse_problem(response: Response) -> Problem:
     """What the body says; of a body that is no problem, its beginning is the detail."""
     try:
-        fields = json.loads(answer.body)
+        fields = json.loads(response.body)
     except (ValueError, RecursionError):
         fields = None
     if not isinstance(fields, dict):
-        text = answer.body[:500].decode(errors="replace").strip()
-        return Problem(answer.status, "", text or f"HTTP status {answer.status}", answer.endpoint)
+        text = response.body[:500].decode(errors="replace").strip()
+        return Problem(
+            response.status, "", text or f"HTTP status {response.status}", response.endpoint
+        )
     kind = str(fields.get("type", ""))
     return Problem(
-        status=answer.status,
+        status=response.status,
         kind=kind.removeprefix(URN) if kind.startswith(URN) else "",
-        detail=str(fields.get("detail") or fields.get("error") or f"status {answer.status}"),
-        endpoint=answer.endpoint,
+        detail=str(fields.get("detail") or fields.get("error") or f"status {response.status}"),
+        endpoint=response.endpoint,
         request_id=str(fields.get("requestId") or ""),
         fields=fields,
-        is_replay=answer.is_replay,
+        is_replay=response.is_replay,
     )
 
 
@@ -303,16 +305,16 @@ SLOWEST_BYTES_S = 16 << 10
 LAST_S = 0.05
 """A further attempt with less time than this would mostly leave a write in doubt."""
 
-REPEATED_S = 15.0
+WRITE_RETRY_WINDOW_S = 15.0
 """After a write was sent that may have been applied, it is sent again for so long.
 
 The cluster recognises it for 20 s for certain (``REPEATED_MS`` of the node); the rest is for the
 way there, and for what a node may need to get it applied."""
 
-_UNREAD = (400, 401, 403, 413)
+_REJECTED_BEFORE_LOOKUP = (400, 401, 403, 413)
 """Refusals by the node that was asked, whatever the cluster knows of the request id."""
 
-_OF_ONE_ATTEMPT = "; nothing was applied by this request, it is safe to send again"
+_NOT_APPLIED_SUFFIX = "; nothing was applied by this request, it is safe to send again"
 """How a node without a leader ends its refusal: it knows nothing of the attempts before."""
 
 _LEADERSHIP_BYTES_MAX = 1 << 16
@@ -336,15 +338,15 @@ class Limits(Struct, frozen=True):
 
 @dataclass(frozen=True, slots=True)
 class Send:
-    """Ask ``endpoint``; the answer is an :class:`Answer` or :class:`NoAnswer`.
+    """Ask ``endpoint``; the answer is an :class:`Response` or :class:`NoResponse`.
 
-    The answer begins within ``silence_s``, and never pauses for longer.
+    The answer begins within ``read_timeout_s``, and never pauses for longer.
     """
 
     endpoint: str
     call: Call[Any]
     connect_s: float
-    silence_s: float
+    read_timeout_s: float
     total_s: float
 
 
@@ -356,20 +358,20 @@ class Pause:
 
 
 @dataclass(frozen=True, slots=True)
-class NoAnswer:
+class NoResponse:
     """The connection failed; ``was_sent`` unless the request certainly did not leave.
 
-    ``is_nobody``: there is no node at all, as far as can be told. ``is_lasting``: one side refuses
+    ``no_server``: there is no node at all, apparently. ``is_permanent``: one side refuses
     the other's certificate, and would do so again.
     """
 
     reason: str
     was_sent: bool
-    is_nobody: bool = False
-    is_lasting: bool = False
+    no_server: bool = False
+    is_permanent: bool = False
 
 
-Reply = Answer | NoAnswer | None
+Reply = Response | NoResponse | None
 Steps = Generator[Send | Pause, Reply, T]
 
 
@@ -379,7 +381,7 @@ class _Leadership(Struct, rename="camel"):
 
 
 @dataclass(slots=True)
-class _Course(Generic[T]):
+class _RetryState(Generic[T]):
     """What has come of a call so far."""
 
     call: Call[T]
@@ -388,7 +390,7 @@ class _Course(Generic[T]):
     begun_s: float
     deadline_s: float
     sent_s: float = 0.0  # the last attempt, by the outer clock
-    recognised_s: float = math.inf  # until then, by the same
+    retry_until_s: float = math.inf  # until then, by the same
     is_unsure: bool = False
     attempts: int = 0
     faults: int = 0
@@ -405,11 +407,11 @@ class _Course(Generic[T]):
         if is_unsure and not self.is_unsure:
             self.is_unsure = True
             if self.call.is_write:
-                self.recognised_s = self.sent_s + REPEATED_S
+                self.retry_until_s = self.sent_s + WRITE_RETRY_WINDOW_S
 
     def timed_out(self) -> ClientError:
         took_s = self.clock() - self.begun_s
-        error = self._error(f"gave up after {took_s:.2g} s ({self._said() or 'not tried'})")
+        error = self._error(f"gave up after {took_s:.2g} s ({self._summary() or 'not tried'})")
         error.reasons = dict(self.reasons)
         return error
 
@@ -428,7 +430,7 @@ class _Course(Generic[T]):
             return ""
         return f": repeat it only with request_id={self.call.request_id!r}"
 
-    def _said(self) -> str:
+    def _summary(self) -> str:
         """What several endpoints have in common is said once."""
         by_reason: dict[str, list[str]] = {}
         for endpoint, reason in self.reasons.items():
@@ -459,100 +461,98 @@ def attempts(
 
     Raises what ``errors`` lists; ``ClientClosed`` that is thrown in instead of a reply comes out as
     what it means for the call. Broken connections and 504 are repeated under the same request
-    id, for as long as the cluster recognises it (:data:`REPEATED_S`); an endpoint that answered
-    503 or 429 is asked again only after its Retry-After. While no endpoint was ever reached, the
+    id, for as long as the cluster recognises it (:data:`WRITE_RETRY_WINDOW_S`). After
+    503 or 429 it waits for Retry-After. While no endpoint was ever reached, the
     call ends as soon as certificates were refused at each. ``outer_clock`` goes on while the
     machine sleeps, as that of the cluster does.
     """
-    allowed_s = (limits.timeout_s if timeout_s is None else timeout_s) + call.patience_s
+    allowed_s = (limits.timeout_s if timeout_s is None else timeout_s) + call.long_poll_s
     begun_s = clock()
-    course = _Course(call, router, clock, begun_s, begun_s + allowed_s)
+    state = _RetryState(call, router, clock, begun_s, begun_s + allowed_s)
     try:
-        return (yield from _attempts(course, limits, outer_clock))
+        return (yield from _attempts(state, limits, outer_clock))
     except ClientClosed as closed:
-        raise course.cut_off(closed) from closed
+        raise state.cut_off(closed) from closed
 
 
-def _attempts(course: _Course[T], limits: Limits, outer_clock: Callable[[], float]) -> Steps[T]:
-    call, router, clock = course.call, course.router, course.clock
+def _attempts(state: _RetryState[T], limits: Limits, outer_clock: Callable[[], float]) -> Steps[T]:
+    call, router, clock = state.call, state.router, state.clock
     while True:
-        left_s = min(course.deadline_s - clock(), course.recognised_s - outer_clock())
-        choice = router.choose(
-            clock(), prefers_leader=call.prefers_leader, failures=course.failures
-        )
-        if left_s <= 0 or (choice.wait_s + LAST_S > left_s and course.attempts):
-            raise course.timed_out()
+        left_s = min(state.deadline_s - clock(), state.retry_until_s - outer_clock())
+        choice = router.choose(clock(), prefers_leader=call.prefers_leader, failures=state.failures)
+        if left_s <= 0 or (choice.wait_s + LAST_S > left_s and state.attempts):
+            raise state.timed_out()
         if 0 < choice.wait_s < left_s:
             yield Pause(choice.wait_s)
             continue
-        course.attempts += 1
-        course.sent_s = outer_clock()
+        state.attempts += 1
+        state.sent_s = outer_clock()
         connect_s = min(limits.connect_s, left_s)
-        silence_s = _silence_s(call, limits, left_s, len(router.endpoints))
-        total_s = max(silence_s, left_s)
-        reply = yield Send(choice.endpoint, call, connect_s, silence_s, total_s)
+        read_timeout_s = _read_timeout_s(call, limits, left_s, len(router.endpoints))
+        total_s = max(read_timeout_s, left_s)
+        reply = yield Send(choice.endpoint, call, connect_s, read_timeout_s, total_s)
         assert reply is not None, "the answer to Send is no pause"
-        if isinstance(reply, NoAnswer):
-            _note_broken(course, choice.endpoint, reply)
-        elif _is_final(course, choice.endpoint, reply):
-            return _result(course, reply)
-        is_hopeless = course.hopeless.issuperset(router.endpoints)
-        is_late = clock() - course.begun_s >= limits.unreached_s
+        if isinstance(reply, NoResponse):
+            _record_failure(state, choice.endpoint, reply)
+        elif _is_final(state, choice.endpoint, reply):
+            return _result(state, reply)
+        is_hopeless = state.hopeless.issuperset(router.endpoints)
+        is_late = clock() - state.begun_s >= limits.unreached_s
         is_unreached = not router.was_reached and (is_hopeless or is_late)
-        is_round_over = len(course.reasons) == len(router.endpoints)
+        is_round_over = len(state.reasons) == len(router.endpoints)
         if is_unreached or (limits.one_round and is_round_over):
-            raise course.timed_out()
+            raise state.timed_out()
 
 
-def _silence_s(call: Call[Any], limits: Limits, left_s: float, endpoints: int) -> float:
+def _read_timeout_s(call: Call[Any], limits: Limits, left_s: float, endpoints: int) -> float:
     """How long to wait for a node: not for all that is left, if others could be asked."""
-    if call.work_s:
-        return call.work_s
+    if call.first_byte_s:
+        return call.first_byte_s
     share_s = left_s
     if endpoints > 1 and call.is_repeatable:
-        share_s = max(left_s / 2 + call.patience_s / 2, 1.0)
+        share_s = max(left_s / 2 + call.long_poll_s / 2, 1.0)
     upload_s = len(call.content or b"") / SLOWEST_BYTES_S
-    return min(left_s, share_s, limits.attempt_s + call.patience_s + upload_s)
+    return min(left_s, share_s, limits.attempt_s + call.long_poll_s + upload_s)
 
 
-def _is_final(course: _Course[Any], endpoint: str, answer: Answer) -> bool:
+def _is_final(state: _RetryState[Any], endpoint: str, response: Response) -> bool:
     """Whether the answer ends the call; raises if the outcome cannot be learnt by asking again."""
-    course.router.was_reached = True
-    _learn_leader(answer, endpoint, course.router)
-    verdict = verdict_on(answer, is_write=course.call.is_write)
+    state.router.was_reached = True
+    _learn_leader(response, endpoint, state.router)
+    verdict = classify(response, is_write=state.call.is_write)
     if verdict is Verdict.DONE:
-        course.router.served(endpoint)
+        state.router.served(endpoint)
         return True
-    problem = problem_of(answer)
+    problem = parse_problem(response)
     is_unsure = verdict is Verdict.UNSURE
-    said = problem.detail.removesuffix(_OF_ONE_ATTEMPT)
-    reason = f"{answer.status} {said}"
-    course.failed(endpoint, reason, is_unsure=is_unsure, retry_after_s=retry_after_s(answer))
-    if is_unsure and course.call.is_write and not course.call.is_repeatable:
-        raise _unconfirmed(f"{endpoint} answered {answer.status}: {problem.detail}", problem)
-    if answer.status == 500:
-        course.faults += 1
-        if course.faults >= FAULTS_MAX:
-            raise _fault(course.call, answer)
+    parsed = problem.detail.removesuffix(_NOT_APPLIED_SUFFIX)
+    reason = f"{response.status} {parsed}"
+    state.failed(endpoint, reason, is_unsure=is_unsure, retry_after_s=retry_after_s(response))
+    if is_unsure and state.call.is_write and not state.call.is_repeatable:
+        raise _unconfirmed(f"{endpoint} answered {response.status}: {problem.detail}", problem)
+    if response.status == 500:
+        state.faults += 1
+        if state.faults >= FAULTS_MAX:
+            raise _fault(state.call, response)
     return False
 
 
-def _fault(call: Call[Any], answer: Answer) -> ClientError:
-    problem = problem_of(answer)
+def _fault(call: Call[Any], response: Response) -> ClientError:
+    problem = parse_problem(response)
     if call.is_write:
         return OutcomeUnknown(problem.detail, request_id=call.request_id, problem=problem)
     return ServerFault(problem.detail, problem=problem)
 
 
-def _note_broken(course: _Course[Any], endpoint: str, broken: NoAnswer) -> None:
-    course.failed(endpoint, broken.reason, is_unsure=broken.was_sent)
-    if broken.is_lasting:
-        course.hopeless.add(endpoint)
-    if not broken.is_nobody:
-        course.router.was_reached = True
-    call = course.call
-    if broken.was_sent and call.is_write and not call.is_repeatable:
-        raise _unconfirmed(f"{endpoint} did not answer properly: {broken.reason}")
+def _record_failure(state: _RetryState[Any], endpoint: str, failure: NoResponse) -> None:
+    state.failed(endpoint, failure.reason, is_unsure=failure.was_sent)
+    if failure.is_permanent:
+        state.hopeless.add(endpoint)
+    if not failure.no_server:
+        state.router.was_reached = True
+    call = state.call
+    if failure.was_sent and call.is_write and not call.is_repeatable:
+        raise _unconfirmed(f"{endpoint} did not answer properly: {failure.reason}")
 
 
 def _unconfirmed(what: str, problem: Problem | None = None) -> OutcomeUnknown:
@@ -560,44 +560,44 @@ def _unconfirmed(what: str, problem: Problem | None = None) -> OutcomeUnknown:
     return OutcomeUnknown(f"{what}. The change may or may not have been made", problem=problem)
 
 
-def _result(course: _Course[T], answer: Answer) -> T:
-    call = course.call
-    is_success = answer.status == 200 if call.is_stream else answer.status < 400
+def _result(state: _RetryState[T], response: Response) -> T:
+    call = state.call
+    is_success = response.status == 200 if call.is_stream else response.status < 400
     try:
         if is_success:
-            return call.read(answer)
-        error = error_of(answer, call)
+            return call.read(response)
+        error = error_for(response, call)
     except UnexpectedAnswer as unexpected:
         error = unexpected
     is_of_proxy = error.problem is None or not error.problem.kind
-    is_unread = is_of_proxy or answer.status in _UNREAD
-    if course.is_unsure and call.is_write and is_unread and not answer.is_replay:
+    is_unread = is_of_proxy or response.status in _REJECTED_BEFORE_LOOKUP
+    if state.is_unsure and call.is_write and is_unread and not response.is_replay:
         raise OutcomeUnknown(
             f"{error.detail}. An earlier attempt may have been applied before that",
             request_id=call.request_id,
             problem=error.problem,
         )
-    if call.forgive is not None:
-        return call.forgive(error)
+    if call.on_error is not None:
+        return call.on_error(error)
     raise error
 
 
-def _learn_leader(answer: Answer, endpoint: str, router: Router) -> None:
+def _learn_leader(response: Response, endpoint: str, router: Router) -> None:
     """From any JSON answer; streams and raw bodies say nothing."""
-    if not answer.body.startswith(b"{") or len(answer.body) > _LEADERSHIP_BYTES_MAX:
+    if not response.body.startswith(b"{") or len(response.body) > _LEADERSHIP_BYTES_MAX:
         return
     try:
-        said = from_json(answer.body, _Leadership)
+        parsed = from_json(response.body, _Leadership)
     except msgspec.DecodeError:
         return  # the call's own ``read`` reports that it is no JSON
-    if said.leader_id or said.is_leader:
-        router.told(endpoint, is_leader=said.is_leader, leader_id=said.leader_id)
+    if parsed.leader_id or parsed.is_leader:
+        router.observe_leader(endpoint, is_leader=parsed.is_leader, leader_id=parsed.leader_id)
 
 
-def retry_after_s(answer: Answer) -> float:
+def retry_after_s(response: Response) -> float:
     """Retry-After in seconds (RFC 9110 §10.2.3); 0 if it is missing or a date."""
     try:
-        seconds = float(answer.headers.get("retry-after", "0"))
+        seconds = float(response.headers.get("retry-after", "0"))
     except ValueError:
         return 0.0
     return min(max(seconds, 0.0), RETRY_AFTER_S_MAX) if math.isfinite(seconds) else 0.0

@@ -21,7 +21,7 @@ from kvorum.client.errors import (
     TooLarge,
     ValueMismatch,
 )
-from kvorum.client.leasing import Ask, ClaimPlan, lease_clock
+from kvorum.client.leasing import CallStep, ClaimPlan, lease_clock
 from kvorum.client.txn import delete, delete_range, get, get_range, key, keys, put
 from tests.unit.client.scripted import entered, first_of, is_set, listed, settled
 
@@ -226,7 +226,7 @@ async def test_a_claim_that_comes_after_its_withdrawal_holds_nothing(
     async with entered(client.lease(10)) as lease:
         plan = ClaimPlan(Kind.LOCK, name, ttl_s=10, lease=lease.id, clock=lease_clock)
         late = next(plan.acquire(None, None))
-        assert isinstance(late, Ask)
+        assert isinstance(late, CallStep)
         await settled(client.follow(plan.withdrawal()))
         with pytest.raises(Taken):
             await settled(client.run(late.call))

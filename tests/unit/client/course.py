@@ -4,21 +4,21 @@ import json
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-from kvorum.client.request import Answer, Call
-from kvorum.client.retry import Limits, NoAnswer, Pause, Reply, Router, Send, attempts
+from kvorum.client.request import Call, Response
+from kvorum.client.retry import Limits, NoResponse, Pause, Reply, Router, Send, attempts
 
 T = TypeVar("T")
 
 LIMITS = Limits(timeout_s=10.0, connect_s=1.0, attempt_s=4.0)
 
 
-def answer(status: int = 200, *, headers: dict[str, str] | None = None, **fields: Any) -> Answer:
-    return Answer(status, headers or {}, json.dumps(fields).encode(), "http://x")
+def answer(status: int = 200, *, headers: dict[str, str] | None = None, **fields: Any) -> Response:
+    return Response(status, headers or {}, json.dumps(fields).encode(), "http://x")
 
 
 def problem(
     status: int, kind: str, *, retry_after: str = "", detail: str = "why", **fields: Any
-) -> Answer:
+) -> Response:
     headers = {"retry-after": retry_after} if retry_after else {}
     return answer(
         status, headers=headers, type=f"urn:kvorum:problem:{kind}", detail=detail, **fields
@@ -28,8 +28,8 @@ def problem(
 DONE = answer(revision=1, requestId="r")
 NO_LEADER = problem(503, "no-leader")
 UNKNOWN = problem(504, "outcome-unknown")
-REFUSED = NoAnswer("cannot be reached: refused", was_sent=False)
-BROKEN = NoAnswer("the connection broke", was_sent=True)
+REFUSED = NoResponse("cannot be reached: refused", was_sent=False)
+BROKEN = NoResponse("the connection broke", was_sent=True)
 
 Behaviour = Callable[[Send], Reply]
 
@@ -77,12 +77,12 @@ class Course:
         assert len(self.sent) < 10_000, "it never ends"
         self.sent.append(step)
         reply = behaviour(step)
-        took_s = step.silence_s if reply is SILENT else self.latency_s
+        took_s = step.read_timeout_s if reply is SILENT else self.latency_s
         self.now_s += took_s
         return reply
 
 
-SILENT = NoAnswer("no answer in time", was_sent=True)
+SILENT = NoResponse("no answer in time", was_sent=True)
 
 
 def by_endpoint(**replies: Reply) -> Behaviour:

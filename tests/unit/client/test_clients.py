@@ -399,8 +399,8 @@ async def test_a_closed_client_says_so(kind: str) -> None:
 
 async def test_a_call_that_the_closing_overtakes_says_so_too(kind: str) -> None:
     client = make_client(kind, lambda _: written())
-    await settled(client._over_httpx.close())
-    client._life.closed.set() if kind == "sync" else await client._life.end()
+    await settled(client._adapter.close())
+    client._state.closed.set() if kind == "sync" else await client._state.end()
     with pytest.raises(ClientClosed):
         await settled(client.put("k", 1))
     await settled(client.close())

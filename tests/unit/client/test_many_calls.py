@@ -10,9 +10,9 @@ import pytest
 from msgspec.structs import replace
 
 from kvorum.client import AsyncClient
-from kvorum.client.aio import pool as aio_wires
+from kvorum.client.aio import pool as aio_pool
 from kvorum.client.errors import Unavailable
-from kvorum.client.sync import pool as sync_wires
+from kvorum.client.sync import pool as sync_pool
 from tests.support.wait import soon
 from tests.unit.client.http_node import Node
 from tests.unit.client.scripted import client_of, settled
@@ -43,7 +43,7 @@ class Gate:
 @pytest.fixture
 def gate(monkeypatch: pytest.MonkeyPatch) -> Gate:
     gate = Gate()
-    real_aio, real_sync = aio_wires.Wires._connect, sync_wires.Wires._connect
+    real_aio, real_sync = aio_pool.ConnectionPool._connect, sync_pool.ConnectionPool._connect
 
     async def connect(*arguments: Any) -> Any:
         gate.enter()
@@ -69,9 +69,9 @@ def gate(monkeypatch: pytest.MonkeyPatch) -> Gate:
         finally:
             gate.leave()
 
-    monkeypatch.setattr(aio_wires.Wires, "_connect", connect)
-    monkeypatch.setattr(sync_wires.Wires, "_connect", connect_in_thread)
-    for module in (aio_wires, sync_wires):
+    monkeypatch.setattr(aio_pool.ConnectionPool, "_connect", connect)
+    monkeypatch.setattr(sync_pool.ConnectionPool, "_connect", connect_in_thread)
+    for module in (aio_pool, sync_pool):
         monkeypatch.setattr(module, "CONNECTING_MAX", 2)
     return gate
 

@@ -324,7 +324,7 @@ def test_threads_may_begin_with_a_transport_at_the_same_time() -> None:
                 answers.append(client.value("first"))
             return found
 
-    vars(client)["_lives"] = Slow()
+    vars(client)["_states"] = Slow()
     answers.append(client.value("second"))
     assert answers == ["", "first", "second"]
 
@@ -353,7 +353,7 @@ def test_a_fork_gets_a_lock_again_whose_release_had_no_answer(
 ) -> None:
     """Nobody repeats the release there, which may yet come late."""
     cluster, out = FakeCluster(), threading.Event()
-    monkeypatch.setattr("kvorum.client.sync.claims.REPEATED_S", 0.5)
+    monkeypatch.setattr("kvorum.client.sync.claims.WRITE_RETRY_WINDOW_S", 0.5)
 
     def node(request: httpx.Request) -> httpx.Response:
         if out.is_set() and request.method == "DELETE":

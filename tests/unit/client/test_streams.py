@@ -119,8 +119,8 @@ async def test_changes_come_in_order(kind: str) -> None:
 async def test_a_cut_in_the_middle_of_an_event_leaves_neither_gap_nor_duplicate(
     kind: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(retry, "REST_S_MIN", 60.0)  # no node is asked again
-    monkeypatch.setattr(retry, "REST_S_MAX", 60.0)
+    monkeypatch.setattr(retry, "BACKOFF_S_MIN", 60.0)  # no node is asked again
+    monkeypatch.setattr(retry, "BACKOFF_S_MAX", 60.0)
     whole = change(6)
     for at in range(1, len(whole)):
         log = in_turn(
@@ -153,8 +153,8 @@ async def test_a_refused_certificate_is_told_once(
     kind: str, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     """The watch asks on, since the files may be renewed."""
-    monkeypatch.setattr(retry, "REST_S_MIN", 0.5)  # the one that broke off rests meanwhile
-    monkeypatch.setattr(retry, "REST_S_MAX", 0.5)
+    monkeypatch.setattr(retry, "BACKOFF_S_MIN", 0.5)  # the one that broke off rests meanwhile
+    monkeypatch.setattr(retry, "BACKOFF_S_MAX", 0.5)
     error = httpx.ReadError if kind == "sync" else ssl.SSLError  # as it comes through httpx
     ended = error("[SSL] ssl/tls alert certificate expired")
     log = in_turn(streamed(opened(4), change(5)), *[ended] * 7, streamed(opened(6), change(6)))
@@ -372,8 +372,8 @@ async def test_closing_from_another_task_ends_a_waiting_watch(
 async def test_silence_beyond_two_heartbeats_is_an_end(
     kind: str, quiet: QuietNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    assert feeds._silence_s(15) > 2 * 15
-    monkeypatch.setattr(feeds, "_silence_s", lambda heartbeat_s: heartbeat_s / 4)
+    assert feeds._read_timeout_s(15) > 2 * 15
+    monkeypatch.setattr(feeds, "_read_timeout_s", lambda heartbeat_s: heartbeat_s / 4)
     client = client_of(kind, quiet.url)
     async with entered(client):
         watch = client.watch("k", heartbeat_s=1)

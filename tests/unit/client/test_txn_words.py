@@ -10,7 +10,7 @@ import pytest
 
 from kvorum.client import calls
 from kvorum.client.errors import ClientError, InvalidRequest
-from kvorum.client.request import Answer
+from kvorum.client.request import Response
 from kvorum.client.txn import (
     Comparison,
     Operation,
@@ -144,7 +144,7 @@ def test_a_lease_stands_for_its_id() -> None:
 
 def test_whoever_looks_at_forgotten_results_is_told() -> None:
     body = msgspec.json.encode({"succeeded": True, "revision": 4, "requestId": "r"})
-    result = calls.txn((), get("a"), ()).read(Answer(200, {}, body))
+    result = calls.txn((), get("a"), ()).read(Response(200, {}, body))
     assert (result.succeeded, result.revision) == (True, 4)
     looks: tuple[Callable[[Any], object], ...] = (list, tuple, len, bool, lambda one: one[0])
     for look in looks:

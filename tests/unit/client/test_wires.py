@@ -256,7 +256,7 @@ async def test_closing_does_not_call_a_write_under_way_refused(kind: str, start:
 async def test_an_endless_answer_is_given_up(
     kind: str, start: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(http, "ANSWER_BYTES_MAX", 20)
+    monkeypatch.setattr(http, "RESPONSE_BYTES_MAX", 20)
     client = client_of(kind, start((WHOLE, b"")).url)
     with pytest.raises(UnexpectedAnswer, match="longer than 20 bytes"):
         await value(client)
@@ -326,7 +326,7 @@ async def test_a_node_that_cannot_serve_does_not_hide_the_next_address(
         return [(socket.AF_INET, socket.SOCK_STREAM, 0, "", ("127.0.0.1", port)) for port in ports]
 
     monkeypatch.setattr(socket, "getaddrinfo", both)
-    monkeypatch.setattr(http, "_chance", cycle([0.0, 1.0, 1.0, 0.0]).__next__)
+    monkeypatch.setattr(http, "_random", cycle([0.0, 1.0, 1.0, 0.0]).__next__)
     client = client_of(kind, "http://two.example", timeout_s=5)
     assert await value(client) == "v"
     async with entered(client.watch("k")) as watch:

@@ -4,17 +4,17 @@ from collections.abc import AsyncIterator
 from typing import TYPE_CHECKING, Self
 
 from kvorum.client import calls
-from kvorum.client.aio.session import Shell
+from kvorum.client.aio.shell import Shell
 from kvorum.client.feeds import (
-    BEGINNING_S,
+    BACKUP_START_TIMEOUT_S,
     BackupHead,
-    Cut,
-    cut_short,
-    head_of_backup,
+    StreamInterrupted,
+    parse_backup_head,
+    truncated_backup_error,
 )
 
 if TYPE_CHECKING:
-    from kvorum.client.aio.httpx_adapter import Opened
+    from kvorum.client.aio.httpx_adapter import OpenStream
 
 
 class Backup(AsyncIterator[bytes]):
@@ -25,9 +25,9 @@ class Backup(AsyncIterator[bytes]):
 
     def __init__(self, shell: Shell, timeout_s: float | None, *, stale: bool = False) -> None:
         self._shell = shell
-        self._call = calls.snapshot(timeout_s or BEGINNING_S, stale=stale)
+        self._call = calls.snapshot(timeout_s or BACKUP_START_TIMEOUT_S, stale=stale)
         self._timeout_s = timeout_s
-        self._opened: Opened | None = None
+        self._opened: OpenStream | None = None
         self._size_bytes = 0
 
     @property
@@ -35,7 +35,7 @@ class Backup(AsyncIterator[bytes]):
         """Name, revision and size, once it is open."""
         if self._opened is None:
             raise RuntimeError("open the backup by `async with` first")
-        return head_of_backup(self._opened.head)
+        return parse_backup_head(self._opened.head)
 
     async def __aenter__(self) -> Self:
         self._opened = await self._shell.open(self._call, self._timeout_s)
@@ -46,11 +46,11 @@ class Backup(AsyncIterator[bytes]):
         assert self._opened is not None, "it has a head"
         try:
             part = await self._opened.next_part()
-        except Cut as error:
-            raise cut_short(head, self._size_bytes, str(error)) from error
+        except StreamInterrupted as error:
+            raise truncated_backup_error(head, self._size_bytes, str(error)) from error
         if not part:
             if head.size_bytes not in (None, self._size_bytes):
-                raise cut_short(head, self._size_bytes, "the connection ended")
+                raise truncated_backup_error(head, self._size_bytes, "the connection ended")
             raise StopAsyncIteration
         self._size_bytes += len(part)
         return part

@@ -9,12 +9,12 @@ from kvorum.client.aio.claims import Elections, Leadership, Lock, Locks
 from kvorum.client.aio.cluster import Cluster
 from kvorum.client.aio.lease import Lease, OnLost
 from kvorum.client.aio.leases import Leases
-from kvorum.client.aio.session import Shell
+from kvorum.client.aio.shell import Shell
 from kvorum.client.aio.streams import RangeItems, Watch
 from kvorum.client.aio.users import Users
 from kvorum.client.calls import Range
 from kvorum.client.errors import NotFound
-from kvorum.client.feeds import HEARTBEAT_S, PAGE_SIZE, Pager, Watched, WatchFeed
+from kvorum.client.feeds import HEARTBEAT_S, PAGE_SIZE, Pager, WatchFeed, WatchOptions
 from kvorum.client.http import Identity, RenewToken, authorization, tls_context
 from kvorum.client.model import (
     MISSING,
@@ -83,7 +83,7 @@ class AsyncClient(Shell):
             Identity(authorization(user, password, token), renew_token),
             tracer_provider=tracer_provider,
             transport=transport,
-            trusted=tls_context(urls, ca_file, cert_file, key_file),
+            tls=tls_context(urls, ca_file, cert_file, key_file),
             socket_file=socket_file,
         )
         self.leases = Leases(self)
@@ -217,7 +217,7 @@ class AsyncClient(Shell):
         Either ``prefix``, or from ``start`` up to, but without, ``end``; neither: all keys.
         ``timeout_s`` is for each page.
         """
-        asked = Range(
+        query_range = Range(
             prefix=prefix,
             start=start,
             end=end,
@@ -226,7 +226,9 @@ class AsyncClient(Shell):
             revision=revision,
             stale=stale,
         )
-        return RangeItems(self, Pager(asked.page, limit=limit, page_size=page_size), timeout_s)
+        return RangeItems(
+            self, Pager(query_range.page, limit=limit, page_size=page_size), timeout_s
+        )
 
     async def count(
         self,
@@ -239,8 +241,8 @@ class AsyncClient(Shell):
         timeout_s: float | None = None,
     ) -> int:
         """How many keys there are in a range, chosen as in :meth:`range`."""
-        asked = Range(prefix=prefix, start=start, end=end, revision=revision, stale=stale)
-        return await self.run(calls.count(asked), timeout_s)
+        query_range = Range(prefix=prefix, start=start, end=end, revision=revision, stale=stale)
+        return await self.run(calls.count(query_range), timeout_s)
 
     async def delete_range(
         self,
@@ -314,7 +316,7 @@ class AsyncClient(Shell):
         then it raises :class:`DeadlineExceeded`. :class:`Compacted` says that changes it would
         have to tell are forgotten: read the keys anew. ``timeout_s`` is for opening it.
         """
-        watched = Watched(
+        watched = WatchOptions(
             key=key,
             prefix=prefix,
             start=start,

@@ -2,10 +2,10 @@
 
 from kvorum.client import calls
 from kvorum.client.aio.backup import Backup
-from kvorum.client.aio.session import Shell
+from kvorum.client.aio.shell import Shell
 from kvorum.client.errors import ClientError
 from kvorum.client.model import Members, NodeStatus
-from kvorum.client.retry import lone_router
+from kvorum.client.retry import single_endpoint_router
 
 
 class Cluster:
@@ -23,7 +23,7 @@ class Cluster:
 
         async def ask(endpoint: str) -> NodeStatus:
             try:
-                router = lone_router(endpoint)
+                router = single_endpoint_router(endpoint)
                 return await self._shell.run(calls.node_status(), timeout_s, router=router)
             except ClientError as error:
                 return NodeStatus(endpoint, error=error.detail)

@@ -13,11 +13,11 @@ from weakref import WeakSet
 
 import httpx
 
-from kvorum.client.aio.httpx_adapter import OverHttpx  # not later: it would hold up the loop
-from kvorum.client.aio.pool import Wires
+from kvorum.client.aio.httpx_adapter import HttpxAdapter  # not later: it would hold up the loop
+from kvorum.client.aio.pool import ConnectionPool
 from kvorum.client.errors import ClientClosed, Refused
-from kvorum.client.http import FileContext, FileName, may_mix_up
-from kvorum.client.leasing import GLANCE_S, Holding, Places, Reliance, naps
+from kvorum.client.http import FileContext, FileName, is_fork_unsafe
+from kvorum.client.leasing import QUEUE_POLL_S, Holding, LeaseValidity, Places, sleep_intervals
 
 # --- background:
 # Work beside the caller's, in a task, and the event that says that a lease is lost.
@@ -36,18 +36,18 @@ class Lost(asyncio.Event):
 
     def __init__(self) -> None:
         super().__init__()
-        self.reliance = Reliance()
+        self.validity = LeaseValidity()
         self.refusal: Refused | None = None
         """With which the cluster refused to renew it, if that is why."""
 
     def is_set(self) -> bool:
-        return super().is_set() or self.reliance.is_over
+        return super().is_set() or self.validity.is_over
 
     async def wait(self) -> Literal[True]:
         """Also if the client was closed: then nobody is left who would set it."""
-        while not (super().is_set() or self.reliance.is_lost):
+        while not (super().is_set() or self.validity.is_lost):
             with suppress(TimeoutError):
-                async with asyncio.timeout(self.reliance.glance_s):
+                async with asyncio.timeout(self.validity.poll_s):
                     await super().wait()
         return True
 
@@ -66,7 +66,7 @@ class Background:
 
     def __init__(self) -> None:
         self.stopped = asyncio.Event()
-        self._is_telling = False
+        self._is_notifying = False
         self._task: asyncio.Task[None] | None = None
 
     def start(self, work: Callable[[], Coroutine[None, None, None]], name: str) -> None:
@@ -74,28 +74,28 @@ class Background:
 
     async def pause(self, seconds: float) -> bool:
         """For the work itself, by the clock of leases; False if it is to stop."""
-        for nap_s in naps(seconds):
-            await asyncio.sleep(nap_s)
+        for interval_s in sleep_intervals(seconds):
+            await asyncio.sleep(interval_s)
         return not self.stopped.is_set()
 
-    async def tell(self, callbacks: Iterable[Callable[[], object]]) -> None:
+    async def notify(self, callbacks: Iterable[Callable[[], object]]) -> None:
         """The last part of the work. Coroutines, too; none of them keeps the others waiting.
 
         Any of them may stop the work: it ends by itself.
         """
-        self._is_telling = True
+        self._is_notifying = True
         await asyncio.gather(*map(_call, callbacks))
 
     async def stop(self) -> None:
         """Also from within the work. Otherwise it has ended afterwards."""
         self.stopped.set()
-        task = None if self._is_telling else self._task
+        task = None if self._is_notifying else self._task
         if task is not None and not task.done() and task is not asyncio.current_task():
             task.cancel()
             await asyncio.wait((task,))
 
 
-class Endings:
+class CleanupTasks:
     """Work that gives something back: it goes on when whoever waits for it is cancelled.
 
     It may be done twice: an event loop that ends cancels each task once, and waits for it.
@@ -106,14 +106,14 @@ class Endings:
 
     async def finish(self, work: Work[T], about: Hashable = None) -> T:
         """Its result."""
-        task = asyncio.create_task(_insist(work))
+        task = asyncio.create_task(_run_despite_cancel(work))
         self._keep(task, about)
         await asyncio.wait((task,))
         return task.result()
 
     def start(self, work: Work[object], about: Hashable) -> None:
         """Nobody waits for it."""
-        self._keep(asyncio.create_task(_insist(work)), about)
+        self._keep(asyncio.create_task(_run_despite_cancel(work)), about)
 
     async def settle(self, about: Hashable) -> None:
         """Until none is left about that."""
@@ -139,7 +139,7 @@ class Endings:
             task.exception()  # else asyncio complains of one that nobody waited for
 
 
-async def _insist(work: Work[T]) -> T:
+async def _run_despite_cancel(work: Work[T]) -> T:
     try:
         return await work()
     except asyncio.CancelledError:
@@ -158,16 +158,16 @@ class Closable(Protocol):
     async def close(self) -> None: ...
 
 
-class _Life:
+class _State:
     """What belongs to one event loop of one process."""
 
-    def __init__(self, wires: Wires) -> None:
+    def __init__(self, pool: ConnectionPool) -> None:
         self.pid = os.getpid()
         self.is_closed = False
-        self.wires = wires
-        self.over_httpx: OverHttpx | None = None  # once it is needed
+        self.pool = pool
+        self.adapter: HttpxAdapter | None = None  # once it is needed
         self.dependants: WeakSet[Closable] = WeakSet()
-        self.endings = Endings()
+        self.cleanups = CleanupTasks()
         self.places = Places()
         self._end = _closed_with_its_loop(self)
         with suppress(StopIteration):  # its first step, which waits for nothing
@@ -176,21 +176,21 @@ class _Life:
     async def end(self) -> None:
         """All connections."""
         self.is_closed = True
-        self.wires.close()
-        if self.over_httpx is not None:
-            await self.over_httpx.close()
+        self.pool.close()
+        if self.adapter is not None:
+            await self.adapter.close()
 
     async def close(self) -> None:
         await self.end()
         await self._end.aclose()  # else the loop would be asked to do it, when it may be over
 
 
-async def _closed_with_its_loop(life: _Life) -> AsyncGenerator[None, None]:
+async def _closed_with_its_loop(state: _State) -> AsyncGenerator[None, None]:
     """What a loop does last is to close the generators that began in it (``asyncio.run``)."""
     try:
         yield
     finally:
-        await life.end()
+        await state.end()
 
 
 class Connections:
@@ -199,49 +199,47 @@ class Connections:
     def __init__(
         self,
         transport: httpx.AsyncBaseTransport | None,
-        trusted: FileContext | None,
+        tls: FileContext | None,
         socket_file: FileName,
     ) -> None:
         self._transport = transport
-        self._trusted = trusted
+        self._tls = tls
         self._socket_file = socket_file
         self._is_closed = False
-        self._lives: dict[asyncio.AbstractEventLoop, _Life] = {}
-        self._closings = Endings()
+        self._states: dict[asyncio.AbstractEventLoop, _State] = {}
+        self._closings = CleanupTasks()
 
     @property
-    def _life(self) -> _Life:
+    def _state(self) -> _State:
         """That of the running loop: a connection works only in the one that opened it."""
         loop = asyncio.get_running_loop()
-        life = self._lives.get(loop)
-        if life is None or life.pid != os.getpid():
-            life = self._lives[loop] = self._begin()
-        return life
+        state = self._states.get(loop)
+        if state is None or state.pid != os.getpid():
+            state = self._states[loop] = self._begin()
+        return state
 
-    def _begin(self) -> _Life:
-        in_use = [life for life in tuple(self._lives.values()) if not life.is_closed]
-        is_forked = any(life.pid != os.getpid() for life in in_use)
+    def _begin(self) -> _State:
+        in_use = [state for state in tuple(self._states.values()) if not state.is_closed]
+        is_forked = any(state.pid != os.getpid() for state in in_use)
         if in_use and (
             isinstance(self._transport, httpx.AsyncHTTPTransport)
-            or (is_forked and may_mix_up(self._transport))
+            or (is_forked and is_fork_unsafe(self._transport))
         ):
             raise ClientClosed(
                 "the transport that this client was given has connections of another event loop: "
                 "make a client in each loop"
             )
-        for loop in tuple(self._lives):
+        for loop in tuple(self._states):
             if loop.is_closed():  # what belongs to it would keep it in memory
-                self._lives.pop(loop, None)
-        return _Life(Wires(self._trusted, self._socket_file))
+                self._states.pop(loop, None)
+        return _State(ConnectionPool(self._tls, self._socket_file))
 
     @property
-    def _over_httpx(self) -> OverHttpx:
-        life = self._life
-        if life.over_httpx is None:
-            life.over_httpx = OverHttpx(
-                self._transport, self._trusted, self._socket_file, life.wires
-            )
-        return life.over_httpx
+    def _adapter(self) -> HttpxAdapter:
+        state = self._state
+        if state.adapter is None:
+            state.adapter = HttpxAdapter(self._transport, self._tls, self._socket_file, state.pool)
+        return state.adapter
 
     async def _pause(self, seconds: float, stop: asyncio.Event | None = None) -> bool:
         """Whether ``stop`` was set meanwhile."""
@@ -261,39 +259,39 @@ class Connections:
     def adopt(self, dependant: Closable) -> None:
         """Close it with the client."""
         self.check_open()
-        self._life.dependants.add(dependant)
+        self._state.dependants.add(dependant)
 
     def disown(self, dependant: Closable) -> None:
-        for life in tuple(self._lives.values()):  # there may be no loop any more
-            life.dependants.discard(dependant)
+        for state in tuple(self._states.values()):  # there may be no loop any more
+            state.dependants.discard(dependant)
 
     async def finish(self, work: Work[T], about: Hashable = None) -> T:
         """Do what gives something back, to its end even if the caller is cancelled meanwhile."""
-        return await self._life.endings.finish(work, about)
+        return await self._state.cleanups.finish(work, about)
 
     async def run_or_undo(self, work: Work[T], undo: Work[object], about: Hashable) -> T:
         """The result of ``work``; if the caller is cancelled meanwhile, ``undo`` is done."""
         try:
             return await work()
         except asyncio.CancelledError:
-            self._life.endings.start(undo, about)
+            self._state.cleanups.start(undo, about)
             raise
 
     async def settled(self, about: Hashable) -> None:
         """Before it is taken again: until it is given back, by whoever was cancelled."""
         self.check_open()
-        await self._life.endings.settle(about)
+        await self._state.cleanups.settle(about)
 
     async def enter(self, place: Hashable, holder: Holding, within_s: float | None) -> bool:
         """Whether it has the place in time."""
         try:
             async with asyncio.timeout(within_s):
-                for glances in count():
+                for polls in count():
                     await self.settled(place)
-                    if self._life.places.take(place, holder):
+                    if self._state.places.take(place, holder):
                         return True
-                    holder.waits(glances)
-                    await asyncio.sleep(GLANCE_S)
+                    holder.waits(polls)
+                    await asyncio.sleep(QUEUE_POLL_S)
         except TimeoutError:
             pass
         return False
@@ -306,14 +304,14 @@ class Connections:
         await self._closings.finish(self._close, asyncio.get_running_loop())
 
     async def _close(self) -> None:
-        life = self._lives.get(asyncio.get_running_loop())
-        if life is None or life.pid != os.getpid():  # it was never used here
+        state = self._states.get(asyncio.get_running_loop())
+        if state is None or state.pid != os.getpid():  # it was never used here
             self._is_closed = True
-            if self._transport is not None and not self._lives:
+            if self._transport is not None and not self._states:
                 await self._transport.aclose()
             return
-        await life.endings.settle_all()
+        await state.cleanups.settle_all()
         self._is_closed = True
-        for dependant in tuple(life.dependants):
+        for dependant in tuple(state.dependants):
             await dependant.close()
-        await life.close()
+        await state.close()

@@ -11,42 +11,48 @@ import httpcore  # noqa: F401  # else httpx imports it for the first stream, and
 import httpx
 from httpx_sse import EventSource, ServerSentEvent
 
-from kvorum.client.aio.pool import Wires
+from kvorum.client.aio.pool import ConnectionPool
 from kvorum.client.errors import UnexpectedAnswer
-from kvorum.client.feeds import Cut
+from kvorum.client.feeds import StreamInterrupted
 from kvorum.client.http import (
-    ANSWER_BYTES_MAX,
+    RESPONSE_BYTES_MAX,
     FileContext,
     FileName,
-    broken,
-    out_of_time,
-    place_of,
+    connection_failure,
+    parse_origin,
+    timeout_failure,
 )
-from kvorum.client.httpx_support import POOL, allow_silence, head_of, no_answer, request_of
-from kvorum.client.request import Answer, Query
-from kvorum.client.retry import NoAnswer, Send
+from kvorum.client.httpx_support import (
+    POOL,
+    build_request,
+    httpx_failure,
+    set_read_timeout,
+    to_response,
+)
+from kvorum.client.request import Query, Response
+from kvorum.client.retry import NoResponse, Send
 
-_CUT = (httpx.RequestError, httpx.StreamError, ssl.SSLError)
+_STREAM_ERRORS = (httpx.RequestError, httpx.StreamError, ssl.SSLError)
 """What ends a stream; httpx leaves errors of TLS as they are here."""
 
 
-class OverHttpx:
+class HttpxAdapter:
     """Of one event loop."""
 
     def __init__(
         self,
         transport: httpx.AsyncBaseTransport | None,
-        trusted: FileContext | None,
+        tls: FileContext | None,
         socket_file: FileName,
-        wires: Wires,
+        pool: ConnectionPool,
     ) -> None:
         if transport is None and socket_file is not None:
             transport = httpx.AsyncHTTPTransport(uds=str(socket_file), limits=POOL)
         self._transport = transport
-        self._trusted = trusted
-        self._latest = trusted and trusted.latest
+        self._tls = tls
+        self._latest = tls and tls.latest
         self._client = self._begin()
-        self._wires = wires
+        self._pool = pool
 
     def _begin(self) -> httpx.AsyncClient:
         """With a plain context: anyio calls any other in a thread, of which the caller has few."""
@@ -60,7 +66,7 @@ class OverHttpx:
     @property
     def _http(self) -> httpx.AsyncClient:
         """Another one once the certificates are others; streams of the former go on."""
-        latest = self._trusted and self._trusted.latest
+        latest = self._tls and self._tls.latest
         if latest is not self._latest:
             self._latest = latest
             self._client = self._begin()
@@ -68,39 +74,39 @@ class OverHttpx:
 
     async def exchange(
         self, step: Send, headers: Query, streams: list[httpx.Response]
-    ) -> Answer | NoAnswer:
+    ) -> Response | NoResponse:
         """One attempt; ``headers`` are those of all requests.
 
         The response of a stream is put into ``streams``, and stays open.
         """
         http = self._http
-        request = request_of(http, step, headers)
+        request = build_request(http, step, headers)
         clock = asyncio.get_running_loop().time
         deadline_s = clock() + step.total_s
         has_begun = False
         try:
-            async with asyncio.timeout(step.silence_s) as limit:
+            async with asyncio.timeout(step.read_timeout_s) as limit:
 
-                def go_on() -> None:
-                    limit.reschedule(min(clock() + step.silence_s, deadline_s))
+                def extend_timeout() -> None:
+                    limit.reschedule(min(clock() + step.read_timeout_s, deadline_s))
 
                 response = await self._send(http, request, step)
                 has_begun = True
                 if step.call.is_stream and response.status_code == 200:
-                    allow_silence(request, step.call.silence_s)
+                    set_read_timeout(request, step.call.read_timeout_s)
                     streams.append(response)
-                    return head_of(response, step.endpoint)
+                    return to_response(response, step.endpoint)
                 try:
-                    body = await _read(response, go_on)
+                    body = await _read(response, extend_timeout)
                 finally:
                     await response.aclose()
         except httpx.RequestError as error:
-            return no_answer(error)
+            return httpx_failure(error)
         except ssl.SSLError as error:
-            return broken(error, was_sent=True)
+            return connection_failure(error, was_sent=True)
         except TimeoutError:
-            return out_of_time(step, has_begun=has_begun)
-        return head_of(response, step.endpoint, body)
+            return timeout_failure(step, has_begun=has_begun)
+        return to_response(response, step.endpoint, body)
 
     async def _send(
         self, http: httpx.AsyncClient, request: httpx.Request, step: Send
@@ -108,10 +114,10 @@ class OverHttpx:
         """To one address after the other: httpx would look them up in the caller's threads."""
         if self._transport is not None:
             return await http.send(request, stream=True)
-        place = place_of(step.endpoint)
+        origin = parse_origin(step.endpoint)
         failure: httpx.TransportError = httpx.ConnectError("it has no address")
         try:
-            found = await self._wires.addresses(place)
+            found = await self._pool.addresses(origin)
         except OSError as error:
             raise httpx.ConnectError(str(error)) from error
         for family, host, port in found:
@@ -121,7 +127,7 @@ class OverHttpx:
             except (httpx.ConnectError, httpx.ConnectTimeout) as error:
                 failure = error
             else:
-                self._wires.families[place.host] = family
+                self._pool.families[origin.host] = family
                 return response
         raise failure
 
@@ -137,15 +143,15 @@ async def _read(response: httpx.Response, on_part: Callable[[], None]) -> bytes:
         on_part()
         parts.append(part)
         size += len(part)
-        if size > ANSWER_BYTES_MAX:
-            raise UnexpectedAnswer(f"the answer is longer than {ANSWER_BYTES_MAX} bytes")
+        if size > RESPONSE_BYTES_MAX:
+            raise UnexpectedAnswer(f"the answer is longer than {RESPONSE_BYTES_MAX} bytes")
     return b"".join(parts)
 
 
-class Opened:
+class OpenStream:
     """A stream that was opened, and what its head said; for the event loop that opened it."""
 
-    def __init__(self, head: Answer, response: httpx.Response) -> None:
+    def __init__(self, head: Response, response: httpx.Response) -> None:
         self.head = head
         self.response = response
         events = EventSource(response).aiter_sse()
@@ -161,11 +167,11 @@ class Opened:
         """Where it is inherited: it needs nothing, the loop that opened it goes on reading."""
 
     async def next_event(self) -> ServerSentEvent | None:
-        """None at the end of the connection. Raises :class:`Cut`."""
+        """None at the end of the connection. Raises :class:`StreamInterrupted`."""
         try:
             return await anext(self._events, None)
-        except _CUT as error:
-            raise Cut(str(error)) from error
+        except _STREAM_ERRORS as error:
+            raise StreamInterrupted(str(error)) from error
 
     async def next_part(self) -> bytes:
         """Of a stream that has no events; nothing at the end of the connection."""
@@ -173,8 +179,8 @@ class Opened:
             self._parts = self.response.aiter_raw()
         try:
             return await anext(self._parts, b"")
-        except _CUT as error:
-            raise Cut(str(error)) from error
+        except _STREAM_ERRORS as error:
+            raise StreamInterrupted(str(error)) from error
 
     async def interrupt(self) -> None:
         """A task that waits for an event gets an error."""

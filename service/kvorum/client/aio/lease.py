@@ -8,9 +8,9 @@ from typing import Protocol, Self
 
 from kvorum.client import calls
 from kvorum.client.aio.connections import Background, Lost
-from kvorum.client.aio.session import Shell
+from kvorum.client.aio.shell import Shell
 from kvorum.client.errors import ClientError, LeaseNotFound, Refused
-from kvorum.client.leasing import Keeper, lease_clock, may_pass, new_lease_id
+from kvorum.client.leasing import Keeper, is_transient, lease_clock, new_lease_id
 from kvorum.client.model import LeaseInfo
 from kvorum.client.request import Call
 
@@ -95,7 +95,7 @@ class Lease:
         """Keep alive what was granted already."""
         self.id, self._keeper = keeper.lease, keeper
         self.lost.refusal = None
-        self.lost.reliance.begin(lambda: keeper.remaining_s(lease_clock()))
+        self.lost.validity.begin(lambda: keeper.remaining_s(lease_clock()))
         self._shell.adopt(self)
         self._renewing.start(partial(self._run, keeper), f"kvorum-lease-{self.id}")
         return self
@@ -112,7 +112,7 @@ class Lease:
                 self.lost.set()
                 self._shell.disown(self)
         if not self._renewing.stopped.is_set():
-            await self._renewing.tell(tuple(self._listeners))
+            await self._renewing.notify(tuple(self._listeners))
 
     def tell(self, on_lost: OnLost) -> None:
         """Call that, too, if it is lost."""
@@ -141,7 +141,7 @@ class Lease:
             info = await self._shell.run(call, timeout_s, stop=self._renewing.stopped)
         except ClientError as error:
             self.lost.refusal = error if isinstance(error, Refused) else None
-            return may_pass(error) and not keeper.has_ended(lease_clock())
+            return is_transient(error) and not keeper.has_ended(lease_clock())
         if keeper.has_ended(lease_clock()):
             return False  # ``lost`` has said so: a lease that came back would be kept for ever
         keeper.renewed(sent_s, info.ttl_s)
@@ -152,14 +152,14 @@ class Lease:
 
     async def close(self) -> None:
         """Stop keeping it alive, without revoking it: it ends when its time is over."""
-        if self.lost.reliance.is_inherited:
+        if self.lost.validity.is_inherited:
             return  # the parent of this process keeps it
         self._shell.disown(self)
         await self._renewing.stop()
 
     async def revoke(self) -> None:
         """End it now, and with it its keys; a forked process leaves it to its parent."""
-        if self.lost.reliance.is_inherited:
+        if self.lost.validity.is_inherited:
             return
         await self._shell.finish(self._revoke, self.id)
 
@@ -167,7 +167,7 @@ class Lease:
         await self.close()
         with suppress(LeaseNotFound):  # it has ended already
             await self._shell.run(calls.revoke_lease(self.id))
-        self.lost.reliance.is_given_back = True
+        self.lost.validity.is_released = True
 
     async def __aenter__(self) -> Self:
         if self._keeper is None:

@@ -1,7 +1,7 @@
 """Leases by their ids."""
 
 from kvorum.client import calls
-from kvorum.client.aio.session import Shell
+from kvorum.client.aio.shell import Shell
 from kvorum.client.aio.streams import Items
 from kvorum.client.feeds import Pager
 from kvorum.client.model import LeaseInfo

@@ -12,35 +12,35 @@ from functools import partial
 from typing import Any, cast
 
 from kvorum.client.http import (
-    AS_NUMBERS,
     CONNECTING_MAX,
     IDLE_MAX,
     IDLE_S,
+    NUMERIC_NAMEINFO,
     FileName,
-    Place,
-    Reading,
-    broken,
-    ended,
-    in_turn,
+    Origin,
+    ResponseReader,
+    build_request,
+    connection_failure,
     is_readable,
-    out_of_time,
-    place_of,
-    request_of,
+    order_addresses,
+    parse_origin,
+    read_failure,
+    timeout_failure,
 )
-from kvorum.client.request import Answer, Query
-from kvorum.client.retry import NoAnswer, Send
+from kvorum.client.request import Query, Response
+from kvorum.client.retry import NoResponse, Send
 
-_WELL_SAID = (ssl.SSLError, socket.gaierror, TimeoutError)
+_READABLE_ERRORS = (ssl.SSLError, socket.gaierror, TimeoutError)
 """Errors whose words are for people; of others asyncio shows the address as Python does."""
 
 
-class _Line:
+class _HostPool:
     """Connections to one endpoint: how many are being made, which are free, and who waits."""
 
     def __init__(self) -> None:
         self.connecting = 0
         self.was_reached = False  # by the last attempt
-        self.idle: list[_Wire] = []
+        self.idle: list[_Connection] = []
         self._waiting: deque[Future[None]] = deque()
 
     @property
@@ -53,35 +53,35 @@ class _Line:
 
         Raises ``TimeoutError`` if nobody reaches the endpoint for as long as connecting may take.
         """
-        turn = asyncio.get_running_loop().create_future()
-        self._waiting.append(turn)
+        waiter = asyncio.get_running_loop().create_future()
+        self._waiting.append(waiter)
         try:
             async with asyncio.timeout(connect_s):
-                await turn
+                await waiter
         except BaseException as error:
-            if turn.done() and not turn.cancelled():
+            if waiter.done() and not waiter.cancelled():
                 self.wake()  # somebody else can use it
             if not isinstance(error, TimeoutError) or not self.was_reached:
                 raise
 
-    def wake(self, *, everybody: bool = False) -> None:
+    def wake(self, *, wake_all: bool = False) -> None:
         """The next one."""
         while self._waiting:
-            turn = self._waiting.popleft()
-            if not turn.done():
-                turn.set_result(None)
-                if not everybody:
+            waiter = self._waiting.popleft()
+            if not waiter.done():
+                waiter.set_result(None)
+                if not wake_all:
                     return
 
 
-class Wires:
+class ConnectionPool:
     """Those of one event loop."""
 
-    def __init__(self, trusted: ssl.SSLContext | None, socket_file: FileName) -> None:
-        self._trusted = trusted
+    def __init__(self, tls: ssl.SSLContext | None, socket_file: FileName) -> None:
+        self._tls = tls
         self._socket_file = socket_file
-        self._lines: dict[str, _Line] = {}
-        self._busy: set[_Wire] = set()
+        self._host_pools: dict[str, _HostPool] = {}
+        self._busy: set[_Connection] = set()
         self.families: dict[str, int] = {}
         """The kind of address over which a host answered last."""
         self._resolving = defaultdict[str, ThreadPoolExecutor](
@@ -91,143 +91,147 @@ class Wires:
         caller's, and those of another host with a name server that does not answer."""
         self._is_closed = False
 
-    async def exchange(self, step: Send, headers: Query) -> Answer | NoAnswer:
+    async def exchange(self, step: Send, headers: Query) -> Response | NoResponse:
         """One attempt; ``headers`` are those of all requests."""
-        request = request_of(step, headers)
+        request = build_request(step, headers)
         clock = asyncio.get_running_loop().time
         begun_s = clock()
-        line = self._lines.setdefault(step.endpoint, _Line())
+        host_pool = self._host_pools.setdefault(step.endpoint, _HostPool())
         try:
-            async with asyncio.timeout(step.silence_s):
-                wire = await self._free_wire(line, step)
+            async with asyncio.timeout(step.read_timeout_s):
+                connection = await self._acquire(host_pool, step)
         except OSError as error:
-            is_nobody = not isinstance(error, TimeoutError)
-            return broken(error, was_sent=False, is_nobody=is_nobody)
-        self._busy.add(wire)
+            no_server = not isinstance(error, TimeoutError)
+            return connection_failure(error, was_sent=False, no_server=no_server)
+        self._busy.add(connection)
         if self._is_closed:
-            wire.close()
-        reading = Reading()
+            connection.close()
+        reader = ResponseReader()
         try:
-            async with asyncio.timeout_at(begun_s + step.silence_s) as limit:
+            async with asyncio.timeout_at(begun_s + step.read_timeout_s) as limit:
 
-                def go_on() -> None:
-                    limit.reschedule(min(clock() + step.silence_s, begun_s + step.total_s))
+                def extend_timeout() -> None:
+                    limit.reschedule(min(clock() + step.read_timeout_s, begun_s + step.total_s))
 
-                await wire.ask(request, reading, go_on)
+                await connection.roundtrip(request, reader, extend_timeout)
         except TimeoutError:
-            return out_of_time(step, has_begun=reading.has_begun)
+            return timeout_failure(step, has_begun=reader.has_begun)
         except OSError as error:
-            return ended(error)
+            return read_failure(error)
         finally:
-            self._give_back(line, wire, can_go_on=reading.can_go_on)
-        return reading.answer(step.endpoint)
+            self._release(host_pool, connection, is_reusable=reader.is_reusable)
+        return reader.response(step.endpoint)
 
     def close(self) -> None:
         """All of them; those who wait for an answer learn it at once."""
         self._is_closed = True
         for threads in self._resolving.values():
             threads.shutdown(wait=False)
-        for line in self._lines.values():
-            while line.idle:
-                line.idle.pop().close()
-            line.wake(everybody=True)
-        for wire in tuple(self._busy):
-            wire.close()
+        for host_pool in self._host_pools.values():
+            while host_pool.idle:
+                host_pool.idle.pop().close()
+            host_pool.wake(wake_all=True)
+        for connection in tuple(self._busy):
+            connection.close()
 
-    async def addresses(self, place: Place) -> list[tuple[int, str, int]]:
+    async def addresses(self, origin: Origin) -> list[tuple[int, str, int]]:
         """Kinds, hosts and ports, of the kind that answered last first. Raises ``OSError``."""
-        look_up = partial(socket.getaddrinfo, place.host, place.port, type=socket.SOCK_STREAM)
+        look_up = partial(socket.getaddrinfo, origin.host, origin.port, type=socket.SOCK_STREAM)
         found = await asyncio.get_running_loop().run_in_executor(
-            self._resolving[place.host], look_up
+            self._resolving[origin.host], look_up
         )
-        ordered = in_turn(found, self.families.get(place.host))
-        named = [(one[0], *socket.getnameinfo(one[4], AS_NUMBERS)) for one in ordered]
+        ordered = order_addresses(found, self.families.get(origin.host))
+        named = [(one[0], *socket.getnameinfo(one[4], NUMERIC_NAMEINFO)) for one in ordered]
         return [(family, host, int(port)) for family, host, port in named]
 
-    async def _free_wire(self, line: _Line, step: Send) -> "_Wire":
-        while (wire := self._take(line)) is None:
+    async def _acquire(self, host_pool: _HostPool, step: Send) -> "_Connection":
+        while (connection := self._take(host_pool)) is None:
             if self._is_closed:
                 raise ConnectionError("the client was closed")
-            if line.connecting >= CONNECTING_MAX:
-                await line.wait(step.connect_s)
+            if host_pool.connecting >= CONNECTING_MAX:
+                await host_pool.wait(step.connect_s)
                 continue
-            line.connecting += 1
+            host_pool.connecting += 1
             try:
-                wire = await self._connect(place_of(step.endpoint), step.connect_s)
+                connection = await self._connect(parse_origin(step.endpoint), step.connect_s)
             except OSError:
-                line.was_reached = False
+                host_pool.was_reached = False
                 raise
             else:
-                line.was_reached = True
-                return wire
+                host_pool.was_reached = True
+                return connection
             finally:
-                line.connecting -= 1
-                line.wake()
-        return wire
+                host_pool.connecting -= 1
+                host_pool.wake()
+        return connection
 
-    def _take(self, line: _Line) -> "_Wire | None":
+    def _take(self, host_pool: _HostPool) -> "_Connection | None":
         """One that was used before, and that the node has not closed."""
         now_s = asyncio.get_running_loop().time()
-        while line.idle:
-            wire = line.idle.pop()
-            if now_s - wire.idle_since_s < IDLE_S and wire.can_be_used:
-                return wire
-            wire.close()
+        while host_pool.idle:
+            connection = host_pool.idle.pop()
+            if now_s - connection.idle_since_s < IDLE_S and connection.can_be_used:
+                return connection
+            connection.close()
         return None
 
-    async def _connect(self, place: Place, connect_s: float) -> "_Wire":
+    async def _connect(self, origin: Origin, connect_s: float) -> "_Connection":
         """Each address has the whole time."""
         loop = asyncio.get_running_loop()
         options: dict[str, Any] = {}
-        if place.is_tls:
-            options = {"ssl": self._trusted, "server_hostname": place.host.removesuffix(".")}
-        wire: _Wire
+        if origin.is_tls:
+            options = {"ssl": self._tls, "server_hostname": origin.host.removesuffix(".")}
+        connection: _Connection
         if self._socket_file is not None:
             async with asyncio.timeout(connect_s):
                 path = str(self._socket_file)
-                _, wire = await loop.create_unix_connection(_Wire, path, **options)
-            return wire
+                _, connection = await loop.create_unix_connection(_Connection, path, **options)
+            return connection
         failure = OSError("it has no address")
-        for family, host, port in await self.addresses(place):
+        for family, host, port in await self.addresses(origin):
             try:
                 async with asyncio.timeout(connect_s):
-                    _, wire = await loop.create_connection(
-                        _Wire, host, port, family=family, **options
+                    _, connection = await loop.create_connection(
+                        _Connection, host, port, family=family, **options
                     )
             except OSError as error:
                 failure = error
             else:
-                self.families[place.host] = family
-                return wire
-        if isinstance(failure, _WELL_SAID) or not failure.errno:
+                self.families[origin.host] = family
+                return connection
+        if isinstance(failure, _READABLE_ERRORS) or not failure.errno:
             raise failure
         raise ConnectionError(os.strerror(failure.errno)) from failure
 
-    def _give_back(self, line: _Line, wire: "_Wire", *, can_go_on: bool) -> None:
-        self._busy.discard(wire)
+    def _release(
+        self, host_pool: _HostPool, connection: "_Connection", *, is_reusable: bool
+    ) -> None:
+        self._busy.discard(connection)
         now_s = asyncio.get_running_loop().time()
-        while line.idle and now_s - line.idle[0].idle_since_s >= IDLE_S:  # the last is taken first
-            line.idle.pop(0).close()
-        if can_go_on and not self._is_closed and line.room > 0:
-            wire.idle_since_s = now_s
-            line.idle.append(wire)
+        while host_pool.idle and now_s - host_pool.idle[0].idle_since_s >= IDLE_S:
+            host_pool.idle.pop(0).close()
+        if is_reusable and not self._is_closed and host_pool.room > 0:
+            connection.idle_since_s = now_s
+            host_pool.idle.append(connection)
         else:
-            wire.close()
-        line.wake()  # for this one, or to make another
+            connection.close()
+        host_pool.wake()  # for this one, or to make another
 
 
-class _Wire(asyncio.Protocol):
+class _Connection(asyncio.Protocol):
     """One connection."""
 
     def __init__(self) -> None:
         self.is_open = False
         self.idle_since_s = 0.0
         self._transport: asyncio.Transport | None = None
-        self._reading: Reading | None = None
+        self._reader: ResponseReader | None = None
         self._on_part: Callable[[], object] = bool  # nobody is told
-        self._answered: Future[None] | None = None
+        self._done: Future[None] | None = None
 
-    async def ask(self, request: bytes, reading: Reading, on_part: Callable[[], None]) -> None:
+    async def roundtrip(
+        self, request: bytes, reader: ResponseReader, on_part: Callable[[], None]
+    ) -> None:
         """Until the answer is complete. Raises ``OSError`` if the connection breaks.
 
         ``on_part`` is called for each part of it but the last.
@@ -235,10 +239,10 @@ class _Wire(asyncio.Protocol):
         assert self._transport is not None, "it is connected"
         if not self.is_open:
             raise ConnectionError("the connection was closed")
-        self._reading, self._on_part = reading, on_part
-        self._answered = asyncio.get_running_loop().create_future()
+        self._reader, self._on_part = reader, on_part
+        self._done = asyncio.get_running_loop().create_future()
         self._transport.write(request)  # on one that was closed meanwhile it does nothing
-        await self._answered
+        await self._done
 
     @property
     def can_be_used(self) -> bool:
@@ -265,41 +269,41 @@ class _Wire(asyncio.Protocol):
         self.is_open = True
 
     def data_received(self, data: bytes) -> None:
-        if self._reading is None:  # nobody asked
+        if self._reader is None:  # nobody asked
             self.close()
             return
-        self._go_on(data)
+        self._feed(data)
 
     def connection_lost(self, error: Exception | None) -> None:
         self.is_open = False
         if error is None:
-            self._go_on(b"")
+            self._feed(b"")
         else:
-            self._tell(error)
+            self._complete(error)
 
-    def _go_on(self, data: bytes) -> None:
-        reading = self._reading
-        if reading is None:
+    def _feed(self, data: bytes) -> None:
+        reader = self._reader
+        if reader is None:
             return
         try:
             if data:
-                reading.take(data)
+                reader.take(data)
             else:
-                reading.end()
-            if not reading.is_complete:
+                reader.end()
+            if not reader.is_complete:
                 self._on_part()
         except Exception as error:  # noqa: BLE001 - whoever waits is to learn of any
-            self._tell(error)
+            self._complete(error)
         else:
-            if reading.is_complete:
-                self._tell(None)
+            if reader.is_complete:
+                self._complete(None)
 
-    def _tell(self, error: Exception | None) -> None:
-        answered, self._answered = self._answered, None
-        self._reading, self._on_part = None, bool
-        if answered is None or answered.done():
+    def _complete(self, error: Exception | None) -> None:
+        done, self._done = self._done, None
+        self._reader, self._on_part = None, bool
+        if done is None or done.done():
             return
         if error is None:
-            answered.set_result(None)
+            done.set_result(None)
         else:
-            answered.set_exception(error)
+            done.set_exception(error)

@@ -4,13 +4,13 @@ import asyncio
 from collections.abc import AsyncIterator
 from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar
 
-from kvorum.client.aio.session import Shell
+from kvorum.client.aio.shell import Shell
 from kvorum.client.errors import ClientClosed
-from kvorum.client.feeds import Cut, Feed, Pager, WatchFeed
+from kvorum.client.feeds import Feed, Pager, StreamInterrupted, WatchFeed
 from kvorum.client.model import Change, KeyValue
 
 if TYPE_CHECKING:
-    from kvorum.client.aio.httpx_adapter import Opened
+    from kvorum.client.aio.httpx_adapter import OpenStream
 
 I = TypeVar("I")  # noqa: E741  # an item
 T = TypeVar("T")
@@ -62,7 +62,7 @@ class Stream(Generic[I]):
         self._outage_s = float("inf") if outage_s is None else outage_s
         self._closing = asyncio.Event()
         self._was_open = False
-        self._opened: Opened | None = None
+        self._opened: OpenStream | None = None
 
     async def open(self) -> Self:
         """Connect now; raises what a call raises. Does nothing if it is open.
@@ -93,7 +93,7 @@ class Stream(Generic[I]):
         while not self._closing.is_set():
             try:
                 item = await self._next_of_connection()
-            except Cut:
+            except StreamInterrupted:
                 item = None
             except BaseException as error:
                 await self._drop(is_failure=False)

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 
 from kvorum.client import calls
-from kvorum.client.aio.session import Shell
+from kvorum.client.aio.shell import Shell
 from kvorum.client.model import (
     Access,
     Me,

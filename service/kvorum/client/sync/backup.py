@@ -6,16 +6,16 @@ from typing import TYPE_CHECKING, Self
 
 from kvorum.client import calls
 from kvorum.client.feeds import (
-    BEGINNING_S,
+    BACKUP_START_TIMEOUT_S,
     BackupHead,
-    Cut,
-    cut_short,
-    head_of_backup,
+    StreamInterrupted,
+    parse_backup_head,
+    truncated_backup_error,
 )
-from kvorum.client.sync.session import Shell
+from kvorum.client.sync.shell import Shell
 
 if TYPE_CHECKING:
-    from kvorum.client.sync.httpx_adapter import Opened
+    from kvorum.client.sync.httpx_adapter import OpenStream
 
 
 class Backup(Iterator[bytes]):
@@ -26,9 +26,9 @@ class Backup(Iterator[bytes]):
 
     def __init__(self, shell: Shell, timeout_s: float | None, *, stale: bool = False) -> None:
         self._shell = shell
-        self._call = calls.snapshot(timeout_s or BEGINNING_S, stale=stale)
+        self._call = calls.snapshot(timeout_s or BACKUP_START_TIMEOUT_S, stale=stale)
         self._timeout_s = timeout_s
-        self._opened: Opened | None = None
+        self._opened: OpenStream | None = None
         self._size_bytes = 0
 
     @property
@@ -36,7 +36,7 @@ class Backup(Iterator[bytes]):
         """Name, revision and size, once it is open."""
         if self._opened is None:
             raise RuntimeError("open the backup by `with` first")
-        return head_of_backup(self._opened.head)
+        return parse_backup_head(self._opened.head)
 
     def __enter__(self) -> Self:
         self._opened = self._shell.open(self._call, self._timeout_s)
@@ -47,11 +47,11 @@ class Backup(Iterator[bytes]):
         assert self._opened is not None, "it has a head"
         try:
             part = self._opened.next_part()
-        except Cut as error:
-            raise cut_short(head, self._size_bytes, str(error)) from error
+        except StreamInterrupted as error:
+            raise truncated_backup_error(head, self._size_bytes, str(error)) from error
         if not part:
             if head.size_bytes not in (None, self._size_bytes):
-                raise cut_short(head, self._size_bytes, "the connection ended")
+                raise truncated_backup_error(head, self._size_bytes, "the connection ended")
             raise StopIteration
         self._size_bytes += len(part)
         return part

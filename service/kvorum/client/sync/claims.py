@@ -10,12 +10,12 @@ from kvorum.client import calls
 from kvorum.client.calls import Kind
 from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound, Taken
 from kvorum.client.feeds import LeaderFeed, Pager
-from kvorum.client.leasing import ClaimPlan, Holding, lease_clock, may_pass
+from kvorum.client.leasing import ClaimPlan, Holding, is_transient, lease_clock
 from kvorum.client.model import Claim, ClaimQueue, Json, Observation
-from kvorum.client.retry import REPEATED_S
+from kvorum.client.retry import WRITE_RETRY_WINDOW_S
 from kvorum.client.sync.connections import Lost, Work
 from kvorum.client.sync.lease import Lease, OnLost
-from kvorum.client.sync.session import Shell
+from kvorum.client.sync.shell import Shell
 from kvorum.client.sync.streams import Items, Stream
 
 _log = logging.getLogger("kvorum.client")
@@ -43,20 +43,20 @@ class _Unreleased(Holding):
         self.lost = lost
         self._shell = shell
         self._withdrawn = plan
-        self._late_s = lease_clock() + REPEATED_S  # then no node has the release any more
+        self._late_s = lease_clock() + WRITE_RETRY_WINDOW_S  # then no node has the release any more
 
     @property
     def is_over(self) -> bool:
-        if self.lost.reliance.is_inherited:  # nobody repeats the release in a fork
+        if self.lost.validity.is_inherited:  # nobody repeats the release in a fork
             return lease_clock() >= self._late_s
-        return self.lost.reliance.is_given_back or self.lost.is_set()
+        return self.lost.validity.is_released or self.lost.is_set()
 
     def is_paid(self, due_s: float) -> bool:
         try:
-            for call in self._withdrawn.undoing():
+            for call in self._withdrawn.undo_calls():
                 self._shell.run(call, due_s - lease_clock())
         except ClientError as error:
-            if may_pass(error):
+            if is_transient(error):
                 return False
         self._shell.places.leave(self._place(self._withdrawn.lease), self)
         return True
@@ -66,7 +66,7 @@ class _Held(Holding):
     """A claim under a lease of its own, or under one that the caller keeps alive."""
 
     lost: Lost
-    _of = Kind.LOCK
+    _queue_kind = Kind.LOCK
     _acquired: ClaimPlan
     """That led to the claim: it knows of requests that may yet make it again."""
 
@@ -82,8 +82,10 @@ class _Held(Holding):
         on_lost: OnLost | None,
     ) -> None:
         lease_id = lease.id if isinstance(lease, Lease) else lease or ""
-        super().__init__(self._of, name, ttl_s=ttl_s, lease_id=lease_id, value=value, wait_s=wait_s)
-        self._lent = lease if isinstance(lease, Lease) else None
+        super().__init__(
+            self._queue_kind, name, ttl_s=ttl_s, lease_id=lease_id, value=value, wait_s=wait_s
+        )
+        self._shared_lease = lease if isinstance(lease, Lease) else None
         self.lost = lease.lost if isinstance(lease, Lease) else Lost()
         self._shell = shell
         self._on_lost = on_lost
@@ -99,22 +101,22 @@ class _Held(Holding):
         try:
             self._claim = self._wait(plan, waited_s)
             self._lease_id, self._acquired = plan.lease, plan
-            if self._lent is None or self.lost.reliance.is_inherited:
+            if self._shared_lease is None or self.lost.validity.is_inherited:
                 self.lost = Lost() if self.lost.is_set() else self.lost
-                self.lost.reliance.begin()
+                self.lost.validity.begin()
             if plan.keeper is not None:
                 own = Lease(self._shell, self._ttl_s, on_lost=self._on_lost, lost=self.lost)
                 self._own = own.keep(plan.keeper)
         except BaseException as error:
             self._claim = None
-            is_nobody_there = isinstance(error, ClientError) and not self._shell.router.was_reached
-            if is_nobody_there or plan.was_refused_entry(error):
+            never_reached = isinstance(error, ClientError) and not self._shell.router.was_reached
+            if never_reached or plan.left_no_trace(error):
                 self._shell.places.leave(place, self)
             else:
                 self._leave(place, partial(self._withdraw, plan))
             raise
-        if self._lent is not None and self._on_lost is not None:
-            self._lent.tell(self._on_lost)
+        if self._shared_lease is not None and self._on_lost is not None:
+            self._shared_lease.tell(self._on_lost)
         if self.lost.is_set():  # too late for anybody to be told
             self.release()
             raise LeaseNotFound(f"the lease {plan.lease} was lost while it waited")
@@ -149,7 +151,7 @@ class _Held(Holding):
 
     def _give_back(self, plan: ClaimPlan) -> None:
         try:
-            for call in plan.undoing():
+            for call in plan.undo_calls():
                 self._shell.run(call)
         except BaseException as error:
             self._owe(plan, error)
@@ -157,19 +159,19 @@ class _Held(Holding):
 
     def _owe(self, plan: ClaimPlan, error: BaseException) -> None:
         """A lease that the caller keeps may live for long."""
-        if self._lent is not None and may_pass(error):
-            debt = _Unreleased(self._shell, plan, self._lent.lost)
+        if self._shared_lease is not None and is_transient(error):
+            debt = _Unreleased(self._shell, plan, self._shared_lease.lost)
             self._shell.places.leave(self._place(plan.lease), self, debt)
-            self._lent.owe(debt)
+            self._shared_lease.owe(debt)
 
     def release(self) -> None:
         """Give it up; nothing happens if it is not held, or only by the parent of this process."""
-        if self._claim is None or self.lost.reliance.is_inherited:
+        if self._claim is None or self.lost.validity.is_inherited:
             self._claim = None
             return
         own, self._own, self._claim = self._own, None, None
-        if self._lent is not None and self._on_lost is not None:
-            self._lent.tell_no_more(self._on_lost)
+        if self._shared_lease is not None and self._on_lost is not None:
+            self._shared_lease.tell_no_more(self._on_lost)
         if self._given_lease_id:
             self._leave(self._place(self._lease_id), partial(self._give_back, self._acquired))
         elif own is not None and not own.lost.is_set():
@@ -207,7 +209,7 @@ class Leadership(_Held):
     ``lost`` and ``token`` are those of a :class:`Lock`.
     """
 
-    _of = Kind.ELECTION
+    _queue_kind = Kind.ELECTION
 
     def proclaim(self, value: Json) -> None:
         """Change what observers see; :class:`Conflict` if this side does not lead any more."""
@@ -219,30 +221,30 @@ class Leadership(_Held):
 class Locks:
     """Locks by name, without holding any: ``client.locks``."""
 
-    _of = Kind.LOCK
+    _queue_kind = Kind.LOCK
 
     def __init__(self, shell: Shell) -> None:
         self._shell = shell
 
     def show(self, name: str, *, timeout_s: float | None = None) -> ClaimQueue:
         """Who holds it, and who waits."""
-        return self._shell.run(calls.show_queue(self._of, name), timeout_s)
+        return self._shell.run(calls.show_queue(self._queue_kind, name), timeout_s)
 
     def names(self, *, limit: int | None = None, timeout_s: float | None = None) -> Items[str]:
         """Those that somebody holds or waits for, in order."""
         return Items(
-            self._shell, Pager(partial(calls.list_queues, self._of), limit=limit), timeout_s
+            self._shell, Pager(partial(calls.list_queues, self._queue_kind), limit=limit), timeout_s
         )
 
     def release(self, name: str, lease_id: str, *, timeout_s: float | None = None) -> bool:
         """End the claim of that lease; whether there was one."""
-        return self._shell.run(calls.release(self._of, name, lease_id), timeout_s)
+        return self._shell.run(calls.release(self._queue_kind, name, lease_id), timeout_s)
 
 
 class Elections(Locks):
     """Elections by name, without running in any: ``client.elections``."""
 
-    _of = Kind.ELECTION
+    _queue_kind = Kind.ELECTION
 
     def observe(
         self, name: str, *, timeout_s: float | None = None, outage_s: float | None = None

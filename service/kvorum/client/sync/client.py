@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 from kvorum.client import calls
 from kvorum.client.calls import Range
 from kvorum.client.errors import NotFound
-from kvorum.client.feeds import HEARTBEAT_S, PAGE_SIZE, Pager, Watched, WatchFeed
+from kvorum.client.feeds import HEARTBEAT_S, PAGE_SIZE, Pager, WatchFeed, WatchOptions
 from kvorum.client.http import Identity, RenewToken, authorization, tls_context
 from kvorum.client.model import (
     MISSING,
@@ -25,7 +25,7 @@ from kvorum.client.sync.claims import Elections, Leadership, Lock, Locks
 from kvorum.client.sync.cluster import Cluster
 from kvorum.client.sync.lease import Lease, OnLost
 from kvorum.client.sync.leases import Leases
-from kvorum.client.sync.session import Shell
+from kvorum.client.sync.shell import Shell
 from kvorum.client.sync.streams import RangeItems, Watch
 from kvorum.client.sync.users import Users
 from kvorum.client.txn import Comparison, Operation, Write
@@ -84,7 +84,7 @@ class Client(Shell):
             Identity(authorization(user, password, token), renew_token),
             tracer_provider=tracer_provider,
             transport=transport,
-            trusted=tls_context(urls, ca_file, cert_file, key_file),
+            tls=tls_context(urls, ca_file, cert_file, key_file),
             socket_file=socket_file,
         )
         self.leases = Leases(self)
@@ -218,7 +218,7 @@ class Client(Shell):
         Either ``prefix``, or from ``start`` up to, but without, ``end``; neither: all keys.
         ``timeout_s`` is for each page.
         """
-        asked = Range(
+        query_range = Range(
             prefix=prefix,
             start=start,
             end=end,
@@ -227,7 +227,9 @@ class Client(Shell):
             revision=revision,
             stale=stale,
         )
-        return RangeItems(self, Pager(asked.page, limit=limit, page_size=page_size), timeout_s)
+        return RangeItems(
+            self, Pager(query_range.page, limit=limit, page_size=page_size), timeout_s
+        )
 
     def count(
         self,
@@ -240,8 +242,8 @@ class Client(Shell):
         timeout_s: float | None = None,
     ) -> int:
         """How many keys there are in a range, chosen as in :meth:`range`."""
-        asked = Range(prefix=prefix, start=start, end=end, revision=revision, stale=stale)
-        return self.run(calls.count(asked), timeout_s)
+        query_range = Range(prefix=prefix, start=start, end=end, revision=revision, stale=stale)
+        return self.run(calls.count(query_range), timeout_s)
 
     def delete_range(
         self,
@@ -315,7 +317,7 @@ class Client(Shell):
         then it raises :class:`DeadlineExceeded`. :class:`Compacted` says that changes it would
         have to tell are forgotten: read the keys anew. ``timeout_s`` is for opening it.
         """
-        watched = Watched(
+        watched = WatchOptions(
             key=key,
             prefix=prefix,
             start=start,

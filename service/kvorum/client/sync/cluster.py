@@ -4,9 +4,9 @@
 from kvorum.client import calls
 from kvorum.client.errors import ClientError
 from kvorum.client.model import Members, NodeStatus
-from kvorum.client.retry import lone_router
+from kvorum.client.retry import single_endpoint_router
 from kvorum.client.sync.backup import Backup
-from kvorum.client.sync.session import Shell
+from kvorum.client.sync.shell import Shell
 
 
 class Cluster:
@@ -24,7 +24,7 @@ class Cluster:
 
         def ask(endpoint: str) -> NodeStatus:
             try:
-                router = lone_router(endpoint)
+                router = single_endpoint_router(endpoint)
                 return self._shell.run(calls.node_status(), timeout_s, router=router)
             except ClientError as error:
                 return NodeStatus(endpoint, error=error.detail)

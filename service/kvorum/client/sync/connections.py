@@ -13,15 +13,15 @@ from typing import TYPE_CHECKING, Protocol, TypeVar
 from weakref import WeakSet
 
 from kvorum.client.errors import ClientClosed, Refused
-from kvorum.client.http import FileName, may_mix_up
-from kvorum.client.leasing import GLANCE_S, Holding, Places, Reliance, naps
+from kvorum.client.http import FileName, is_fork_unsafe
+from kvorum.client.leasing import QUEUE_POLL_S, Holding, LeaseValidity, Places, sleep_intervals
 from kvorum.client.request import fork_lock
-from kvorum.client.sync.pool import Wires
+from kvorum.client.sync.pool import ConnectionPool
 
 if TYPE_CHECKING:
     import httpx
 
-    from kvorum.client.sync.httpx_adapter import OverHttpx
+    from kvorum.client.sync.httpx_adapter import HttpxAdapter
 
 
 # --- background:
@@ -38,21 +38,21 @@ class Lost(threading.Event):
 
     def __init__(self) -> None:
         super().__init__()
-        self.reliance = Reliance()
+        self.validity = LeaseValidity()
         self.refusal: Refused | None = None
         """With which the cluster refused to renew it, if that is why."""
 
     def is_set(self) -> bool:
-        return super().is_set() or self.reliance.is_over
+        return super().is_set() or self.validity.is_over
 
     def wait(self, timeout: float | None = None) -> bool:
         """Also if the client was closed: then nobody is left who would set it."""
         over_s = math.inf if timeout is None else monotonic() + timeout
-        while not (super().is_set() or self.reliance.is_lost):
+        while not (super().is_set() or self.validity.is_lost):
             left_s = over_s - monotonic()
             if left_s <= 0:
                 return False
-            super().wait(min(left_s, self.reliance.glance_s))
+            super().wait(min(left_s, self.validity.poll_s))
         return True
 
 
@@ -67,12 +67,12 @@ class Background:
 
     def pause(self, seconds: float) -> bool:
         """For the work itself, by the clock of leases; False if it is to stop."""
-        for nap_s in naps(seconds):
-            if self.stopped.wait(nap_s):
+        for interval_s in sleep_intervals(seconds):
+            if self.stopped.wait(interval_s):
                 break
         return not self.stopped.is_set()
 
-    def tell(self, callbacks: Iterable[Callable[[], object]]) -> None:
+    def notify(self, callbacks: Iterable[Callable[[], object]]) -> None:
         """The last part of the work: one after the other."""
         for callback in callbacks:
             try:
@@ -98,16 +98,16 @@ class Closable(Protocol):
     def close(self) -> None: ...
 
 
-class _Life:
+class _State:
     """What belongs to one process.
 
     After a fork none of it is touched, not even to close it: its locks may be held by threads
     that only the parent has.
     """
 
-    def __init__(self, wires: Wires) -> None:
-        self.wires = wires
-        self.over_httpx: OverHttpx | None = None  # once it is needed
+    def __init__(self, pool: ConnectionPool) -> None:
+        self.pool = pool
+        self.adapter: HttpxAdapter | None = None  # once it is needed
         self.closed = threading.Event()
         self.dependants: WeakSet[Closable] = WeakSet()
         self.places = Places()
@@ -124,54 +124,54 @@ class Connections:
     def __init__(
         self,
         transport: "httpx.BaseTransport | None",
-        trusted: ssl.SSLContext | None,
+        tls: ssl.SSLContext | None,
         socket_file: FileName,
     ) -> None:
         self._transport = transport
-        self._trusted = trusted
+        self._tls = tls
         self._socket_file = socket_file
         self._is_closed = False
-        self._lives: dict[int, _Life] = {}  # by process id
+        self._states: dict[int, _State] = {}  # by process id
 
     @property
-    def _life(self) -> _Life:
+    def _state(self) -> _State:
         """This process's: two that share connections read each other's answers."""
         pid = os.getpid()
-        return self._lives.get(pid) or self._lives.setdefault(pid, self._begin(pid))
+        return self._states.get(pid) or self._states.setdefault(pid, self._begin(pid))
 
-    def _begin(self, pid: int) -> _Life:
-        is_forked = bool(self._lives) and pid not in self._lives  # another thread may begin, too
-        if is_forked and may_mix_up(self._transport):
+    def _begin(self, pid: int) -> _State:
+        is_forked = bool(self._states) and pid not in self._states  # another thread may begin, too
+        if is_forked and is_fork_unsafe(self._transport):
             raise ClientClosed(
                 "the transport that this client was given has connections of another process: "
                 "make a client in each process"
             )
-        return _Life(Wires(self._trusted, self._socket_file))
+        return _State(ConnectionPool(self._tls, self._socket_file))
 
     @property
-    def _over_httpx(self) -> "OverHttpx":
-        life = self._life
-        if life.over_httpx is not None:
-            return life.over_httpx
-        with _importing, life.lock:
-            if life.over_httpx is None:
-                from kvorum.client.sync.httpx_adapter import OverHttpx  # noqa: PLC0415  # it is slow
+    def _adapter(self) -> "HttpxAdapter":
+        state = self._state
+        if state.adapter is not None:
+            return state.adapter
+        with _importing, state.lock:
+            if state.adapter is None:
+                from kvorum.client.sync.httpx_adapter import HttpxAdapter  # noqa: PLC0415  # it is slow
 
-                life.over_httpx = OverHttpx(self._transport, self._trusted, self._socket_file)
-            return life.over_httpx
+                state.adapter = HttpxAdapter(self._transport, self._tls, self._socket_file)
+            return state.adapter
 
     def _pause(self, seconds: float, stop: threading.Event | None = None) -> bool:
         """Whether ``stop`` was set meanwhile, or the client closed: that ends the pause."""
-        return (stop or self._life.closed).wait(seconds)
+        return (stop or self._state.closed).wait(seconds)
 
     def each(self, ask: Callable[[str], T], endpoints: tuple[str, ...]) -> tuple[T, ...]:
         """Ask several endpoints at once, or in turn once the interpreter starts no threads."""
         with ThreadPoolExecutor(min(len(endpoints), 16)) as pool:
             try:
-                answers = pool.map(ask, endpoints)
+                results = pool.map(ask, endpoints)
             except RuntimeError:  # it is about to end: this is called by a function of atexit
-                answers = map(ask, endpoints)
-            return tuple(answers)
+                results = map(ask, endpoints)
+            return tuple(results)
 
     def check_open(self) -> None:
         if self._is_closed:
@@ -190,43 +190,43 @@ class Connections:
 
     def enter(self, place: Hashable, holder: Holding, within_s: float | None) -> bool:
         """Whether it has the place in time."""
-        life, over_s = self._life, math.inf if within_s is None else monotonic() + within_s
-        for glances in count():
+        state, over_s = self._state, math.inf if within_s is None else monotonic() + within_s
+        for polls in count():
             self.check_open()
-            if life.places.take(place, holder):
+            if state.places.take(place, holder):
                 return True
             if (left_s := over_s - monotonic()) <= 0:
                 break
-            holder.waits(glances)
-            life.closed.wait(min(left_s, GLANCE_S))
+            holder.waits(polls)
+            state.closed.wait(min(left_s, QUEUE_POLL_S))
         return False
 
     def adopt(self, dependant: Closable) -> None:
         """Close it with the client."""
         self.check_open()
-        life = self._life
-        with life.lock:
-            life.dependants.add(dependant)
+        state = self._state
+        with state.lock:
+            state.dependants.add(dependant)
 
     def disown(self, dependant: Closable) -> None:
-        life = self._lives.get(os.getpid())
-        if life is not None:
-            with life.lock:
-                life.dependants.discard(dependant)
+        state = self._states.get(os.getpid())
+        if state is not None:
+            with state.lock:
+                state.dependants.discard(dependant)
 
     def close(self) -> None:
         """End what is under way in other threads, and all connections."""
         self._is_closed = True
-        life = self._lives.get(os.getpid())
-        if life is None:  # it was never used here
-            if self._transport is not None and not self._lives:
+        state = self._states.get(os.getpid())
+        if state is None:  # it was never used here
+            if self._transport is not None and not self._states:
                 self._transport.close()
             return
-        life.closed.set()
-        with life.lock:
-            dependants = tuple(life.dependants)
+        state.closed.set()
+        with state.lock:
+            dependants = tuple(state.dependants)
         for dependant in dependants:
             dependant.close()
-        life.wires.close()
-        if life.over_httpx is not None:
-            life.over_httpx.close()
+        state.pool.close()
+        if state.adapter is not None:
+            state.adapter.close()

@@ -12,27 +12,33 @@ import httpx
 from httpx_sse import EventSource, ServerSentEvent
 
 from kvorum.client.errors import UnexpectedAnswer
-from kvorum.client.feeds import Cut
+from kvorum.client.feeds import StreamInterrupted
 from kvorum.client.http import (
-    ANSWER_BYTES_MAX,
-    AS_NUMBERS,
+    NUMERIC_NAMEINFO,
+    RESPONSE_BYTES_MAX,
     FileName,
-    in_turn,
-    out_of_time,
-    place_of,
+    order_addresses,
+    parse_origin,
+    timeout_failure,
 )
-from kvorum.client.httpx_support import POOL, allow_silence, head_of, no_answer, request_of
-from kvorum.client.request import Answer, Query
-from kvorum.client.retry import NoAnswer, Send
+from kvorum.client.httpx_support import (
+    POOL,
+    build_request,
+    httpx_failure,
+    set_read_timeout,
+    to_response,
+)
+from kvorum.client.request import Query, Response
+from kvorum.client.retry import NoResponse, Send
 
 
-class OverHttpx:
+class HttpxAdapter:
     """Of one process."""
 
     def __init__(
         self,
         transport: httpx.BaseTransport | None,
-        trusted: ssl.SSLContext | None,
+        tls: ssl.SSLContext | None,
         socket_file: FileName,
     ) -> None:
         if transport is None and socket_file is not None:
@@ -40,50 +46,50 @@ class OverHttpx:
         self._has_transport = transport is not None
         self._client = httpx.Client(
             transport=transport,
-            verify=trusted or False,
+            verify=tls or False,
             limits=POOL,
             trust_env=False,
         )
 
     def exchange(
         self, step: Send, headers: Query, streams: list[httpx.Response]
-    ) -> Answer | NoAnswer:
+    ) -> Response | NoResponse:
         """One attempt; ``headers`` are those of all requests.
 
         The response of a stream is put into ``streams``, and stays open.
         """
         deadline_s = monotonic() + step.total_s
-        request = request_of(self._client, step, headers)
+        request = build_request(self._client, step, headers)
         try:
             response = self._send(request, step)
             if step.call.is_stream and response.status_code == 200:
-                allow_silence(request, step.call.silence_s)
+                set_read_timeout(request, step.call.read_timeout_s)
                 streams.append(response)
-                return head_of(response, step.endpoint)
+                return to_response(response, step.endpoint)
             try:
                 body = _read(response, deadline_s)
             finally:
                 response.close()
         except httpx.RequestError as error:
-            return no_answer(error)
+            return httpx_failure(error)
         return (
-            out_of_time(step, has_begun=True)
+            timeout_failure(step, has_begun=True)
             if body is None
-            else head_of(response, step.endpoint, body)
+            else to_response(response, step.endpoint, body)
         )
 
     def _send(self, request: httpx.Request, step: Send) -> httpx.Response:
         """To one address after the other: httpx would always begin with the same."""
         if self._has_transport:
             return self._client.send(request, stream=True)
-        place = place_of(step.endpoint)
+        origin = parse_origin(step.endpoint)
         failure: httpx.TransportError = httpx.ConnectError("it has no address")
         try:
-            found = socket.getaddrinfo(place.host, place.port, type=socket.SOCK_STREAM)
+            found = socket.getaddrinfo(origin.host, origin.port, type=socket.SOCK_STREAM)
         except OSError as error:
             raise httpx.ConnectError(str(error)) from error
-        for one in in_turn(found, None):
-            host, port = socket.getnameinfo(one[4], AS_NUMBERS)
+        for one in order_addresses(found, None):
+            host, port = socket.getnameinfo(one[4], NUMERIC_NAMEINFO)
             request.url = request.url.copy_with(host=host, port=int(port))
             try:
                 return self._client.send(request, stream=True)
@@ -103,20 +109,20 @@ def _read(response: httpx.Response, deadline_s: float) -> bytes | None:
     for part in response.iter_bytes():
         parts.append(part)
         size += len(part)
-        if size > ANSWER_BYTES_MAX:
-            raise UnexpectedAnswer(f"the answer is longer than {ANSWER_BYTES_MAX} bytes")
+        if size > RESPONSE_BYTES_MAX:
+            raise UnexpectedAnswer(f"the answer is longer than {RESPONSE_BYTES_MAX} bytes")
         if monotonic() > deadline_s:
             return None
     return b"".join(parts)
 
 
-class Opened:
+class OpenStream:
     """A stream that was opened, and what its head said. A fork leaves it to the parent."""
 
     _inherited: ClassVar[list[object]] = []
     """Copies that a fork made. They are kept, since tidying them up needs locks of the parent."""
 
-    def __init__(self, head: Answer, response: httpx.Response) -> None:
+    def __init__(self, head: Response, response: httpx.Response) -> None:
         self.head = head
         self.response = response
         self._events = EventSource(response).iter_sse()
@@ -141,11 +147,11 @@ class Opened:
             self.response.close()  # somebody left a loop over it, and forgot it
 
     def next_event(self) -> ServerSentEvent | None:
-        """None at the end of the connection. Raises :class:`Cut`."""
+        """None at the end of the connection. Raises :class:`StreamInterrupted`."""
         try:
             return next(self._events, None)
         except (httpx.RequestError, httpx.StreamError) as error:
-            raise Cut(str(error)) from error
+            raise StreamInterrupted(str(error)) from error
 
     def next_part(self) -> bytes:
         """Of a stream that has no events; nothing at the end of the connection."""
@@ -154,7 +160,7 @@ class Opened:
         try:
             return next(self._parts, b"")
         except (httpx.RequestError, httpx.StreamError) as error:
-            raise Cut(str(error)) from error
+            raise StreamInterrupted(str(error)) from error
 
     def interrupt(self) -> None:
         """End the waiting for an event, in any thread.

@@ -4,7 +4,7 @@
 from kvorum.client import calls
 from kvorum.client.feeds import Pager
 from kvorum.client.model import LeaseInfo
-from kvorum.client.sync.session import Shell
+from kvorum.client.sync.shell import Shell
 from kvorum.client.sync.streams import Items
 
 

@@ -15,23 +15,23 @@ from kvorum.client.http import (
     IDLE_MAX,
     IDLE_S,
     FileName,
-    Place,
-    Reading,
-    broken,
-    ended,
-    in_turn,
+    Origin,
+    ResponseReader,
+    build_request,
+    connection_failure,
     is_readable,
-    out_of_time,
-    place_of,
-    request_of,
+    order_addresses,
+    parse_origin,
+    read_failure,
+    timeout_failure,
 )
-from kvorum.client.request import Answer, Query
-from kvorum.client.retry import NoAnswer, Send
+from kvorum.client.request import Query, Response
+from kvorum.client.retry import NoResponse, Send
 
 _READ_BYTES = 64 << 10
 
 
-class _Line:
+class _HostPool:
     """Connections to one endpoint: how many are being made, which are free, and who waits."""
 
     def __init__(self, lock: threading.RLock) -> None:
@@ -69,196 +69,204 @@ class _Line:
             self._changed.notify()  # it may have been called too late to hear it
             raise TimeoutError
 
-    def wake(self, *, everybody: bool = False) -> None:
+    def wake(self, *, wake_all: bool = False) -> None:
         """The next one."""
-        self._changed.notify(self.waiting if everybody else 1)
+        self._changed.notify(self.waiting if wake_all else 1)
 
 
-class Wires:
+class ConnectionPool:
     """Those of one process; threads may share it."""
 
-    def __init__(self, trusted: ssl.SSLContext | None, socket_file: FileName) -> None:
-        self._trusted = trusted
+    def __init__(self, tls: ssl.SSLContext | None, socket_file: FileName) -> None:
+        self._tls = tls
         self._socket_file = socket_file
-        self._lines: dict[str, _Line] = {}
+        self._host_pools: dict[str, _HostPool] = {}
         self._busy: set[socket.socket] = set()
         self._families: dict[str, int] = {}  # kind of address over which a host answered last
         self._lock = threading.RLock()
         self._is_closed = False
 
-    def exchange(self, step: Send, headers: Query) -> Answer | NoAnswer:
+    def exchange(self, step: Send, headers: Query) -> Response | NoResponse:
         """One attempt; ``headers`` are those of all requests."""
-        request = request_of(step, headers)
+        request = build_request(step, headers)
         begun_s = monotonic()
-        deadline_s = begun_s + step.silence_s
+        deadline_s = begun_s + step.read_timeout_s
         with self._lock:
-            line = self._lines.setdefault(step.endpoint, _Line(self._lock))
+            host_pool = self._host_pools.setdefault(step.endpoint, _HostPool(self._lock))
         try:
-            wire = self._free_wire(line, step, deadline_s)
+            connection = self._acquire(host_pool, step, deadline_s)
         except OSError as error:
-            is_nobody = not isinstance(error, TimeoutError)
-            return broken(error, was_sent=False, is_nobody=is_nobody)
-        reading = Reading()
+            no_server = not isinstance(error, TimeoutError)
+            return connection_failure(error, was_sent=False, no_server=no_server)
+        reader = ResponseReader()
         try:
             left_s = deadline_s - monotonic()
             if left_s <= 0:
-                reading.can_go_on = True  # the next attempt finds it connected
-                return broken(TimeoutError(), was_sent=False)
-            wire.settimeout(left_s)
-            _ask(wire, request, reading, step, begun_s)
+                reader.is_reusable = True  # the next attempt finds it connected
+                return connection_failure(TimeoutError(), was_sent=False)
+            connection.settimeout(left_s)
+            _roundtrip(connection, request, reader, step, begun_s)
         except TimeoutError:
-            return out_of_time(step, has_begun=reading.has_begun)
+            return timeout_failure(step, has_begun=reader.has_begun)
         except OSError as error:
-            return ended(error)
+            return read_failure(error)
         finally:
-            self._give_back(line, wire, can_go_on=reading.can_go_on)
-        return reading.answer(step.endpoint)
+            self._release(host_pool, connection, is_reusable=reader.is_reusable)
+        return reader.response(step.endpoint)
 
     def close(self) -> None:
         """All of them; those who wait for an answer learn it at once."""
         with self._lock:
             self._is_closed = True
-            for line in tuple(self._lines.values()):
-                while (free := line.pop()) is not None:
+            for host_pool in tuple(self._host_pools.values()):
+                while (free := host_pool.pop()) is not None:
                     free[0].close()
-                line.wake(everybody=True)
-            for wire in tuple(self._busy):  # who waits for it closes it
-                _shut_down(wire)
+                host_pool.wake(wake_all=True)
+            for connection in tuple(self._busy):  # who waits for it closes it
+                _shut_down(connection)
 
-    def _free_wire(self, line: _Line, step: Send, deadline_s: float) -> socket.socket:
+    def _acquire(self, host_pool: _HostPool, step: Send, deadline_s: float) -> socket.socket:
         with self._lock:
-            while (wire := self._take(line)) is None and line.connecting >= CONNECTING_MAX:
+            while (
+                connection := self._take(host_pool)
+            ) is None and host_pool.connecting >= CONNECTING_MAX:
                 if self._is_closed:
                     raise ConnectionError("the client was closed")
-                line.wait(step.connect_s, deadline_s)
-            if wire is not None:
-                return wire
-            line.connecting += 1
+                host_pool.wait(step.connect_s, deadline_s)
+            if connection is not None:
+                return connection
+            host_pool.connecting += 1
         was_reached = False
         try:
-            wire = self._connect(place_of(step.endpoint), step.connect_s)
+            connection = self._connect(parse_origin(step.endpoint), step.connect_s)
             was_reached = True
-            return wire
+            return connection
         finally:
             with self._lock:
-                line.connecting -= 1
-                line.was_reached = was_reached
-                line.wake()
+                host_pool.connecting -= 1
+                host_pool.was_reached = was_reached
+                host_pool.wake()
 
-    def _take(self, line: _Line) -> socket.socket | None:
+    def _take(self, host_pool: _HostPool) -> socket.socket | None:
         """One that was used before, and that the node has not closed."""
-        while (free := line.pop()) is not None:
-            wire, since_s = free
-            if monotonic() - since_s < IDLE_S and not is_readable(wire.fileno()):
-                self._use(wire)
-                return wire
-            wire.close()
+        while (free := host_pool.pop()) is not None:
+            connection, since_s = free
+            if monotonic() - since_s < IDLE_S and not is_readable(connection.fileno()):
+                self._use(connection)
+                return connection
+            connection.close()
         return None
 
-    def _connect(self, place: Place, connect_s: float) -> socket.socket:
+    def _connect(self, origin: Origin, connect_s: float) -> socket.socket:
         if self._socket_file is not None:
-            wire = socket.socket(socket.AF_UNIX)
+            connection = socket.socket(socket.AF_UNIX)
             try:
-                wire.settimeout(connect_s)
-                wire.connect(str(self._socket_file))
+                connection.settimeout(connect_s)
+                connection.connect(str(self._socket_file))
             except BaseException:
-                wire.close()
+                connection.close()
                 raise
         else:
-            wire = self._reach(place, connect_s)
-            wire.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        if place.is_tls:
-            assert self._trusted is not None, "an https endpoint has certificates to trust"
+            connection = self._reach(origin, connect_s)
+            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if origin.is_tls:
+            assert self._tls is not None, "an https endpoint has certificates to trust"
             try:
-                wire = self._trusted.wrap_socket(wire, server_hostname=place.host.removesuffix("."))
+                connection = self._tls.wrap_socket(
+                    connection, server_hostname=origin.host.removesuffix(".")
+                )
             except BaseException:
-                wire.close()
+                connection.close()
                 raise
         with self._lock:
-            self._use(wire)
-        return wire
+            self._use(connection)
+        return connection
 
-    def _use(self, wire: socket.socket) -> None:
-        self._busy.add(wire)
+    def _use(self, connection: socket.socket) -> None:
+        self._busy.add(connection)
         if self._is_closed:  # before it was among those that closing ends
-            _shut_down(wire)
+            _shut_down(connection)
 
-    def _reach(self, place: Place, connect_s: float) -> socket.socket:
+    def _reach(self, origin: Origin, connect_s: float) -> socket.socket:
         """Each address has the whole time, the kind that answered last before the others."""
-        found = socket.getaddrinfo(place.host, place.port, type=socket.SOCK_STREAM)
-        last = self._families.get(place.host)
+        found = socket.getaddrinfo(origin.host, origin.port, type=socket.SOCK_STREAM)
+        last = self._families.get(origin.host)
         failure = OSError("it has no address")
-        for family, kind, protocol, _, address in in_turn(found, last):
+        for family, kind, protocol, _, address in order_addresses(found, last):
             try:
-                wire = socket.socket(family, kind, protocol)
+                connection = socket.socket(family, kind, protocol)
             except OSError as error:  # IPv6 is switched off
                 failure = error
                 continue
             try:
-                wire.settimeout(connect_s)
-                wire.connect(address)
+                connection.settimeout(connect_s)
+                connection.connect(address)
             except OSError as error:
-                wire.close()
+                connection.close()
                 failure = error
             except BaseException:
-                wire.close()
+                connection.close()
                 raise
             else:
-                self._families[place.host] = family
-                return wire
+                self._families[origin.host] = family
+                return connection
         raise failure
 
-    def _give_back(self, line: _Line, wire: socket.socket, *, can_go_on: bool) -> None:
+    def _release(
+        self, host_pool: _HostPool, connection: socket.socket, *, is_reusable: bool
+    ) -> None:
         now_s = monotonic()
         with self._lock:
-            self._busy.discard(wire)
-            while line.idle and now_s - line.idle[0][1] >= IDLE_S:  # the last one is taken first
-                line.idle.pop(0)[0].close()
-            is_kept = can_go_on and line.room > 0
+            self._busy.discard(connection)
+            while host_pool.idle and now_s - host_pool.idle[0][1] >= IDLE_S:
+                host_pool.idle.pop(0)[0].close()
+            is_kept = is_reusable and host_pool.room > 0
             if is_kept:
-                line.idle.append((wire, now_s))
-            line.wake()  # for this one, or to make another
+                host_pool.idle.append((connection, now_s))
+            host_pool.wake()  # for this one, or to make another
         if not is_kept:
-            wire.close()
+            connection.close()
         elif self._is_closed:
             self.close()  # this one, too
 
 
-def _ask(wire: socket.socket, request: bytes, reading: Reading, step: Send, begun_s: float) -> None:
+def _roundtrip(
+    connection: socket.socket, request: bytes, reader: ResponseReader, step: Send, begun_s: float
+) -> None:
     """Raises ``TimeoutError``, and ``OSError`` if the connection breaks.
 
     A node need not read all of a request to refuse it: its answer counts then.
     """
-    deadline_s = begun_s + step.silence_s
-    broken_off: OSError | None = None
+    deadline_s = begun_s + step.read_timeout_s
+    send_error: OSError | None = None
     try:
-        wire.sendall(request)
+        connection.sendall(request)
     except TimeoutError:
         raise
     except OSError as error:
-        broken_off = error
+        send_error = error
     try:
-        while not reading.is_complete:
-            _allow_until(wire, deadline_s)
-            if data := wire.recv(_READ_BYTES):
-                reading.take(data)
-                deadline_s = min(monotonic() + step.silence_s, begun_s + step.total_s)
+        while not reader.is_complete:
+            _set_deadline(connection, deadline_s)
+            if data := connection.recv(_READ_BYTES):
+                reader.take(data)
+                deadline_s = min(monotonic() + step.read_timeout_s, begun_s + step.total_s)
             else:
-                reading.end()
+                reader.end()
     except ConnectionError as error:
-        raise broken_off or error from error
-    if broken_off is not None:
-        reading.can_go_on = False
+        raise send_error or error from error
+    if send_error is not None:
+        reader.is_reusable = False
 
 
-def _shut_down(wire: socket.socket) -> None:
+def _shut_down(connection: socket.socket) -> None:
     """Whoever reads from it learns that it has ended."""
     with suppress(OSError):
-        socket.socket.shutdown(wire, socket.SHUT_RDWR)
+        socket.socket.shutdown(connection, socket.SHUT_RDWR)
 
 
-def _allow_until(wire: socket.socket, deadline_s: float) -> None:
+def _set_deadline(connection: socket.socket, deadline_s: float) -> None:
     left_s = deadline_s - monotonic()
     if left_s <= 0:
         raise TimeoutError
-    wire.settimeout(left_s)
+    connection.settimeout(left_s)

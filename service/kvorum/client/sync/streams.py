@@ -6,12 +6,12 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar
 
 from kvorum.client.errors import ClientClosed
-from kvorum.client.feeds import Cut, Feed, Pager, WatchFeed
+from kvorum.client.feeds import Feed, Pager, StreamInterrupted, WatchFeed
 from kvorum.client.model import Change, KeyValue
-from kvorum.client.sync.session import Shell
+from kvorum.client.sync.shell import Shell
 
 if TYPE_CHECKING:
-    from kvorum.client.sync.httpx_adapter import Opened
+    from kvorum.client.sync.httpx_adapter import OpenStream
 
 I = TypeVar("I")  # noqa: E741  # an item
 T = TypeVar("T")
@@ -63,7 +63,7 @@ class Stream(Generic[I]):
         self._outage_s = float("inf") if outage_s is None else outage_s
         self._closing = threading.Event()
         self._was_open = False
-        self._opened: Opened | None = None
+        self._opened: OpenStream | None = None
 
     def open(self) -> Self:
         """Connect now; raises what a call raises. Does nothing if it is open.
@@ -94,7 +94,7 @@ class Stream(Generic[I]):
         while not self._closing.is_set():
             try:
                 item = self._next_of_connection()
-            except Cut:
+            except StreamInterrupted:
                 item = None
             except BaseException as error:
                 self._drop(is_failure=False)

@@ -15,7 +15,7 @@ from kvorum.client.model import (
     UsersMode,
     UsersModeName,
 )
-from kvorum.client.sync.session import Shell
+from kvorum.client.sync.shell import Shell
 
 
 class Roles:

@@ -33,7 +33,7 @@ from kvorum.cli.check import (
 from kvorum.cli.cluster_view import FSYNC, Histogram, parse_metrics
 from kvorum.cli.output import json_block
 from kvorum.client.errors import Full
-from kvorum.client.request import Answer
+from kvorum.client.request import Response
 from kvorum.testing.memory_fs import MemoryFileSystem
 from tests.support.command_line import CommandLine
 from tests.support.dead_endpoint import dead_endpoint
@@ -79,7 +79,7 @@ class TestLatencies:
 
 class TestMetrics:
     def test_values_histograms_and_release(self) -> None:
-        found = parse_metrics(Answer(200, {"date": "Tue, 14 Nov 2023 22:14:20 GMT"}, METRICS))
+        found = parse_metrics(Response(200, {"date": "Tue, 14 Nov 2023 22:14:20 GMT"}, METRICS))
         assert found.values["kvorum_is_serving"] == 1.0
         assert "kvorum_peer_connected" not in found.values
         assert (found.version, found.uptime_s) == ("1.2", 60.0)
@@ -99,7 +99,7 @@ class TestMetrics:
         assert Histogram(()).quantile(0.5) is None
 
     def test_another_clock_is_no_trouble(self) -> None:
-        found = parse_metrics(Answer(200, {}, b"process_start_time_seconds 9e+15\n"))
+        found = parse_metrics(Response(200, {}, b"process_start_time_seconds 9e+15\n"))
         assert found.uptime_s == 0.0
 
 

@@ -8,8 +8,8 @@ import pytest
 from kvorum.cli.cluster_view import ClusterSample, each_once, told_by
 from kvorum.cli.members import ClusterStatus, status_call
 from kvorum.cli.status import Picture, plain
-from kvorum.client.request import Answer
-from kvorum.client.retry import error_of
+from kvorum.client.request import Response
+from kvorum.client.retry import error_for
 from kvorum.health_issues import Health, Kind
 from kvorum.rest.openapi.document import openapi_document
 from tests.unit.cli.health.samples import dead
@@ -104,10 +104,10 @@ def test_a_node_that_was_removed_is_there_and_says_why_it_does_not_serve() -> No
 def test_releases_without_the_route_are_asked_otherwise(code: int) -> None:
     call = status_call()
     body = b'{"type": "urn:kvorum:problem:unknown-route", "detail": "nothing here"}'
-    error = error_of(Answer(code, {}, body), call)
-    assert call.forgive is not None
+    error = error_for(Response(code, {}, body), call)
+    assert call.on_error is not None
     if code == 404:
-        assert call.forgive(error) is None
+        assert call.on_error(error) is None
     else:
         with pytest.raises(type(error)):
-            call.forgive(error)
+            call.on_error(error)

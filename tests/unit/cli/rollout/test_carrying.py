@@ -16,7 +16,7 @@ from kvorum.cli.errors import CommandFailed
 from kvorum.cli.rollout import LeaderView, Limits, Plan, ProgressLines, Rollout
 from kvorum.cli.rollout_plan import Step, View, next_after, next_before
 from kvorum.client.model import Members
-from kvorum.client.request import Answer, Call
+from kvorum.client.request import Call, Response
 from tests.unit.cli.rollout.clusters import (
     ORDINALS,
     a_learner,
@@ -83,7 +83,7 @@ class FakeCluster:
             del self.states[0]
         if refusal is not None:
             raise refusal
-        return call.read(Answer(200, {}, msgspec.json.encode(self.states[0])))
+        return call.read(Response(200, {}, msgspec.json.encode(self.states[0])))
 
 
 class Run:

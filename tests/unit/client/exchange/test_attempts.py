@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace as replace_limits
 
 from kvorum.client import calls
-from kvorum.client.calls import Kind, writing
+from kvorum.client.calls import Kind, write_call
 from kvorum.client.errors import (
     Conflict,
     DeadlineExceeded,
@@ -17,7 +17,7 @@ from kvorum.client.errors import (
     Unavailable,
     WriteUnconfirmed,
 )
-from kvorum.client.request import Answer, Call
+from kvorum.client.request import Call, Response
 from kvorum.client.retry import Reply, Send
 from tests.unit.client.course import (
     BROKEN,
@@ -81,7 +81,7 @@ def test_every_attempt_at_a_write_has_the_same_request_id(failure: Reply) -> Non
 
 @pytest.mark.parametrize("status", [200, 302, 404, 405, 409, 410, 507])
 def test_a_page_of_a_proxy_says_nothing_of_an_attempt_before_it(status: int) -> None:
-    page = Answer(status, {}, b"<html>maintenance", "http://x")
+    page = Response(status, {}, b"<html>maintenance", "http://x")
     with pytest.raises(OutcomeUnknown, match="earlier attempt") as caught:
         Course().run(calls.put("k", 1, request_id="mine"), in_turn(BROKEN, page))
     assert caught.value.request_id == "mine"
@@ -89,7 +89,7 @@ def test_a_page_of_a_proxy_says_nothing_of_an_attempt_before_it(status: int) -> 
 
 @pytest.mark.parametrize("status", [520, 524, 599])
 def test_a_write_is_repeated_after_a_status_of_a_proxy_s_own(status: int) -> None:
-    page = Answer(status, {}, b"<html>", "http://x")
+    page = Response(status, {}, b"<html>", "http://x")
     course = Course()
     assert course.run(calls.put("k", 1), in_turn(page, DONE)).revision == 1
     with pytest.raises(WriteUnconfirmed):
@@ -181,7 +181,7 @@ def test_what_takes_a_request_id_is_repeated_with_it(call: Call[object]) -> None
         Course().run(call, in_turn(BROKEN))
 
 
-PROXY = Answer(503, {}, b"upstream connect error or disconnect/reset", "http://x")
+PROXY = Response(503, {}, b"upstream connect error or disconnect/reset", "http://x")
 
 
 @pytest.mark.parametrize(
@@ -235,20 +235,20 @@ def test_the_deadline_holds_whatever_is_tried() -> None:
 def test_a_silent_endpoint_gets_a_part_of_the_time_if_there_are_others() -> None:
     course = Course()
     course.run(calls.get("k"), by_endpoint(a=SILENT, b=FOUND, c=FOUND), timeout_s=2.0)
-    assert course.sent[0].silence_s == pytest.approx(1.0)
+    assert course.sent[0].read_timeout_s == pytest.approx(1.0)
     assert course.asked == ["a", "b"]
 
 
 def test_a_lone_endpoint_gets_all_of_it() -> None:
     course = Course("a")
     course.run(calls.get("k"), in_turn(FOUND), timeout_s=2.0)
-    assert course.sent[0].silence_s == pytest.approx(2.0)
+    assert course.sent[0].read_timeout_s == pytest.approx(2.0)
 
 
 def test_an_answer_that_has_begun_may_take_all_of_it() -> None:
     course = Course()
     course.run(calls.get("k"), in_turn(FOUND), timeout_s=600.0)
-    assert (course.sent[0].silence_s, course.sent[0].total_s) == (LIMITS.attempt_s, 600.0)
+    assert (course.sent[0].read_timeout_s, course.sent[0].total_s) == (LIMITS.attempt_s, 600.0)
 
 
 def test_a_large_request_has_time_to_arrive() -> None:
@@ -256,21 +256,21 @@ def test_a_large_request_has_time_to_arrive() -> None:
     large = "x" * 1_000_000  # a minute over a slow link
     course.run(calls.put("k", large), in_turn(DONE), timeout_s=600.0)
     course.run(calls.put("k", large), in_turn(DONE), timeout_s=10.0)
-    assert course.sent[0].silence_s > 60.0
-    assert course.sent[1].silence_s == pytest.approx(5.0)
+    assert course.sent[0].read_timeout_s > 60.0
+    assert course.sent[1].read_timeout_s == pytest.approx(5.0)
 
 
 def test_what_a_node_holds_by_agreement_is_added_to_its_time() -> None:
     course = Course()
-    call = writing("poll", "POST", "/locks/x", lambda got: got.status, patience_s=60.0)
+    call = write_call("poll", "POST", "/locks/x", lambda got: got.status, long_poll_s=60.0)
     assert course.run(call, in_turn(DONE), timeout_s=2.0) == 200
-    assert course.sent[0].silence_s >= 61.0
+    assert course.sent[0].read_timeout_s >= 61.0
 
 
 @pytest.mark.parametrize("endpoints", ["a", "ab"])
 def test_long_polls_end_with_the_call_too(endpoints: str) -> None:
     course = Course(*endpoints)
-    call = writing("poll", "POST", "/locks/x", lambda got: got.status, patience_s=10.0)
+    call = write_call("poll", "POST", "/locks/x", lambda got: got.status, long_poll_s=10.0)
     with pytest.raises(WriteUnconfirmed):
         course.run(call, in_turn(SILENT), timeout_s=4.0)
     assert course.now_s - 1000 <= 14.0
@@ -341,7 +341,7 @@ def test_an_endless_timeout_is_allowed() -> None:
     assert len(course.sent) == 51
 
 
-NOBODY = replace(REFUSED, is_nobody=True)
+NOBODY = replace(REFUSED, no_server=True)
 
 
 @pytest.mark.parametrize("silent", [1, 2, 3, 4])
@@ -376,7 +376,7 @@ class TestNobodyThere:
 
 
 class TestRefusedCertificates:
-    REFUSED = replace(NOBODY, is_lasting=True)
+    REFUSED = replace(NOBODY, is_permanent=True)
 
     def test_no_endpoint_is_asked_again(self) -> None:
         course = Course()
@@ -421,7 +421,7 @@ class TestBackup:
         head = answer()
         course.latency_s = 500.0
         assert course.run(calls.snapshot(600.0), in_turn(head)) is head
-        assert [step.silence_s for step in course.sent] == [600.0]
+        assert [step.read_timeout_s for step in course.sent] == [600.0]
 
     def test_nodes_are_looked_for_no_longer_than_for_other_calls(self) -> None:
         course = Course()

@@ -3,8 +3,8 @@
 import httpx
 import pytest
 
-from kvorum.client.httpx_support import request_of
-from kvorum.client.request import Answer, Call
+from kvorum.client.httpx_support import build_request
+from kvorum.client.request import Call, Response
 from kvorum.client.retry import Send
 
 
@@ -17,7 +17,7 @@ from kvorum.client.retry import Send
     ],
 )
 def test_the_certificate_is_to_be_for_the_host_as_dns_has_it(endpoint: str, name: str) -> None:
-    call: Call[Answer] = Call("watch", "GET", "/watch", lambda answer: answer, is_stream=True)
+    call: Call[Response] = Call("watch", "GET", "/watch", lambda answer: answer, is_stream=True)
     with httpx.Client() as client:
-        request = request_of(client, Send(endpoint, call, 1.0, 1.0, 1.0), ())
+        request = build_request(client, Send(endpoint, call, 1.0, 1.0, 1.0), ())
     assert request.extensions["sni_hostname"] == name

@@ -3,8 +3,8 @@
 import pytest
 
 from kvorum.client.errors import InvalidRequest
-from kvorum.client.http import Reading, in_turn, place_of, request_of
-from kvorum.client.request import Answer, Call, Query
+from kvorum.client.http import ResponseReader, build_request, order_addresses, parse_origin
+from kvorum.client.request import Call, Query, Response
 from kvorum.client.retry import Send
 from tests.unit.client.byte_node import WHOLE
 
@@ -15,8 +15,8 @@ def said(
     headers: Query = (),
     endpoint: str = "http://node:8081",
 ) -> str:
-    call: Call[Answer] = Call("test", method, "/key/a", lambda answer: answer, content=content)
-    return request_of(Send(endpoint, call, 1.0, 1.0, 1.0), headers).decode()
+    call: Call[Response] = Call("test", method, "/key/a", lambda answer: answer, content=content)
+    return build_request(Send(endpoint, call, 1.0, 1.0, 1.0), headers).decode()
 
 
 def test_a_body_has_its_length() -> None:
@@ -38,15 +38,15 @@ def test_a_body_has_its_length() -> None:
     ],
 )
 def test_an_endpoint_is_somewhere(endpoint: str, place: tuple[object, ...]) -> None:
-    assert place_of(endpoint) == place
+    assert parse_origin(endpoint) == place
 
 
 def test_addresses_of_one_kind_are_mixed_and_kinds_are_not() -> None:
     found = [(kind, 1, 6, "", number) for kind in (10, 2) for number in range(3)]
-    orders = [in_turn(found, None) for _ in range(200)]
+    orders = [order_addresses(found, None) for _ in range(200)]
     assert {order[0][4] for order in orders} == {0, 1, 2}
     assert {tuple(one[0] for one in order) for order in orders} == {(10, 10, 10, 2, 2, 2)}
-    assert {one[0] for one in in_turn(found, 2)[:3]} == {2}
+    assert {one[0] for one in order_addresses(found, 2)[:3]} == {2}
 
 
 @pytest.mark.parametrize("value", ["a\r\nb: c", "a\nb", "a\rb", "a\0b", "ä"])
@@ -63,8 +63,8 @@ def test_ctrl_c_is_no_fault_of_an_answer(part: str, monkeypatch: pytest.MonkeyPa
     def interrupted(*_: object) -> None:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(Reading, f"on_{part}", interrupted)
-    reading = Reading()
+    monkeypatch.setattr(ResponseReader, f"on_{part}", interrupted)
+    reading = ResponseReader()
     with pytest.raises(KeyboardInterrupt):
         reading.take(WHOLE)
-    assert not reading.can_go_on
+    assert not reading.is_reusable

@@ -3,7 +3,7 @@
 import pytest
 
 from kvorum.client.errors import InvalidRequest
-from kvorum.client.retry import REST_S_MAX, Router, parse_endpoints
+from kvorum.client.retry import BACKOFF_S_MAX, Router, parse_endpoints
 
 
 def router(*endpoints: str) -> Router:
@@ -66,7 +66,7 @@ def test_one_that_failed_rests_longer_each_time() -> None:
         rests.append(chosen.choose(now_s, prefers_leader=True).wait_s)
         now_s += rests[-1]
     assert rests[:3] == [pytest.approx(0.0375), pytest.approx(0.075), pytest.approx(0.15)]
-    assert max(rests) <= REST_S_MAX
+    assert max(rests) <= BACKOFF_S_MAX
     chosen.served("a")
     assert where(chosen) == "a"
 
@@ -98,54 +98,54 @@ def test_the_one_whose_rest_ends_first_is_waited_for() -> None:
 def test_the_leader_is_looked_for_among_those_who_have_not_said() -> None:
     chosen = router()
     chosen.served("a")
-    chosen.told("a", is_leader=False, leader_id="C")
+    chosen.observe_leader("a", is_leader=False, leader_id="C")
     assert where(chosen) == "b"
-    chosen.told("b", is_leader=False, leader_id="C")
+    chosen.observe_leader("b", is_leader=False, leader_id="C")
     assert where(chosen) == "c"
-    chosen.told("c", is_leader=True, leader_id="C")
+    chosen.observe_leader("c", is_leader=True, leader_id="C")
     assert [where(chosen), chosen.leader] == ["c", "c"]
 
 
 def test_reads_that_need_no_leader_do_not_look_for_it() -> None:
     chosen = router()
-    chosen.told("a", is_leader=False, leader_id="C")
+    chosen.observe_leader("a", is_leader=False, leader_id="C")
     assert where(chosen, prefers_leader=False) == "a"
 
 
 def test_a_leader_outside_the_endpoints_is_not_looked_for_again_and_again() -> None:
     chosen = router()
     for endpoint in ("a", "b", "c"):
-        chosen.told(endpoint, is_leader=False, leader_id="Z")
+        chosen.observe_leader(endpoint, is_leader=False, leader_id="Z")
     chosen.served("b")
     assert where(chosen) == "b"
 
 
 def test_one_that_does_not_answer_is_not_where_the_leader_is_looked_for() -> None:
     chosen = router()
-    chosen.told("a", is_leader=False, leader_id="C")
+    chosen.observe_leader("a", is_leader=False, leader_id="C")
     chosen.failed("b", 0.0)
     assert where(chosen, 100.0) == "c"
 
 
 def test_a_former_leader_is_found_again_without_looking() -> None:
     chosen = router()
-    chosen.told("a", is_leader=True, leader_id="A")
-    chosen.told("b", is_leader=True, leader_id="B")
-    chosen.told("b", is_leader=False, leader_id="A")
+    chosen.observe_leader("a", is_leader=True, leader_id="A")
+    chosen.observe_leader("b", is_leader=True, leader_id="B")
+    chosen.observe_leader("b", is_leader=False, leader_id="A")
     assert where(chosen) == "a"
 
 
 def test_an_endpoint_that_denies_to_lead_is_not_the_leaders() -> None:
     chosen = router("a", "b")
-    chosen.told("a", is_leader=True, leader_id="A")
-    chosen.told("a", is_leader=False, leader_id="A")  # A moved to another address
+    chosen.observe_leader("a", is_leader=True, leader_id="A")
+    chosen.observe_leader("a", is_leader=False, leader_id="A")  # A moved to another address
     assert chosen.leader == ""
     assert where(chosen) == "b"
 
 
 def test_a_leader_that_failed_is_passed_over_while_it_rests() -> None:
     chosen = router()
-    chosen.told("c", is_leader=True, leader_id="C")
+    chosen.observe_leader("c", is_leader=True, leader_id="C")
     chosen.failed("c", 0.0)
     assert where(chosen, 0.001) == "a"
     assert where(chosen, 10.0) == "c"

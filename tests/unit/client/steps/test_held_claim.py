@@ -210,7 +210,7 @@ async def test_nobody_waits_for_the_same_lease_in_silence(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """It may be for itself."""
-    monkeypatch.setattr(leasing, "_SILENT_GLANCES", 1)
+    monkeypatch.setattr(leasing, "_POLLS_BEFORE_WARNING", 1)
     async with entered(make_client(kind, cluster)) as client, entered(client.lease(60)) as lease:
         await settled((first := client.lock("l", lease=lease)).acquire())
         waiting = asyncio.create_task(_acquire(second := client.lock("l", lease=lease)))

@@ -18,7 +18,7 @@ from kvorum.client.errors import (
     Unavailable,
     WriteUnconfirmed,
 )
-from kvorum.client.leasing import Ask, ClaimPlan, Flow, Keeper
+from kvorum.client.leasing import CallStep, ClaimPlan, Flow, Keeper
 from kvorum.client.model import Claim, LeaseInfo
 from kvorum.client.request import Call
 from kvorum.client.retry import Pause
@@ -97,7 +97,7 @@ class Cluster:
             assert isinstance(result, Claim)
             return result
 
-    def _answer(self, ask: Ask | Pause) -> Any:
+    def _answer(self, ask: CallStep | Pause) -> Any:
         if isinstance(ask, Pause):
             self.pauses.append(ask.seconds)
             self.now_s += ask.seconds
@@ -111,11 +111,11 @@ class Cluster:
             if lease in self.ended:
                 raise LeaseNotFound("it has ended")
             return LeaseInfo(lease, 9.0, 9.0)
-        self.waits.append(ask.call.patience_s)
+        self.waits.append(ask.call.long_poll_s)
         self.now_s += self.delays.pop(0) if self.delays else 0.0
         claim = self._claims.pop(0) if len(self._claims) > 1 else self._claims[0]
         is_held_up = self.is_patient and isinstance(claim, Claim | Unavailable)
-        self.now_s += 0.01 + (ask.call.patience_s if is_held_up else 0.0)
+        self.now_s += 0.01 + (ask.call.long_poll_s if is_held_up else 0.0)
         if isinstance(claim, Exception):
             raise claim
         return claim
@@ -138,7 +138,7 @@ def plan(cluster: Cluster, lease: str = "") -> ClaimPlan:
 
 
 def calls_of(flow: Flow[None]) -> list[Call[Any]]:
-    return [step.call for step in flow if isinstance(step, Ask)]
+    return [step.call for step in flow if isinstance(step, CallStep)]
 
 
 def withdrawn(wanted: ClaimPlan) -> list[str]:
@@ -185,7 +185,7 @@ def test_without_waiting_it_asks_once_and_stays_in_no_queue() -> None:
     cluster = Cluster(WAITS)
     wanted = plan(cluster, "mine")
     ask = next(wanted.acquire(None, 0))
-    assert isinstance(ask, Ask)
+    assert isinstance(ask, CallStep)
     assert b'"queue":false' in (ask.call.content or b"")
     assert b'"waitSeconds":0' in (ask.call.content or b"")
 
@@ -310,8 +310,8 @@ def test_a_claim_that_was_answered_is_withdrawn_once(outcome: Claim | Exception)
     assert withdrawn(wanted) == ["lock_release"]
 
 
-def asked_by(step: Ask | Pause) -> Call[Any]:
-    assert isinstance(step, Ask)
+def asked_by(step: CallStep | Pause) -> Call[Any]:
+    assert isinstance(step, CallStep)
     return step.call
 
 
@@ -336,17 +336,17 @@ def test_an_outage_costs_five_seconds_more_than_it_may_wait(
     assert wait_s < cluster.now_s <= wait_s + 5.0
 
 
-def hang(cluster: Cluster, flow: Flow[Claim], step: Ask | Pause) -> None:
+def hang(cluster: Cluster, flow: Flow[Claim], step: CallStep | Pause) -> None:
     while True:
         cluster.now_s += time_of(step)
         step = flow.throw(Unavailable("nobody"))
 
 
-def time_of(step: Ask | Pause) -> float:
+def time_of(step: CallStep | Pause) -> float:
     """All that the client gives it."""
-    assert isinstance(step, Ask)
+    assert isinstance(step, CallStep)
     timeout_s = 15.0 if step.timeout_s is None else step.timeout_s
-    return min(timeout_s, step.hurry_s) + step.call.patience_s
+    return min(timeout_s, step.timeout_cap_s) + step.call.long_poll_s
 
 
 def test_a_node_that_does_not_wait_is_not_asked_all_the_time() -> None:

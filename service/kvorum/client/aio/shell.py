@@ -1,20 +1,20 @@
-# Generated from ../aio/session.py by tools/generate_client.py.
 """Runs calls, step by step as ``exchange.attempts`` says."""
 
+import asyncio
 import logging
-import threading
 import time
 from random import SystemRandom
 from typing import TYPE_CHECKING, Self, TypeVar
 
+from kvorum.client.aio.connections import Connections
 from kvorum.client.errors import ClientClosed, ClientError, LeaseNotFound, Refused, Taken
 from kvorum.client.http import FileContext, FileName, Identity, OnSend, span_maker
-from kvorum.client.leasing import Ask, Flow, Places, lease_clock
+from kvorum.client.leasing import CallStep, Flow, Places, lease_clock
 from kvorum.client.model import Claim, LeaseInfo
-from kvorum.client.request import Answer, Call, Query
+from kvorum.client.request import Call, Query, Response
 from kvorum.client.retry import (
     Limits,
-    NoAnswer,
+    NoResponse,
     Pause,
     Reply,
     Router,
@@ -22,13 +22,12 @@ from kvorum.client.retry import (
     Steps,
     attempts,
 )
-from kvorum.client.sync.connections import Connections
 
 if TYPE_CHECKING:
     import httpx
     from opentelemetry.trace import TracerProvider
 
-    from kvorum.client.sync.httpx_adapter import Opened
+    from kvorum.client.aio.httpx_adapter import OpenStream
 
 T = TypeVar("T")
 
@@ -48,61 +47,61 @@ class Shell(Connections):
         identity: Identity,
         *,
         tracer_provider: "TracerProvider | None",
-        transport: "httpx.BaseTransport | None",
-        trusted: FileContext | None,
+        transport: "httpx.AsyncBaseTransport | None",
+        tls: FileContext | None,
         socket_file: FileName,
     ) -> None:
-        super().__init__(transport, trusted, socket_file)
+        super().__init__(transport, tls, socket_file)
         self._identity = identity
         self.limits = limits
         self.router = Router(endpoints, jitter=SystemRandom().random)
         self.clock = time.monotonic
         self._span = span_maker(tracer_provider)
-        self._gone_s: float | None = None
+        self._close_deadline_s: float | None = None
 
     @property
     def places(self) -> Places:
         """In the queues for locks and elections."""
-        return self._life.places
+        return self._state.places
 
-    def run(
+    async def run(
         self,
         call: Call[T],
         timeout_s: float | None = None,
         *,
         router: Router | None = None,
-        stop: threading.Event | None = None,
+        stop: asyncio.Event | None = None,
     ) -> T:
         """The call's result; see :func:`~kvorum.client.retry.attempts`.
 
         If ``stop`` is set, a pause between attempts ends with :class:`ClientClosed`.
         """
         steps = self._attempts(call, timeout_s, router or self.router)
-        return self._traced(call, steps, stop, [])
+        return await self._traced(call, steps, stop, [])
 
-    def open(
-        self, call: Call[Answer], timeout_s: float | None, stop: threading.Event | None = None
-    ) -> "Opened":
+    async def open(
+        self, call: Call[Response], timeout_s: float | None, stop: asyncio.Event | None = None
+    ) -> "OpenStream":
         """The same for a stream; the caller closes it."""
         streams: list[httpx.Response] = []
         steps = self._attempts(call, timeout_s, self.router)
         try:
-            head = self._traced(call, steps, stop, streams)
+            head = await self._traced(call, steps, stop, streams)
         except BaseException:
             for response in streams:
-                self.finish(response.close)
+                await self.finish(response.aclose)
             raise
-        from kvorum.client.sync.httpx_adapter import Opened  # noqa: PLC0415  # the stream has imported it
+        from kvorum.client.aio.httpx_adapter import OpenStream  # noqa: PLC0415  # the stream has imported it
 
-        return Opened(head, streams[0])
+        return OpenStream(head, streams[0])
 
-    def follow(self, flow: Flow[T]) -> T:
+    async def follow(self, flow: Flow[T]) -> T:
         """Run the calls that the flow asks for; its result."""
         try:
             step = next(flow)
             while True:
                 try:
-                    result = self._follow(step)
+                    result = await self._follow(step)
                 except ClientError as error:
                     step = flow.throw(error)
                     if not isinstance(error, LeaseNotFound | Taken):  # the lease is replaced
@@ -113,31 +112,33 @@ class Shell(Connections):
             value: T = end.value
             return value
 
-    def _follow(self, step: Ask | Pause) -> LeaseInfo | Claim | None:
+    async def _follow(self, step: CallStep | Pause) -> LeaseInfo | Claim | None:
         if isinstance(step, Pause):
-            self._pause(step.seconds)  # if the client was closed, the next call says so
+            await self._pause(step.seconds)  # if the client was closed, the next call says so
             return None
         timeout_s = self.limits.timeout_s if step.timeout_s is None else step.timeout_s
         try:
-            result: LeaseInfo | Claim = self.run(step.call, min(timeout_s, step.hurry_s))
+            result: LeaseInfo | Claim = await self.run(
+                step.call, min(timeout_s, step.timeout_cap_s)
+            )
         except Refused as error:
             if self._is_closed:  # that took back what this was about
                 raise ClientClosed("the client was closed meanwhile") from error
             raise
         return result
 
-    def follow_last(self, flow: Flow[None]) -> None:
+    async def follow_last(self, flow: Flow[None]) -> None:
         """For what ends with the client, while it closes: without pauses, and not for long."""
-        if self._gone_s is None:
-            self._gone_s = self.clock() + _LAST_S
+        if self._close_deadline_s is None:
+            self._close_deadline_s = self.clock() + _LAST_S
         for ask in flow:
-            assert isinstance(ask, Ask), "there is no time for pauses"
-            left_s = self._gone_s - self.clock()
+            assert isinstance(ask, CallStep), "there is no time for pauses"
+            left_s = self._close_deadline_s - self.clock()
             steps = self._attempts(ask.call, left_s, self.router)
             reply: Reply = None
             try:
                 while isinstance(step := steps.send(reply), Send):
-                    reply = self._exchange(step, [])
+                    reply = await self._exchange(step, [])
             except StopIteration:
                 continue
             except (ClientError, RuntimeError):  # the latter if somebody else closes it, too
@@ -146,30 +147,30 @@ class Shell(Connections):
     def _attempts(self, call: Call[T], timeout_s: float | None, router: Router) -> Steps[T]:
         return attempts(call, router, self.limits, self.clock, lease_clock, timeout_s=timeout_s)
 
-    def _traced(
+    async def _traced(
         self,
         call: Call[T],
         steps: Steps[T],
-        stop: threading.Event | None,
+        stop: asyncio.Event | None,
         streams: "list[httpx.Response]",
     ) -> T:
         with self._span(call) as on_send:
-            return self._drive(steps, stop, streams, on_send)
+            return await self._drive(steps, stop, streams, on_send)
 
-    def _drive(
+    async def _drive(
         self,
         steps: Steps[T],
-        stop: threading.Event | None,
+        stop: asyncio.Event | None,
         streams: "list[httpx.Response]",
         on_send: OnSend,
     ) -> T:
         self.check_open()
-        life = self._life
+        state = self._state
         reply: Reply = None
-        told = ""
+        last_warning = ""
 
         def is_over() -> bool:
-            return self._is_closed or life.is_closed
+            return self._is_closed or state.is_closed
 
         try:
             while True:
@@ -180,46 +181,46 @@ class Shell(Connections):
                 elif isinstance(step, Send):
                     on_send(step.endpoint)
                     try:
-                        reply = self._exchange(step, streams)
+                        reply = await self._exchange(step, streams)
                     except RuntimeError as error:
                         if not is_over():
                             raise
-                        reply = NoAnswer(str(error), was_sent=True)
-                    told = self._warn(step, reply, told)
-                elif self._pause(step.seconds, stop):
+                        reply = NoResponse(str(error), was_sent=True)
+                    last_warning = self._warn(step, reply, last_warning)
+                elif await self._pause(step.seconds, stop):
                     steps.throw(ClientClosed("it was closed while a call waited to be repeated"))
         except StopIteration as end:
             value: T = end.value
             return value
 
-    def _exchange(self, step: Send, streams: "list[httpx.Response]") -> Answer | NoAnswer:
+    async def _exchange(self, step: Send, streams: "list[httpx.Response]") -> Response | NoResponse:
         """One attempt, made again at once if its token was refused, and there is another by now.
 
         The response of a stream is put into ``streams``, and stays open.
         """
         headers = self._identity.headers
-        reply = self._ask(step, headers, streams)
+        reply = await self._send(step, headers, streams)
         if self._identity.is_renewed(headers, reply):
-            return self._ask(step, self._identity.headers, streams)
+            return await self._send(step, self._identity.headers, streams)
         return reply
 
-    def _ask(
+    async def _send(
         self, step: Send, headers: Query, streams: "list[httpx.Response]"
-    ) -> Answer | NoAnswer:
+    ) -> Response | NoResponse:
         if self._transport is None and not step.call.is_stream:
-            return self._life.wires.exchange(step, headers)
-        return self._over_httpx.exchange(step, headers, streams)
+            return await self._state.pool.exchange(step, headers)
+        return await self._adapter.exchange(step, headers, streams)
 
-    def _warn(self, step: Send, reply: Reply, told: str) -> str:
+    def _warn(self, step: Send, reply: Reply, last_warning: str) -> str:
         """Of a stream that nobody hears from: it asks for ever; what it was ``told`` by now."""
-        if not (step.call.is_stream and isinstance(reply, NoAnswer) and reply.is_lasting):
-            return told
-        if reply.reason != told and self.router.was_reached:  # else the call ends with an error
+        if not (step.call.is_stream and isinstance(reply, NoResponse) and reply.is_permanent):
+            return last_warning
+        if reply.reason != last_warning and self.router.was_reached:
             _log.warning("%s: %s. Asking on", step.endpoint, reply.reason)
         return reply.reason
 
-    def __enter__(self) -> Self:
+    async def __aenter__(self) -> Self:
         return self
 
-    def __exit__(self, _kind: object, _error: object, _trace: object) -> None:
-        self.close()
+    async def __aexit__(self, _kind: object, _error: object, _trace: object) -> None:
+        await self.close()
