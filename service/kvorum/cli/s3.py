@@ -240,6 +240,7 @@ class Bucket:
 def _client(access: Access) -> Minio:
     context = create_urllib3_context()
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # Python 3.13 refuses what others take
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # An intermediate CA is enough.
     http = PoolManager(
         ssl_context=context,
         timeout=Timeout(connect=_CONNECT_S, read=_SILENCE_S),

@@ -194,6 +194,7 @@ def _loaded(ca_file: FileName, cert_file: FileName, key_file: FileName) -> ssl.S
     except OSError as error:
         raise InvalidRequest(f"{ca_file} cannot be read: {error.strerror}") from error
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # Python 3.13 refuses what others take
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # An intermediate CA is enough.
     if cert_file:
         try:
             context.load_cert_chain(cert_file, key_file or None)

@@ -236,6 +236,7 @@ def _client_context(files: Files, protocols: Sequence[str]) -> ssl.SSLContext:
 
 
 def _filled(context: ssl.SSLContext, files: Files, protocols: Sequence[str]) -> ssl.SSLContext:
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # An intermediate CA is enough.
     context.set_alpn_protocols(list(protocols))
     _load_pair(context, files)
     if files.authorities is not None:

@@ -27,7 +27,8 @@ def nodes(tmp_path: Path) -> Iterator[tuple[OneNode, OneNode]]:
 def test_keys_move_between_two_clusters_by_tls(
     nodes: tuple[OneNode, OneNode], tmp_path: Path
 ) -> None:
-    authority = Authority(tmp_path)
+    """Every CA file holds only an intermediate CA, as cert-manager writes with Vault."""
+    authority = Authority(tmp_path, "root").below("intermediate")
     pair, alice = authority.node(), authority.user("alice")
     files = {
         "TLS_CERT_FILE": str(pair.certificate),

@@ -305,6 +305,18 @@ def test_an_authority_between_belongs_into_the_certificates_file(
     assert caplog.messages == []
 
 
+def test_an_intermediate_ca_alone_is_trusted_but_not_its_sibling(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    """The start-up check is a handshake between the server and the client context."""
+    root = Authority(tmp_path, "root")
+    intermediate, sibling = root.below("intermediate"), root.below("sibling")
+    Certificates(files(intermediate.node(), intermediate.ca)._replace(proves=True), [("h2",)])
+    assert caplog.messages == []
+    Certificates(files(sibling.node(), intermediate.ca)._replace(proves=True), [("h2",)])
+    assert len(caplog.messages) == 1
+
+
 async def test_nodes_may_have_other_authorities_than_their_certificates(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:

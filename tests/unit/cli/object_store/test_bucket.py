@@ -22,4 +22,5 @@ def test_ordinary_certificates_are_taken_under_python_3_13_too(
     client = s3._client(access_of({**keys, "S3_ENDPOINT": "https://minio.svc:9000"}))
     context = client._http.connection_from_url("https://minio.svc:9000").conn_kw["ssl_context"]
     assert not context.verify_flags & ssl.VERIFY_X509_STRICT
+    assert context.verify_flags & ssl.VERIFY_X509_PARTIAL_CHAIN
     assert context.verify_mode == ssl.CERT_REQUIRED
