@@ -18,6 +18,7 @@ import httpx
 import pytest
 
 from kvorum.storage.files.file_system import OsFileSystem
+from kvorum.storage.inspection import FoundRecord, read_log
 from tests.chaos.commands import DIRECTORY_PREFIX
 from tests.chaos.volume import BLOCK_BYTES, Volume, why_no_volume
 from tests.support.numbered_nodes import NumberedNodes, numbered_nodes
@@ -146,6 +147,8 @@ def test_acknowledged_writes_survive(
         logs = [next(cluster.data(number).glob("wal/*.wal")) for number in there]
         volume.run_out(logs, begin_bytes=BEGIN_BYTES)
         cluster.write_until_refused()
+        dumped = list(read_log(OsFileSystem(), logs[0].parent))  # as `kvorum wal-dump` does
+        assert any(isinstance(found, FoundRecord) for found in dumped)
 
         volume.make_room()
         cluster.start(there)

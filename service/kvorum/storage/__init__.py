@@ -28,7 +28,7 @@ written anew at once. ``rescue`` is there while a new cluster is made of this di
 Segments
 ========
 The name is the sequence number of the segment's first record, 16 hexadecimal digits. A
-segment is allocated at its full size, filled with zeros, and made durable under a
+segment is allocated at its full size, so that it reads as zeros, and made durable under a
 temporary name before it is renamed; the directory is made durable before the first record
 is written. So a crash leaves every segment whole in size and header. Segments that snapshots
 cover are removed, the oldest first, each durably before the next; a log that has lost its
@@ -149,6 +149,10 @@ the log.
 the disk. Whatever is recovered is synced before it is used, because the process, and not the
 machine, may have died between a write and its sync. It is read from the disk, not from the page
 cache, which still shows what a failed sync did not write (``kvorum.storage.files.file_system``).
+
+A block that cannot be read stops recovery, with one exception: if the file system reports that the
+block was never written (``kvorum.storage.files.linux.failed_writes``), it counts as zeros under
+the rules above and is then overwritten with zeros.
 
 What this guarantees: the result is always a prefix of the batches that were appended, and
 no acknowledged batch is missing from it, as long as acknowledged sectors do not turn into

@@ -7,6 +7,9 @@ directory was synced.
 A sync that fails tells so once, as on Linux: what it could not write stays readable, but counts as
 written, so that no later sync writes it either. It is gone with the machine's memory, not with
 the process.
+
+A sector whose first write failed is unreadable until it is overwritten or the machine restarts, as
+on ext4 with Linux 7.3. Reading it through the page cache raises EIO; a ``Reader`` returns zeros.
 """
 
 import errno
@@ -49,6 +52,8 @@ class _Content:
         self.data = bytearray(data)
         self.durable = bytearray(data)
         self._dirty: set[int] = set()  # offsets of sectors that the next sync writes
+        self._written = set(_sectors(0, len(data)))  # The others are only reserved.
+        self.unreadable: set[int] = set()
 
     def write(self, buffers: Sequence[bytes], offset: int) -> int:
         """Returns the end of what was written."""
@@ -57,6 +62,7 @@ class _Content:
         self.grow(end)
         self.data[offset:end] = new
         self._dirty.update(_sectors(offset, end))
+        self.unreadable.difference_update(_sectors(offset, end))
         return end
 
     def grow(self, size_bytes: int) -> None:
@@ -64,6 +70,8 @@ class _Content:
 
     def truncate(self) -> None:
         self.data.clear()
+        self._written.clear()
+        self.unreadable.clear()
         self._dirty = set(_sectors(0, len(self.durable)))
 
     def write_back(self, offset: int, end: int) -> None:
@@ -86,6 +94,8 @@ class _Content:
         for sector in sorted(self._dirty):
             if keep():
                 self._put_on_disk(sector)
+            elif sector not in self._written and sector < len(self.data):
+                self.unreadable.add(sector)
         self._dirty.clear()
 
     def after_crash(self, keep: Keep) -> "_Content":
@@ -95,7 +105,9 @@ class _Content:
         for sector in sorted(self._dirty):
             if survivor.differs(sector) and keep():
                 survivor._put_on_disk(sector)
-        return _Content(self.path, bytes(survivor.durable[:size]))
+        found = _Content(self.path, bytes(survivor.durable[:size]))
+        found._written &= self._written | self._dirty
+        return found
 
     def differs(self, sector: int) -> bool:
         end = sector + SECTOR_BYTES
@@ -105,6 +117,7 @@ class _Content:
         """As long as the file is on the disk, not longer."""
         end = min(sector + SECTOR_BYTES, len(self.durable))
         self.durable[sector:end] = self.data[sector:end].ljust(max(0, end - sector), b"\0")
+        self._written.add(sector)
 
 
 def _sectors(offset: int, end: int) -> range:
@@ -139,7 +152,17 @@ class MemoryFile:
         self._fs.expect_sync(self._content)
         self._content.write_all_back()
 
+    def clear_failed_writes(self) -> int:
+        content, cleared = self._content, 0
+        for sector in sorted(content.unreadable):
+            size_bytes = min(SECTOR_BYTES, len(content.data) - sector)
+            self.write_durably([bytes(size_bytes)], sector)
+            cleared += size_bytes
+        return cleared
+
     def shows(self, content: Content) -> bool:
+        if self._content.unreadable:
+            raise OSError(errno.EIO, "Input/output error", str(self._content.path))
         return self._content.data.startswith(content[:])
 
     def close(self) -> None:

@@ -8,6 +8,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from kvorum.storage.files.linux import failed_writes
+
 WINDOW_BYTES: Final = 4 << 20
 """Read at once for whoever goes on from where it was, into two pages of memory: the usual small
 ones would take longer to get than the disk takes to fill them."""
@@ -95,6 +97,26 @@ class OsReader:
         return filled
 
     def _read_into(self, room: memoryview, offset: int) -> int:
+        """Like ``preadv``, except that blocks whose first write failed read as zeros."""
+        try:
+            return self._read_from_disk(room, offset)
+        except OSError as cause:
+            if cause.errno != errno.EIO or not (failed := failed_writes(self._descriptor)):
+                raise
+        position, end = offset, offset + len(room)
+        for extent in (*failed, range(end, end)):
+            start, stop = min(extent.start, end), min(extent.stop, end)
+            if position < start:
+                with room[position - offset : start - offset] as part:
+                    position += self._read_from_disk(part, position)
+                if position < start:  # the end of the file
+                    break
+            if position < stop:
+                room[position - offset : stop - offset] = bytes(stop - position)
+                position = stop
+        return max(0, min(position, self.size_bytes()) - offset)
+
+    def _read_from_disk(self, room: memoryview, offset: int) -> int:
         try:
             return os.preadv(self._descriptor, [room], offset)
         except OSError as cause:

@@ -21,6 +21,9 @@ class UntouchedFile:
     def sync(self) -> None:
         """Claimed."""
 
+    def clear_failed_writes(self) -> int:
+        return 0
+
     def shows(self, content: Content) -> bool:
         """Claimed."""
         del content

@@ -6,6 +6,9 @@ A simulator supplies its own, to lose, tear and refuse writes. Every call may ra
 **The page cache is not the disk.** When Linux cannot write a page back, it says so once and takes
 the page for written: it stays readable, no later sync writes it or fails, and the next reboot
 takes it away. So whatever is read here comes from the disk.
+
+**A failed write can leave blocks unreadable** (:func:`~kvorum.storage.files.linux.failed_writes`).
+A ``Reader`` returns zeros for them, as the file system does after a remount.
 """
 
 import errno
@@ -16,6 +19,7 @@ from pathlib import Path
 from typing import Protocol
 
 from kvorum.storage.files.disk_reader import WINDOW_BYTES, OsReader
+from kvorum.storage.files.linux import failed_writes, file_system_type
 
 _Buffers = Sequence[bytes] | Sequence[memoryview]
 _Write = Callable[[int, _Buffers, int], int]
@@ -25,6 +29,9 @@ TEMPORARY_SUFFIX = ".tmp"
 
 _NOTHING_TO_SYNC = (errno.EINVAL, errno.EROFS)
 """What fsync says where nothing is ever written."""
+
+_HONOUR_RWF_DSYNC = frozenset({"ext4", "xfs", "btrfs"})
+"""Other file systems may accept the flag and not sync, as FUSE does with direct I/O."""
 
 
 class Content(Protocol):
@@ -54,6 +61,13 @@ class File(Protocol):
 
     def sync(self) -> None:
         """Wait until everything in the file, and its size, is durable."""
+        ...
+
+    def clear_failed_writes(self) -> int:
+        """Overwrite blocks that a failed write left unreadable with zeros, durably.
+
+        Returns the number of bytes. Blocks that were ever synced are not touched.
+        """
         ...
 
     def shows(self, content: Content) -> bool:
@@ -132,8 +146,9 @@ class OsFile:
 
     def __init__(self, descriptor: int) -> None:
         self._descriptor = descriptor
-        # A Python that was built for old systems, as conda-forge's, has no such call.
-        self._write = _write_and_sync if hasattr(os, "RWF_DSYNC") else _write_then_sync
+        # A Python built for old systems, such as conda-forge's, lacks the flag.
+        can_combine = hasattr(os, "RWF_DSYNC") and file_system_type(descriptor) in _HONOUR_RWF_DSYNC
+        self._write = _write_and_sync if can_combine else _write_then_sync
 
     def write(self, buffers: Sequence[bytes], offset: int) -> None:
         self._write_all(os.pwritev, buffers, offset)
@@ -161,6 +176,15 @@ class OsFile:
 
     def sync(self) -> None:
         os.fsync(self._descriptor)
+
+    def clear_failed_writes(self) -> int:
+        size_bytes, cleared = os.fstat(self._descriptor).st_size, 0
+        for extent in failed_writes(self._descriptor):
+            end = min(extent.stop, size_bytes)
+            for start in range(extent.start, end, WINDOW_BYTES):
+                self.write_durably([bytes(min(WINDOW_BYTES, end - start))], start)
+            cleared += end - extent.start
+        return cleared
 
     def shows(self, content: Content) -> bool:
         starts = range(0, len(content), WINDOW_BYTES)

@@ -130,6 +130,11 @@ def _repair(fs: FileSystem, directory: Path, scan: SegmentScan, leftovers: list[
     """
     file = fs.open(scan.path)
     try:
+        if cleared_bytes := file.clear_failed_writes():
+            scan.warnings.append(
+                f"{scan.path}: cleared {cleared_bytes} bytes that a failed write had left "
+                "unreadable. They had not been acknowledged."
+            )
         _refuse_stale_pages(file, scan)
         for name in leftovers:
             fs.remove(directory / name)

@@ -9,8 +9,10 @@ from pathlib import Path
 
 import pytest
 
+from kvorum.storage.files import file_system
 from kvorum.storage.files.disk_reader import WINDOW_BYTES
 from kvorum.storage.files.file_system import OsFileSystem, write_file
+from kvorum.storage.files.linux import file_system_type
 from kvorum.testing.memory_fs import MemoryFileSystem
 
 
@@ -200,6 +202,7 @@ def test_the_cache_shows_what_it_has(tmp_path: Path) -> None:
 def test_without_the_combined_call_data_are_synced_separately(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, missing: str
 ) -> None:
+    monkeypatch.setattr(file_system, "file_system_type", lambda _fd: "ext4")
     if missing == "in Python":
         monkeypatch.delattr(os, "RWF_DSYNC", raising=False)
     else:
@@ -225,6 +228,36 @@ def test_without_the_combined_call_data_are_synced_separately(
     file.close()
     assert (tmp_path / "f").read_bytes() == b"abcdef"
     assert len(synced) == 2
+
+
+@pytest.mark.parametrize(
+    ("kind", "honours_flag"),
+    [("ext4", True), ("xfs", True), ("fuse.mergerfs", False), ("overlay", False), ("", False)],
+)
+def test_rwf_dsync_is_used_only_where_it_is_known_to_sync(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, kind: str, *, honours_flag: bool
+) -> None:
+    calls: list[object] = []
+
+    def write(_fd: int, buffers: Sequence[bytes], _offset: int, flags: int = 0) -> int:
+        calls.append(flags)
+        return len(buffers[0])
+
+    monkeypatch.setattr(file_system, "file_system_type", lambda _fd: kind)
+    monkeypatch.setattr(os, "RWF_DSYNC", 2, raising=False)
+    monkeypatch.setattr(os, "pwritev", write)
+    monkeypatch.setattr(os, "fdatasync", lambda _fd: calls.append("fdatasync"))
+    file = OsFileSystem().create(tmp_path / "f")
+    file.write_durably([b"abc"], 0)
+    file.close()
+    assert calls == ([2] if honours_flag else [0, "fdatasync"])
+
+
+def test_the_file_system_type_is_that_of_the_open_file() -> None:
+    with Path("/proc/self/status").open("rb") as file:
+        descriptor = file.fileno()
+        assert file_system_type(descriptor) == "proc"
+    assert file_system_type(1 << 30) == ""
 
 
 def test_other_errors_are_not_retried(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

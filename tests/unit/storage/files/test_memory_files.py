@@ -149,3 +149,23 @@ def test_an_open_file_outlives_its_name() -> None:
     reader = fs.open_to_read(A)
     fs.remove(A)
     assert (reader.size_bytes(), reader.read(0, 2)) == (1024, b"aa")
+
+
+def test_a_failed_first_write_is_unreadable_until_overwritten_or_rebooted() -> None:
+    def full(operation: str, _path: Path) -> None:
+        if operation == "sync":
+            raise OSError(errno.ENOSPC, "No space left on device")
+
+    fs = with_files(A)
+    fs.open(A).allocate(2048)
+    fs.open(A).sync()
+    fs.fault = full
+    with pytest.raises(OSError, match="No space left"):
+        fs.open(A).write_durably([b"x" * 1024], 512)
+    fs, on_disk = fs.after_exit(), b"a" * 1024 + bytes(1024)
+    assert fs.read(A) == on_disk
+    with pytest.raises(OSError, match="Input/output error"):
+        fs.open(A).shows(on_disk)
+    assert fs.after_crash(lambda: False).open(A).shows(on_disk)
+    assert fs.open(A).clear_failed_writes() == 512, "the sector that held data stays readable"
+    assert fs.open(A).shows(on_disk)

@@ -180,6 +180,30 @@ async def test_a_failure_is_final_and_names_the_file(
     assert operations == []
 
 
+@pytest.mark.parametrize("seed", range(8))
+async def test_log_reopens_after_a_failed_sync_left_blocks_unreadable(
+    worker: Worker, seed: int
+) -> None:
+    fs, random = new_log(segment_bytes=1 << 20), Random(seed)
+    wal = opened(fs, worker)
+    acknowledged = entry(1, data=b"a" * 100_000)
+    await wal.append(None, [acknowledged])
+    fs.fault, fs.half_done = fails_with(errno.ENOSPC, "sync"), lambda: random.random() < 0.5
+    with pytest.raises(LogWriteError):
+        await wal.append(None, [entry(2, data=b"b" * 20_000)])
+    await wal.close()
+
+    fs = fs.after_exit()
+    wal, recovered = open_log(fs, WAL, worker)
+    assert recovered.entries == [acknowledged]
+    assert "that a failed write had left unreadable" in recovered.warnings[-1]
+    await wal.append(None, [entry(2)])
+    await wal.close()
+    for restarted in (fs.after_exit(), fs.after_crash(lambda: False)):
+        again = recover(restarted, WAL)
+        assert (again.entries, again.warnings) == ([acknowledged, entry(2)], [])
+
+
 async def test_a_failure_fails_what_was_queued_behind_it(worker: Worker) -> None:
     fs = new_log()
     wal = opened(fs, worker)
