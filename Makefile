@@ -9,10 +9,10 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 # No help text: a part of other targets.
-.PHONY: programs runtime types rules
+.PHONY: programs runtime run-tiers types rules
 
 .PHONY: image image-test kind kind-down dist installs wheels test-compiled
-.PHONY: console console-scale help setup cluster test test-long etcd sim chaos upgrade coverage check fix generate lock clean explore mutants pods bench
+.PHONY: console console-scale help setup cluster test test-system test-deploy test-long etcd sim chaos upgrade coverage check fix generate lock clean explore mutants pods bench
 
 help: ## show this help
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -26,11 +26,20 @@ runtime:
 cluster: runtime ## start five nodes on this machine; Ctrl-C stops them
 	@$(BIN)/kvorum dev
 
-test: setup programs ## run the tests (ARGS="tests/unit -k name" for some)
-	@$(BIN)/python tools/run_tests.py $(ARGS)
+test: run-tiers ## unit tests and a smoke test; needs only Python (ARGS="tests/unit -k name" selects tests)
+test-system: run-tiers ## integration, etcd, end-to-end, compatibility and simulation tests; needs only Python
+test-deploy: run-tiers ## chart, alerts, console, pods and chaos tests; needs root, installs Debian packages
+test test-system test-deploy:
+	@:
 
-test-long: setup programs ## run the tests that `make test` leaves out (10 minutes)
-	@$(BIN)/pytest -m long $(ARGS)
+# Tiers that are named together share one run, which overlaps waiting tests with computing ones.
+TIERS := $(patsubst test-%,%,$(patsubst test,unit,$(filter test test-system test-deploy,$(MAKECMDGOALS))))
+run-tiers: setup $(if $(filter deploy,$(TIERS)),programs)
+	@$(BIN)/python tools/run_tests.py $(addprefix --tier=,$(TIERS)) $(ARGS)
+
+test-long: setup programs ## before a release: long tests, mutants, explorer, chaos, upgrade, installs
+	@$(BIN)/pytest --tier=long $(ARGS)
+	$(if $(ARGS),,@$(MAKE) --no-print-directory --jobs=1 mutants explore chaos upgrade installs)
 
 programs: setup
 	@$(PYTHON) -m tools.ensure_programs
@@ -102,7 +111,7 @@ kind-down: ## remove what `make kind` made
 mutants: setup ## plant bugs in the code one by one, and see that each is found (MUTANTS="name name" for some)
 	@$(BIN)/python -m tests.mutants $(MUTANTS)
 
-check: setup programs ## lint, types, layers, generated files
+check: setup ## lint, types, layers, generated files
 	@$(MAKE) --no-print-directory --jobs=2 --output-sync=target types rules
 
 types:
@@ -118,7 +127,6 @@ rules:
 	$(BIN)/python -m tools.generate_chart_docs --check
 	$(BIN)/python -m tools.generate_metrics --check
 	$(BIN)/python -m tools.generate_dashboards --check
-	$(BIN)/python tools/build_console.py --check
 
 console: setup programs ## build the console's files, which nodes serve under /console/
 	@$(BIN)/python tools/build_console.py

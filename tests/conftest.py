@@ -1,26 +1,62 @@
-"""What holds for every test."""
+"""Configuration shared by all tests: tier selection, Hypothesis profiles and signal handling."""
 
 import gc
 import signal
+from pathlib import Path
 from types import ModuleType
 from typing import Any
 
 import pytest
-from hypothesis import settings
+from hypothesis import HealthCheck, settings
 
 from tests.support.compiled import skip_if_compiled
+from tools.run_tests import TIERS, files_of, possible_tiers, tier_of
 
-# A shared machine may stall for longer than any per-example deadline; the timeout of the
-# whole test still catches a hang. A failure prints the blob that reproduces it.
-settings.register_profile("kvorum", deadline=None, print_blob=True)
+# Hypothesis generates the same examples in every run; `--hypothesis-profile=random` tries new
+# ones. Its time limits are off because a loaded machine exceeds them. The test timeout catches hangs.
+settings.register_profile(
+    "random",
+    deadline=None,
+    derandomize=False,
+    print_blob=True,
+    suppress_health_check=[HealthCheck.too_slow],
+)
+settings.register_profile("kvorum", settings.get_profile("random"), derandomize=True, database=None)
 settings.load_profile("kvorum")
 
-# A shell lets what it starts in the background ignore Ctrl-C, and so would all that tests start.
+# Background jobs of a shell ignore SIGINT, and processes started by tests would inherit that.
 signal.signal(signal.SIGINT, signal.default_int_handler)
 if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN:  # as with nohup
     signal.signal(signal.SIGHUP, lambda _number, _frame: None)
 
-gc.disable()  # until all tests are collected: what is made for them stays to the end
+gc.disable()  # Objects created during collection live until the end, so scanning them is wasted.
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--tier", action="append", choices=TIERS, help="run only this test tier")
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Avoid importing files and folders that have no tests of the selected tiers."""
+    if not (tiers := config.getoption("tier")):
+        return None
+    if collection_path.is_dir():
+        return None if files_of(tiers, collection_path) else True
+    if collection_path.match("test_*.py") and possible_tiers(collection_path).isdisjoint(tiers):
+        return True
+    return None
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """Deselect the tests of other tiers, and check that no test can be missed by its own tier."""
+    tiers = [tier_of(item.path, {mark.name for mark in item.iter_markers()}) for item in items]
+    for file, tier in {(item.path, tier) for item, tier in zip(items, tiers, strict=True)}:
+        if tier not in possible_tiers(file):
+            raise pytest.UsageError(f"{file}: write pytest.mark.{tier} in this file itself")
+    if selected := config.getoption("tier"):
+        pairs = list(zip(items, tiers, strict=True))
+        config.hook.pytest_deselected(items=[item for item, tier in pairs if tier not in selected])
+        items[:] = [item for item, tier in pairs if tier in selected]
 
 
 def pytest_collection_finish() -> None:
@@ -30,7 +66,7 @@ def pytest_collection_finish() -> None:
 
 @pytest.fixture
 def monkeypatch(monkeypatch: pytest.MonkeyPatch) -> pytest.MonkeyPatch:
-    """It knows what cannot be changed."""
+    """Skip the test if it patches a compiled module, where the patch would have no effect."""
     set_attribute: Any = monkeypatch.setattr
 
     def change(target: object, *args: object, **kwargs: object) -> None:

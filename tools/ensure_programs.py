@@ -1,11 +1,10 @@
-"""Make sure of the programs that checks and tests run and that are no Python packages.
+"""Install the programs other than Python that `make test-deploy` and `make console` need.
 
-Debian's are installed with apt-get as root; otherwise the message says how. Helm is in no Debian
-archive: it comes out of conda-forge's package, and lands in `.venv/bin/helm`.
-The packages that build and test the console land in `console/node_modules`, as its lock file says.
-The oldest pip that must be able to make the environment is kept as a wheel, for the test of that.
-Does nothing where all are there. Runs after `make setup`, with the standard library alone:
-`python -m tools.ensure_programs`.
+As root, Debian packages are installed with apt-get; other users get the command to run. Helm is not
+in Debian, so it is extracted from conda-forge's package to `.venv/bin/helm`. The console's npm
+packages go to `console/node_modules`. The oldest supported pip is downloaded for the set-up tests.
+
+Run it after `make setup` as `python -m tools.ensure_programs`. It uses only the standard library.
 """
 
 from __future__ import annotations

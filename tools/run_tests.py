@@ -1,12 +1,17 @@
-"""Run all tests but the long ones in four lanes, or pytest as it is if it is given arguments.
+"""Run one or more test tiers in parallel pytest processes.
 
-Tests with real processes mostly wait; the others mostly compute. So they share the machine. Two
-lanes take the parts with processes, one after the other, and come first: nodes have clocks to keep.
-The third computes, and then helps them. The last has virtual clocks and takes what others leave,
-so no core is idle. Every line says which lane it comes from; the last ones count all and name what
-failed.
+Every test belongs to exactly one tier: the one named by its marker (``long``, ``deploy`` or
+``system``), or else the tier of its folder. ``tests/conftest.py`` applies this rule for
+``pytest --tier``.
+
+The selected tests are split into jobs by folder, and four workers take jobs from two queues.
+Tests with real processes mostly wait but have deadlines to meet, so they run at normal priority.
+The other jobs only compute and run at a lower priority, which keeps all cores busy.
+
+With pytest arguments, a single pytest process runs instead.
 """
 
+import argparse
 import os
 import re
 import subprocess
@@ -14,137 +19,202 @@ import sys
 import threading
 import time
 from collections import Counter, deque
-from collections.abc import Sequence
+from collections.abc import Collection, Iterable, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
 ROOT = Path(__file__).resolve().parent.parent
-LIVE = (
-    ("tests/chaos", "tests/deploy/pods"),  # both mount file systems, and one would see the other's
+
+TIER_MARKERS = ("long", "deploy", "system")
+"""If a test has several of these markers, the first one decides."""
+TIERS = (*TIER_MARKERS, "unit")
+FOLDER_TIERS = {
+    "tests": "system",
+    "tests/paper": "unit",
+    "tests/properties": "unit",
+    "tests/scenarios": "unit",
+    "tests/smoke": "unit",
+    "tests/unit": "unit",
+    "tests/chaos": "deploy",
+    "tests/deploy": "deploy",
+    "tests/integration/console": "deploy",
+}
+"""The innermost folder decides."""
+
+# Each tuple is one job, longest first. A test belongs to the job with its innermost folder.
+PROCESS_JOBS = (
+    ("tests/chaos", "tests/deploy/pods"),  # Both mount file systems and would see each other's.
     ("tests/integration/cli",),
-    ("tests/e2e", "tests/released"),  # the same ports
+    ("tests/e2e", "tests/released"),  # Both need the ports of 1.env to 5.env.
     ("tests/deploy/live",),
     ("tests/integration/console",),
     ("tests/integration/app",),
     ("tests/etcd",),
-    ("tests/integration",),  # the rest
-    # No processes here: whichever lane is free first spares the third one these.
-    ("tests/unit/rest", "tests/unit/storage", "tests/unit/telemetry", "tests/unit/transport"),
-    ("tests/properties",),
+    ("tests/integration",),
+    ("tests/smoke",),
 )
-"""Parts with real processes, the longest first."""
-VIRTUAL = ("tests/integration/etcd", "tests/integration/node", "tests/simulation")
-"""Virtual clocks, and more work than any other."""
-PATIENCE_S = 900
-"""For one test that has to yield: others may take all cores for a while."""
-COUNTED = re.compile(r"(\d+) (passed|failed|errors?|skipped|xfailed|xpassed|warnings?)")
-FAILED = re.compile(r"(FAILED|ERROR) \S+::")
-SUMMARY = re.compile(r"=+ .*\b(passed|failed|errors?|no tests ran)\b.* in [\d.]+s.*=+$")
+COMPUTE_JOBS = (
+    ("tests/integration/etcd", "tests/integration/node"),  # These two run on virtual time.
+    ("tests/simulation",),
+    ("tests/unit",),
+    ("tests/properties",),
+    ("tests/unit/rest", "tests/unit/app"),
+    ("tests/unit/cli", "tests/unit/client"),
+    ("tests/deploy",),
+    ("tests/unit/storage", "tests/unit/telemetry", "tests/unit/transport"),
+    ("tests",),
+)
+COMPUTE_TIMEOUT_S = 900
+"""Per-test timeout of low-priority jobs, which other jobs can starve for a while."""
+
+NO_TESTS_COLLECTED = 5
+COUNT = re.compile(r"(\d+) (passed|failed|error|skipped)")
+FAILURE = re.compile(r"(FAILED|ERROR) tests/")
+SUMMARY = re.compile(r"=+ .*\b(passed|failed|errors?|skipped)\b.* in [\d.]+s.*=+$")
 
 
-class Part(NamedTuple):
-    """What one pytest process gets; the higher ``niceness``, the more it yields to others."""
+def innermost(path: Path, folders: Iterable[str]) -> str:
+    """Return the deepest of ``folders`` that contains ``path``, or else ``tests``."""
+    name = path.as_posix()
+    containing = (folder for folder in folders if name.startswith(f"{ROOT}/{folder}/"))
+    return max(containing, key=len, default="tests")
 
-    arguments: Sequence[str]
-    niceness: int
+
+def tier_of(file: Path, markers: Collection[str]) -> str:
+    """Return the tier of a test in ``file`` that has these markers."""
+    marked = (tier for tier in TIER_MARKERS if tier in markers)
+    return next(marked, FOLDER_TIERS[innermost(file, FOLDER_TIERS)])
 
 
-class Lane(threading.Thread):
-    """One pytest process after the other, and what they print."""
+def possible_tiers(file: Path) -> set[str]:
+    """Return the tiers that tests in ``file`` can be in, without importing it."""
+    text = file.read_text(encoding="utf-8")
+    return {tier_of(file, ()), *(tier for tier in TIER_MARKERS if f"mark.{tier}" in text)}
 
-    def __init__(self, name: str, *parts: deque[Part]) -> None:
-        """It takes what is left of ``parts``, which lanes may share."""
+
+def files_of(tiers: Collection[str], folder: Path = ROOT / "tests") -> list[Path]:
+    """Return the test files below ``folder`` that can contain tests of ``tiers``."""
+    return [file for file in folder.rglob("test_*.py") if possible_tiers(file) & set(tiers)]
+
+
+class Job(NamedTuple):
+    """The tests of one pytest process."""
+
+    folders: Sequence[str]
+    ignored: Sequence[str]
+    """Subfolders that belong to other jobs."""
+    only_computes: bool
+
+
+def plan(tiers: Collection[str]) -> list[Job]:
+    """Split the test files of ``tiers`` into jobs, so that each file is in exactly one."""
+    groups = (*PROCESS_JOBS, *COMPUTE_JOBS)
+    all_folders = [folder for group in groups for folder in group]
+    used = {innermost(file, all_folders) for file in files_of(tiers)}
+    jobs = []
+    for group in groups:
+        if folders := [folder for folder in group if folder in used]:
+            inside = tuple(f"{folder}/" for folder in folders)
+            ignored = [other for other in all_folders if other.startswith(inside)]
+            jobs.append(Job(folders, ignored, only_computes=group in COMPUTE_JOBS))
+    return jobs
+
+
+class Worker(threading.Thread):
+    """Run jobs one after the other, prefix their output and count their results."""
+
+    def __init__(self, name: str, options: Sequence[str], *queues: deque[Job]) -> None:
         super().__init__(name=name)
         self.counts: Counter[str] = Counter()
         self.failures: list[str] = []
-        self.codes: list[int] = []
-        self.parts = parts
+        self.finished = False
+        self._options = options
+        self._queues = queues
 
     def run(self) -> None:
-        for parts in self.parts:
+        for queue in self._queues:
             while True:
                 try:
-                    part = parts.popleft()
+                    job = queue.popleft()
                 except IndexError:
                     break
-                self._test(part)
+                self._run_job(job)
+        self.finished = True
 
-    def _test(self, part: Part) -> None:
-        began_s = time.monotonic()
+    def _run_job(self, job: Job) -> None:
+        command = [sys.executable, "-m", "pytest", *job.folders, *self._options, "--color=no"]
+        command += [f"--ignore={folder}" for folder in job.ignored]
+        command += ["-o", f"cache_dir=.pytest_cache/{self.name}"]
+        if job.only_computes:
+            command = ["nice", "-n", "10", *command, f"--timeout={COMPUTE_TIMEOUT_S}"]
+        started_s = time.monotonic()
+        known_failures = len(self.failures)
         with subprocess.Popen(
-            [
-                *("nice", "-n", str(part.niceness), sys.executable, "-m", "pytest"),
-                *("-m", "not long"),
-                *part.arguments,
-                *("-o", f"cache_dir=.pytest_cache/{self.name}", "--color=no"),
-            ],
+            command,
             cwd=ROOT,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
             errors="replace",
         ) as process:
-            assert process.stdout is not None, "it was asked for"
+            assert process.stdout is not None, "stdout is a pipe"
             for line in process.stdout:
-                self._show(line)
-        self.codes.append(process.returncode)
-        took_s = time.monotonic() - began_s
-        self._show(f"{part.arguments[0]} … ended with {process.returncode} after {took_s:.0f} s\n")
+                self._record(line.rstrip())
+        name, code = " ".join(job.folders), process.returncode
+        if code not in (0, NO_TESTS_COLLECTED) and len(self.failures) == known_failures:
+            self.failures.append(f"ERROR {name}: pytest exited with code {code}")
+        self._record(f"{name}: exit code {code} after {time.monotonic() - started_s:.0f} s")
 
-    def _show(self, line: str) -> None:
-        print(f"{self.name:>7} | {line}", end="", flush=True)
-        if FAILED.match(line):
-            self.failures.append(line.rstrip())
-        if SUMMARY.match(line.rstrip()):
-            self.counts.update({what: int(number) for number, what in COUNTED.findall(line)})
+    def _record(self, line: str) -> None:
+        print(f"{self.name} | {line}\n", end="", flush=True)
+        if FAILURE.match(line):
+            self.failures.append(line)
+        if SUMMARY.match(line):
+            self.counts.update({outcome: int(number) for number, outcome in COUNT.findall(line)})
 
 
-def lanes() -> Sequence[Lane]:
-    """Every test is in exactly one part."""
-    folders = [folder for part in LIVE for folder in part]
-    for path in (*folders, *VIRTUAL):
-        assert (ROOT / path).is_dir(), f"{path} is not there any more"
-    live = deque(Part((*part, *_without(part, folders)), 0) for part in LIVE)
-    patiently = f"--timeout={PATIENCE_S}"
-    compute = Part(("tests", patiently, *_without(("tests",), folders)), 5)
-    virtual = Part((*VIRTUAL, patiently), 10)
-    return (
-        Lane("live", live),
-        Lane("more", live),
-        Lane("compute", deque([compute]), live),
-        Lane("virtual", deque([virtual])),
+def run_jobs(jobs: Sequence[Job], options: Sequence[str]) -> int:
+    """Run all jobs, print a summary and return the exit code."""
+    started_s = time.monotonic()
+    processes = deque(job for job in jobs if not job.only_computes)
+    compute = deque(job for job in jobs if job.only_computes)
+    workers = (
+        Worker("1", options, processes, compute),
+        Worker("2", options, processes, compute),
+        Worker("3", options, compute, processes),
+        Worker("4", options, compute),
     )
-
-
-def _without(part: Sequence[str], folders: Sequence[str]) -> Sequence[str]:
-    """Options that leave out what other parts have below the folders of ``part``."""
-    others = [
-        folder
-        for folder in (*folders, *VIRTUAL)
-        if any(folder.startswith(f"{own}/") for own in part)
-    ]
-    return [f"--ignore={folder}" for folder in others]
+    for worker in workers:
+        worker.start()
+    for worker in workers:
+        worker.join()
+    counts = sum((worker.counts for worker in workers), Counter[str]())
+    failures = [line for worker in workers for line in worker.failures]
+    failures += [f"ERROR worker {each.name} crashed" for each in workers if not each.finished]
+    used = os.times()
+    cpu_s = used.children_user + used.children_system
+    print("", *failures, sep="\n")
+    print(
+        f"{time.monotonic() - started_s:.0f} s ({cpu_s:.0f} s of CPU), {counts['skipped']} skipped"
+    )
+    print(f"{counts['passed']} passed, {len(failures)} failed")
+    return 0 if counts["passed"] and not failures else 1
 
 
 def main() -> int:
-    arguments = sys.argv[1:]
-    if arguments:
-        os.chdir(ROOT)
-        os.execv(sys.executable, (sys.executable, "-m", "pytest", *arguments))  # noqa: S606 - as it is
-    began_s = time.monotonic()
-    running = lanes()
-    for lane in running:
-        lane.start()
-    for lane in running:
-        lane.join()
-    counts = sum((lane.counts for lane in running), Counter[str]())
-    codes = [code for lane in running for code in lane.codes]
-    bad = counts["failed"] + counts["error"] + counts["errors"]
-    print(f"\nall lanes in {time.monotonic() - began_s:.0f} s, exit codes {codes}")
-    print(f"{counts['passed']} passed, {bad} failed")
-    for lane in running:
-        print(*lane.failures, sep="\n", end="\n" if lane.failures else "")
-    return 0 if not any(codes) else 1
+    parser = argparse.ArgumentParser(description=__doc__, allow_abbrev=False)
+    parser.add_argument("--tier", action="append", choices=TIERS, help="default: unit")
+    known, arguments = parser.parse_known_args()
+    tiers = known.tier or ["unit"]
+    options = [f"--tier={tier}" for tier in tiers]
+    if tiers == ["unit"]:
+        os.environ.setdefault("PYTHONHASHSEED", "0")
+    if not arguments:
+        return run_jobs(plan(tiers), options)
+    os.chdir(ROOT)
+    if any(Path(argument.partition("::")[0]).exists() for argument in arguments):
+        options = []  # Tests that are named by path run whatever their tier is.
+    os.execv(sys.executable, (sys.executable, "-m", "pytest", *options, *arguments))  # noqa: S606 - no shell is wanted
 
 
 if __name__ == "__main__":

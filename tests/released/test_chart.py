@@ -8,6 +8,8 @@ import pytest
 from tests.deploy.chart.helm import CHART, NAMESPACE, Manifest, helm, manifests
 from tests.released.kept import COMMITS, unpack_documents
 
+pytestmark = pytest.mark.deploy
+
 IMMUTABLE = ("podManagementPolicy", "selector", "serviceName", "volumeClaimTemplates")
 """Of a StatefulSet: Kubernetes refuses an upgrade that changes one of them."""
 

@@ -5,7 +5,7 @@ import os
 import socket
 import tempfile
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import cache
 from itertools import cycle
 from pathlib import Path
@@ -63,11 +63,14 @@ def _path(name: str) -> Path:
 
 
 def _lock(name: str) -> int | None:
-    """A descriptor that has it until it is closed, at the latest by the end of this process."""
-    try:
-        descriptor = os.open(_path(name), os.O_CREAT | os.O_RDWR, 0o666)
-    except PermissionError:
-        return None  # somebody else's
+    """Return a descriptor that holds the lock until it is closed, or None if the lock is taken."""
+    # The file may belong to another user. Locking needs only read access, and in /tmp Linux
+    # rejects O_CREAT on another user's file.
+    with suppress(FileExistsError):
+        created = os.open(_path(name), os.O_CREAT | os.O_EXCL)
+        os.fchmod(created, 0o644)
+        os.close(created)
+    descriptor = os.open(_path(name), os.O_RDONLY)
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:

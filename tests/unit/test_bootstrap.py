@@ -200,6 +200,7 @@ def environment(bootstrap: ModuleType) -> Callable[[str], str]:
     return version
 
 
+@pytest.mark.deploy
 def test_the_oldest_pip_installs_a_lock_when_the_index_has_newer_packages(
     bootstrap: ModuleType, index: Path, environment: Callable[[str], str]
 ) -> None:
@@ -220,6 +221,7 @@ def test_the_oldest_pip_installs_a_lock_when_the_index_has_newer_packages(
 
 
 @pytest.mark.parametrize("damage", ["another hash", "not there"])
+@pytest.mark.deploy
 def test_what_cannot_pass_is_tried_once(
     damage: str,
     bootstrap: ModuleType,

@@ -60,7 +60,10 @@ def package_in(file: Path, path: str, *urls: str) -> Package:
     return Package("toy", "1", (path,), (*urls, file.as_uri()), sha256)
 
 
-@pytest.mark.parametrize(("name", "make"), [("toy_1_amd64.deb", deb), ("toy-1-0.conda", conda)])
+@pytest.mark.parametrize(
+    ("name", "make"),
+    [("toy_1_amd64.deb", deb), pytest.param("toy-1-0.conda", conda, marks=pytest.mark.deploy)],
+)
 def test_the_program_runs_and_nothing_else_is_left(
     tmp_path: Path, name: str, make: Callable[[Path], str]
 ) -> None:

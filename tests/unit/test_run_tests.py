@@ -1,25 +1,68 @@
-"""`make test` runs each file of tests once, whichever lane takes it."""
+"""The test runner runs every test exactly once and reports every failure."""
 
-from collections.abc import Sequence
+from pathlib import Path
 
-from tools.run_tests import ROOT, lanes
+import pytest
 
-
-def takes(arguments: Sequence[str], file: str) -> bool:
-    """Whether pytest would run the file with these arguments."""
-    left_out = [word.removeprefix("--ignore=") for word in arguments if word.startswith("--ignore")]
-    folders = [word for word in arguments if not word.startswith("-")]
-    return _is_below(file, folders) and not _is_below(file, left_out)
+from tools import run_tests
+from tools.run_tests import ROOT, TIERS, Job, files_of, plan, run_jobs, tier_of
 
 
-def _is_below(file: str, folders: Sequence[str]) -> bool:
-    return any(file.startswith(f"{folder}/") for folder in folders)
+def contains(job: Job, file: Path) -> bool:
+    def is_in(folder: str) -> bool:
+        return file.is_relative_to(ROOT / folder)
+
+    return any(map(is_in, job.folders)) and not any(map(is_in, job.ignored))
 
 
-def test_every_file_is_in_one_part() -> None:
-    parts = {tuple(part.arguments) for lane in lanes() for shared in lane.parts for part in shared}
-    files = [str(path.relative_to(ROOT)) for path in (ROOT / "tests").rglob("test_*.py")]
-    assert len(files) > 100
-    assert {file: sum(takes(part, file) for part in parts) for file in files} == dict.fromkeys(
-        files, 1
-    )
+def test_the_tiers_cover_all_files() -> None:
+    files = set((ROOT / "tests").rglob("test_*.py"))
+    assert Path(__file__) in files
+    assert set(files_of(["unit", "system", "deploy"])) == files
+
+
+@pytest.mark.parametrize("tiers", [*([tier] for tier in TIERS), TIERS], ids="+".join)
+def test_every_file_is_in_exactly_one_job(tiers: list[str]) -> None:
+    jobs = plan(tiers)
+    assert [file for file in files_of(tiers) if sum(contains(job, file) for job in jobs) != 1] == []
+
+
+@pytest.mark.parametrize(
+    ("file", "markers", "tier"),
+    [
+        ("tests/unit/new/test_a.py", ["asyncio"], "unit"),
+        ("tests/unit_new/test_a.py", [], "system"),
+        ("tests/integration/console/test_a.py", [], "deploy"),
+        ("tests/unit/test_a.py", ["system"], "system"),
+        ("tests/unit/test_a.py", ["system", "deploy"], "deploy"),
+        ("tests/chaos/test_a.py", ["long"], "long"),
+    ],
+)
+def test_a_marker_overrides_the_folder(file: str, markers: list[str], tier: str) -> None:
+    assert tier_of(ROOT / file, markers) == tier
+
+
+@pytest.mark.system
+@pytest.mark.parametrize(
+    ("body", "summary", "code"),
+    [
+        ("pass", "1 passed, 0 failed", 0),
+        ("assert False", "0 passed, 1 failed", 1),
+        ("import os; os._exit(3)", "0 passed, 1 failed", 1),
+    ],
+    ids=["passes", "fails", "crashes"],
+)
+def test_the_last_line_counts_the_results(
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+    body: str,
+    summary: str,
+    code: int,
+) -> None:
+    (tmp_path / "tests").mkdir()
+    (tmp_path / "tests" / "test_a.py").write_text(f"def test_a(): {body}")
+    monkeypatch.setattr(run_tests, "ROOT", tmp_path)
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    assert run_jobs([Job(["tests"], [], only_computes=False)], []) == code
+    assert capsys.readouterr().out.splitlines()[-1] == summary

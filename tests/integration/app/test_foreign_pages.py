@@ -12,6 +12,8 @@ from selenium.webdriver import Chrome
 from tests.integration.app.one_node import OneNode
 from tests.support.browser import open_browser
 
+pytestmark = pytest.mark.deploy
+
 RENAMED = "rebound.example"
 """A name of somebody else's that leads to this machine by now."""
 ASK = """

@@ -146,6 +146,7 @@ def test_every_documented_metric_is_there_and_no_other(nodes: Nodes) -> None:
     assert own() <= documented
 
 
+@pytest.mark.deploy
 def test_promtool_finds_nothing_to_improve(nodes: Nodes) -> None:
     for node in nodes.nodes:
         checked = subprocess.run(

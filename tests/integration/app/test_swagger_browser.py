@@ -18,6 +18,8 @@ from tests.integration.app.one_node import OneNode
 from tests.support.browser import errors, hosts, open_browser, requested
 from tests.support.tls_proxy import make_certificate, tls_proxy
 
+pytestmark = pytest.mark.deploy
+
 DEADLINE_S = 30
 
 

@@ -46,6 +46,7 @@ def test_a_survivor_goes_on_alone_with_everything_it_had(node: OneNode) -> None:
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can write for others")
+@pytest.mark.deploy
 def test_what_root_writes_belongs_to_the_user_of_the_node(node: OneNode, tmp_path: Path) -> None:
     node.start()
     backup, restored = str(tmp_path / "backup"), tmp_path / "restored"

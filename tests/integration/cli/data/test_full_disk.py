@@ -12,6 +12,8 @@ from msgspec import Struct
 from kvorum.cli.importing import SUFFIX
 from tests.support.command_line import TIMEOUT_S, CommandLine
 
+pytestmark = pytest.mark.deploy
+
 SMALL = """
 mount -t tmpfs -o size=64k small "$PLACE" && cd "$PLACE" || exit 99
 kvorum() { "$PYTHON" -m kvorum.cli.main "$@"; }

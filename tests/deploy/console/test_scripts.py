@@ -1,9 +1,13 @@
-"""The pure parts of the console, under Node.js and its test runner: see ``console/tests``."""
+"""The console's build is up to date, and its unit tests in ``console/tests`` pass."""
 
 import subprocess
 from pathlib import Path
 
-from tools.build_console import PROGRAMS, SOURCE
+from tools.build_console import PROGRAMS, SOURCE, main
+
+
+def test_the_console_type_checks_and_the_committed_build_is_current() -> None:
+    assert main(["--check"]) == 0
 
 
 def test_pure_parts(tmp_path: Path) -> None:
