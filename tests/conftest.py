@@ -13,7 +13,7 @@ from tests.support.compiled import skip_if_compiled
 from tools.run_tests import TIERS, files_of, possible_tiers, tier_of
 
 # Hypothesis generates the same examples in every run; `--hypothesis-profile=random` tries new
-# ones. Its time limits are off because a loaded machine exceeds them. The test timeout catches hangs.
+# ones. Its time limits are off because a loaded machine exceeds them; pytest-timeout catches hangs.
 settings.register_profile(
     "random",
     deadline=None,

@@ -4,9 +4,9 @@ Every test belongs to exactly one tier: the one named by its marker (``long``, `
 ``system``), or else the tier of its folder. ``tests/conftest.py`` applies this rule for
 ``pytest --tier``.
 
-The selected tests are split into jobs by folder, and four workers take jobs from two queues.
-Tests with real processes mostly wait but have deadlines to meet, so they run at normal priority.
-The other jobs only compute and run at a lower priority, which keeps all cores busy.
+The selected tests are split into jobs by folder and run by four workers. Tests on the real clock
+mostly wait but have deadlines to meet, so they run at normal priority. Jobs that only compute run
+beside them at a lower priority, which keeps all cores busy.
 
 With pytest arguments, a single pytest process runs instead.
 """
@@ -35,6 +35,7 @@ FOLDER_TIERS = {
     "tests/scenarios": "unit",
     "tests/smoke": "unit",
     "tests/unit": "unit",
+    "tests/unit/bench": "system",
     "tests/chaos": "deploy",
     "tests/deploy": "deploy",
     "tests/integration/console": "deploy",
@@ -42,7 +43,7 @@ FOLDER_TIERS = {
 """The innermost folder decides."""
 
 # Each tuple is one job, longest first. A test belongs to the job with its innermost folder.
-PROCESS_JOBS = (
+WAITING_JOBS = (
     ("tests/chaos", "tests/deploy/pods"),  # Both mount file systems and would see each other's.
     ("tests/integration/cli",),
     ("tests/e2e", "tests/released"),  # Both need the ports of 1.env to 5.env.
@@ -51,20 +52,27 @@ PROCESS_JOBS = (
     ("tests/integration/app",),
     ("tests/etcd",),
     ("tests/integration",),
-    ("tests/smoke",),
+    ("tests/unit/client",),
+    ("tests/unit/client/steps", "tests/smoke"),
 )
 COMPUTE_JOBS = (
-    ("tests/integration/etcd", "tests/integration/node"),  # These two run on virtual time.
-    ("tests/simulation",),
-    ("tests/unit",),
-    ("tests/properties",),
-    ("tests/unit/rest", "tests/unit/app"),
-    ("tests/unit/cli", "tests/unit/client"),
     ("tests/deploy",),
-    ("tests/unit/storage", "tests/unit/telemetry", "tests/unit/transport"),
+    ("tests/unit/cli", "tests/unit/app"),
+    ("tests/unit",),
+    ("tests/unit/rest", "tests/unit/storage"),
     ("tests",),
 )
-COMPUTE_TIMEOUT_S = 900
+VIRTUAL_TIME_JOBS = (
+    ("tests/integration/etcd", "tests/integration/node"),
+    ("tests/simulation",),
+    ("tests/properties",),
+)
+NICENESS: dict[tuple[str, ...], int] = {
+    **dict.fromkeys(WAITING_JOBS, 0),
+    **dict.fromkeys(COMPUTE_JOBS, 5),
+    **dict.fromkeys(VIRTUAL_TIME_JOBS, 10),
+}
+NICE_TIMEOUT_S = 900
 """Per-test timeout of low-priority jobs, which other jobs can starve for a while."""
 
 NO_TESTS_COLLECTED = 5
@@ -103,20 +111,19 @@ class Job(NamedTuple):
     folders: Sequence[str]
     ignored: Sequence[str]
     """Subfolders that belong to other jobs."""
-    only_computes: bool
+    niceness: int
 
 
 def plan(tiers: Collection[str]) -> list[Job]:
     """Split the test files of ``tiers`` into jobs, so that each file is in exactly one."""
-    groups = (*PROCESS_JOBS, *COMPUTE_JOBS)
-    all_folders = [folder for group in groups for folder in group]
+    all_folders = [folder for group in NICENESS for folder in group]
     used = {innermost(file, all_folders) for file in files_of(tiers)}
     jobs = []
-    for group in groups:
+    for group, niceness in NICENESS.items():
         if folders := [folder for folder in group if folder in used]:
             inside = tuple(f"{folder}/" for folder in folders)
             ignored = [other for other in all_folders if other.startswith(inside)]
-            jobs.append(Job(folders, ignored, only_computes=group in COMPUTE_JOBS))
+            jobs.append(Job(folders, ignored, niceness))
     return jobs
 
 
@@ -145,8 +152,8 @@ class Worker(threading.Thread):
         command = [sys.executable, "-m", "pytest", *job.folders, *self._options, "--color=no"]
         command += [f"--ignore={folder}" for folder in job.ignored]
         command += ["-o", f"cache_dir=.pytest_cache/{self.name}"]
-        if job.only_computes:
-            command = ["nice", "-n", "10", *command, f"--timeout={COMPUTE_TIMEOUT_S}"]
+        if job.niceness:
+            command = ["nice", "-n", str(job.niceness), *command, f"--timeout={NICE_TIMEOUT_S}"]
         started_s = time.monotonic()
         known_failures = len(self.failures)
         with subprocess.Popen(
@@ -176,13 +183,14 @@ class Worker(threading.Thread):
 def run_jobs(jobs: Sequence[Job], options: Sequence[str]) -> int:
     """Run all jobs, print a summary and return the exit code."""
     started_s = time.monotonic()
-    processes = deque(job for job in jobs if not job.only_computes)
-    compute = deque(job for job in jobs if job.only_computes)
+    waiting, compute, virtual = (
+        deque(job for job in jobs if job.niceness == niceness) for niceness in (0, 5, 10)
+    )
     workers = (
-        Worker("1", options, processes, compute),
-        Worker("2", options, processes, compute),
-        Worker("3", options, compute, processes),
-        Worker("4", options, compute),
+        Worker("1", options, waiting, compute, virtual),
+        Worker("2", options, waiting, compute, virtual),
+        Worker("3", options, compute, waiting, virtual),
+        Worker("4", options, virtual, compute),
     )
     for worker in workers:
         worker.start()
@@ -194,14 +202,13 @@ def run_jobs(jobs: Sequence[Job], options: Sequence[str]) -> int:
     used = os.times()
     cpu_s = used.children_user + used.children_system
     print("", *failures, sep="\n")
-    print(
-        f"{time.monotonic() - started_s:.0f} s ({cpu_s:.0f} s of CPU), {counts['skipped']} skipped"
-    )
+    elapsed_s = time.monotonic() - started_s
+    print(f"{elapsed_s:.0f} s ({cpu_s:.0f} s of CPU), {counts['skipped']} skipped")
     print(f"{counts['passed']} passed, {len(failures)} failed")
     return 0 if counts["passed"] and not failures else 1
 
 
-def main() -> int:
+def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, allow_abbrev=False)
     parser.add_argument("--tier", action="append", choices=TIERS, help="default: unit")
     known, arguments = parser.parse_known_args()
@@ -210,7 +217,7 @@ def main() -> int:
     if tiers == ["unit"]:
         os.environ.setdefault("PYTHONHASHSEED", "0")
     if not arguments:
-        return run_jobs(plan(tiers), options)
+        sys.exit(run_jobs(plan(tiers), options))
     os.chdir(ROOT)
     if any(Path(argument.partition("::")[0]).exists() for argument in arguments):
         options = []  # Tests that are named by path run whatever their tier is.
@@ -218,4 +225,4 @@ def main() -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    main()

@@ -13,7 +13,7 @@ import httpx
 import pytest
 
 from tests.support.name_server import NameServer, name_server
-from tests.support.numbered_nodes import NumberedNodes
+from tests.support.nodes import PodCluster
 from tests.support.plain_http import NO_TLS
 from tests.support.wait import eventually
 
@@ -41,12 +41,12 @@ def launcher(directory: Path, server: str) -> Sequence[str]:
     return "unshare", "--mount", "sh", "-ec", " && ".join([*mounts, 'exec "$@"']), "sh"
 
 
-class NamedNodes(NumberedNodes):
+class NamedNodes(PodCluster):
     """They know each other by name alone; ``at`` is the number of the address they live at."""
 
     def __init__(self, directory: Path) -> None:
         super().__init__(directory, founders=3)
-        self._launcher = launcher(directory, self.host(99))
+        self.wrapper = launcher(directory, self.host(99))
 
     def name(self, number: int) -> str:
         return f"kv-{number}.{DOMAIN}"
@@ -101,13 +101,13 @@ def test_names_may_come_late_and_move(nodes: NamedNodes, server: NameServer) -> 
         nodes.start_at(number, number)
     for number in range(3):
         look_for(server, nodes.name(number), times=20)
-        assert nodes.is_running(number)
+        assert nodes[number].is_running
     for number in range(3):
         server.names[nodes.name(number)] = nodes.host(number)
     nodes.await_ready(range(3), within_s=20)
     eventually("node 2 takes part", lambda: is_active(nodes, 2, among=range(3)))
 
-    nodes.stop(2, signal.SIGKILL)
+    nodes[2].stop(signal.SIGKILL)
     del server.names[nodes.name(2)]
     eventually("node 2 is missed", lambda: not is_active(nodes, 2))
     look_for(server, nodes.name(2), times=10)

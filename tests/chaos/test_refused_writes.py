@@ -10,7 +10,6 @@ import shutil
 import signal
 import tempfile
 from collections.abc import Collection, Iterator
-from functools import partial
 from itertools import count
 from pathlib import Path
 
@@ -21,7 +20,7 @@ from kvorum.storage.files.file_system import OsFileSystem
 from kvorum.storage.inspection import FoundRecord, read_log
 from tests.chaos.commands import DIRECTORY_PREFIX
 from tests.chaos.volume import BLOCK_BYTES, Volume, why_no_volume
-from tests.support.numbered_nodes import NumberedNodes, numbered_nodes
+from tests.support.nodes import PodCluster
 from tests.support.wait import eventually
 
 SEGMENT_BYTES = 4 << 20
@@ -84,7 +83,7 @@ class Cluster:
     """Some of its nodes have their data on the volume."""
 
     def __init__(
-        self, nodes: NumberedNodes, volume: Volume, there: Collection[int], client: httpx.Client
+        self, nodes: PodCluster, volume: Volume, there: Collection[int], client: httpx.Client
     ) -> None:
         self.nodes = nodes
         self.there = there
@@ -98,14 +97,6 @@ class Cluster:
         for number in numbers:
             place = {"DATA_DIR": str(self.data(number))} if number in self.there else {}
             self.nodes.start(number, WAL_SEGMENT_BYTES=str(SEGMENT_BYTES), **place)
-
-    def await_ready(self, numbers: Collection[int]) -> None:
-        for number in numbers:
-            eventually(f"node {number} is ready", partial(self._is_ready, number))
-
-    def _is_ready(self, number: int) -> bool:
-        assert self.nodes.is_running(number), f"node {number} has ended"
-        return self.nodes.is_ready(number)
 
     def put(self, key: str, value: str) -> bool:
         """Whether it was acknowledged."""
@@ -125,11 +116,11 @@ class Cluster:
 
         def ended() -> bool:
             self.put(f"large-{next(numbers)}", "x" * 100_000)
-            return not any(map(self.nodes.is_running, self.there))
+            return not any(self.nodes[number].is_running for number in self.there)
 
         eventually("the nodes on the volume end", ended)
         for number in self.there:
-            assert "No space left on device" in self.nodes.log(number)
+            assert "No space left on device" in self.nodes[number].full_log
 
 
 @pytest.mark.parametrize(("founders", "there"), [(1, (0,)), (3, (0, 1))])
@@ -138,12 +129,12 @@ def test_acknowledged_writes_survive(
 ) -> None:
     everybody = range(founders)
     with (
-        numbered_nodes(tmp_path, founders, started=False) as nodes,
+        PodCluster(tmp_path, founders) as nodes,
         httpx.Client(timeout=10) as client,
     ):
         cluster = Cluster(nodes, volume, there, client)
         cluster.start(everybody)
-        cluster.await_ready(everybody)
+        nodes.await_ready(everybody)
         logs = [next(cluster.data(number).glob("wal/*.wal")) for number in there]
         volume.run_out(logs, begin_bytes=BEGIN_BYTES)
         cluster.write_until_refused()
@@ -152,15 +143,15 @@ def test_acknowledged_writes_survive(
 
         volume.make_room()
         cluster.start(there)
-        cluster.await_ready(there)
+        nodes.await_ready(there)
         keys = [f"small-{number}" for number in range(20)]
         assert all(cluster.put(key, key) for key in keys)
 
         for number in everybody:
-            nodes.stop(number, signal.SIGKILL)
+            nodes[number].stop(signal.SIGKILL)
         volume.restart()
         cluster.start(there)
-        cluster.await_ready(there)
+        nodes.await_ready(there)
         assert [cluster.get(key) for key in keys] == keys
         cluster.start(set(everybody) - set(there))
-        cluster.await_ready(everybody)
+        nodes.await_ready(everybody)

@@ -4,14 +4,14 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.support.five_nodes import NODES, FiveNodes
+from tests.e2e.shipped_cluster import NODES, ShippedCluster
 from tests.support.ports import shipped_ports
 
 
 @pytest.fixture(scope="module")
-def processes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[FiveNodes]:
+def processes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ShippedCluster]:
     with shipped_ports():
-        nodes = FiveNodes(tmp_path_factory.mktemp("five"))
+        nodes = ShippedCluster(tmp_path_factory.mktemp("five"))
         try:
             yield nodes
         finally:
@@ -19,11 +19,11 @@ def processes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[FiveNodes]:
 
 
 @pytest.fixture
-def cluster(processes: FiveNodes) -> Iterator[FiveNodes]:
+def cluster(processes: ShippedCluster) -> Iterator[ShippedCluster]:
     """All of them run and agree on a leader, whatever the test before did to them."""
     try:
         processes.heal()
         yield processes
     finally:
         for node in NODES:
-            print(f"--- Node-{node} ---\n{processes.log(node)[-4000:]}")
+            print(f"--- Node-{node} ---\n{processes[node].full_log[-4000:]}")

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 import httpx
 import pytest
 
-from tests.support.five_nodes import NODES, FiveNodes
+from tests.e2e.shipped_cluster import NODES, ShippedCluster
 from tests.support.wait import eventually
 
 
@@ -22,7 +22,7 @@ def configuration() -> dict[str, object]:
     return entries
 
 
-def put_until_acknowledged(cluster: FiveNodes, key: str, value: object) -> None:
+def put_until_acknowledged(cluster: ShippedCluster, key: str, value: object) -> None:
     """Write through random nodes under one request id until one says that it is applied.
 
     Only the answers that promise "not applied" or "unknown" may be repeated.
@@ -40,7 +40,7 @@ def put_until_acknowledged(cluster: FiveNodes, key: str, value: object) -> None:
     eventually(f"{key} is acknowledged", acknowledged)
 
 
-def assert_all_present(cluster: FiveNodes, entries: Mapping[str, object]) -> None:
+def assert_all_present(cluster: ShippedCluster, entries: Mapping[str, object]) -> None:
     """On every running node."""
     for node in cluster.running:
         found = cluster.values(node)
@@ -48,7 +48,7 @@ def assert_all_present(cluster: FiveNodes, entries: Mapping[str, object]) -> Non
 
 
 @pytest.mark.timeout(400)  # a thousand requests, while nodes start
-def test_nothing_acknowledged_is_lost_while_leaders_are_killed(cluster: FiveNodes) -> None:
+def test_nothing_acknowledged_is_lost_while_leaders_are_killed(cluster: ShippedCluster) -> None:
     entries = configuration()
     kills = {len(entries) * n // 4 for n in (1, 2, 3)}
     put_until_acknowledged(cluster, "before", "python")
@@ -70,7 +70,7 @@ def test_nothing_acknowledged_is_lost_while_leaders_are_killed(cluster: FiveNode
     assert last["modRevision"] == before["modRevision"] + len(entries)
 
 
-def test_two_dead_of_five_is_fine_three_is_a_clear_refusal(cluster: FiveNodes) -> None:
+def test_two_dead_of_five_is_fine_three_is_a_clear_refusal(cluster: ShippedCluster) -> None:
     entries = {f"quorum/{n}": n for n in range(20)}
     leader = cluster.leader()
     followers = [node for node in NODES if node != leader]
@@ -106,7 +106,7 @@ def test_two_dead_of_five_is_fine_three_is_a_clear_refusal(cluster: FiveNodes) -
     assert cluster.get(left[0], "refused").status_code == 404, "a 503 was certainly not applied"
 
 
-def test_all_killed_at_once_and_restarted(cluster: FiveNodes) -> None:
+def test_all_killed_at_once_and_restarted(cluster: ShippedCluster) -> None:
     entries = {f"all/{n}": {"n": n, "text": "ю" * n} for n in range(50)}
     for key, value in entries.items():
         put_until_acknowledged(cluster, key, value)
@@ -119,7 +119,7 @@ def test_all_killed_at_once_and_restarted(cluster: FiveNodes) -> None:
         assert cluster.term(node) >= terms[node], "terms never go back"
 
 
-def test_one_request_id_applies_once_across_a_leader_change(cluster: FiveNodes) -> None:
+def test_one_request_id_applies_once_across_a_leader_change(cluster: ShippedCluster) -> None:
     first = cluster.put(cluster.leader(), "counter", 1, request_id="once")
     assert first is not None
     other = cluster.put(cluster.leader(), "counter", 2)
@@ -138,7 +138,7 @@ def test_one_request_id_applies_once_across_a_leader_change(cluster: FiveNodes) 
         assert command["info"]["success"]
 
 
-def test_outcomes_survive_a_restart_of_all(cluster: FiveNodes) -> None:
+def test_outcomes_survive_a_restart_of_all(cluster: ShippedCluster) -> None:
     first = cluster.put(1, "kept", "a", request_id="before-restart")
     assert first is not None
     cluster.kill(NODES)
@@ -150,14 +150,14 @@ def test_outcomes_survive_a_restart_of_all(cluster: FiveNodes) -> None:
     assert cluster.get(2, "kept").json()["value"] == "a"
 
 
-def test_a_stale_follower_rejoins_without_deposing_the_leader(cluster: FiveNodes) -> None:
+def test_a_stale_follower_rejoins_without_deposing_the_leader(cluster: ShippedCluster) -> None:
     leader = cluster.leader()
     paused = next(node for node in NODES if node != leader)
     elections = cluster.real_elections(paused)
-    cluster.signal(paused, signal.SIGSTOP)
+    cluster[paused].process.send_signal(signal.SIGSTOP)
     for n in range(100):
         put_through(cluster, leader, f"missed/{n}", n)
-    cluster.signal(paused, signal.SIGCONT)
+    cluster[paused].process.send_signal(signal.SIGCONT)
     eventually(
         "the follower has caught up",
         lambda: cluster.get(paused, "missed/99", consistency="stale").status_code == 200,
@@ -166,21 +166,21 @@ def test_a_stale_follower_rejoins_without_deposing_the_leader(cluster: FiveNodes
     assert cluster.real_elections(paused) == elections
 
 
-def put_through(cluster: FiveNodes, node: int, key: str, value: object) -> None:
+def put_through(cluster: ShippedCluster, node: int, key: str, value: object) -> None:
     answer = cluster.put(node, key, value)
     assert answer is not None
     assert answer.status_code == 200, answer.text
 
 
-def test_a_paused_leader_does_not_serve_old_values(cluster: FiveNodes) -> None:
+def test_a_paused_leader_does_not_serve_old_values(cluster: ShippedCluster) -> None:
     """SIGSTOP beyond the election timeout: the classic stale read after a process pause."""
     old_leader = cluster.leader()
     put_through(cluster, old_leader, "pause", "old")
-    cluster.signal(old_leader, signal.SIGSTOP)
+    cluster[old_leader].process.send_signal(signal.SIGSTOP)
     others = [node for node in NODES if node != old_leader]
     cluster.leader(others)
     put_through(cluster, others[0], "pause", "new")
-    cluster.signal(old_leader, signal.SIGCONT)
+    cluster[old_leader].process.send_signal(signal.SIGCONT)
 
     def answered() -> httpx.Response | None:
         answer = cluster.get(old_leader, "pause")
@@ -189,12 +189,12 @@ def test_a_paused_leader_does_not_serve_old_values(cluster: FiveNodes) -> None:
     assert eventually("the paused node answers", answered).json()["value"] == "new"
 
 
-def test_sigterm_stops_a_node_without_a_traceback(cluster: FiveNodes) -> None:
+def test_sigterm_stops_a_node_without_a_traceback(cluster: ShippedCluster) -> None:
     leader = cluster.leader()
     for node in (leader, next(node for node in NODES if node != leader)):
-        before = len(cluster.log(node))
-        assert cluster.terminate(node) == 0
-        said = cluster.log(node)[before:]
+        before = len(cluster[node].full_log)
+        assert cluster[node].stop() == 0
+        said = cluster[node].full_log[before:]
         assert '"message":"stopped"' in said
         assert "Traceback" not in said
         assert '"level":"error"' not in said

@@ -15,8 +15,8 @@ from kvorum.client import Client
 from kvorum.etcd.remote.calls import Calls
 from kvorum.etcd.remote.model import Entry, Forgotten, LeaseEnded, Mark, RefusedWrite
 from kvorum.etcd.remote.store import EtcdStore
-from tests.integration.app.one_node import OneNode
 from tests.support.command_line import CommandLine, ended
+from tests.support.nodes import NodeProcess
 from tests.support.plain_http import NO_TLS
 from tests.support.wait import eventually
 
@@ -69,7 +69,7 @@ def _base64(raw: bytes) -> str:
 def node(directory: Path) -> Iterator[str]:
     """The REST address of a cluster of its own."""
     directory.mkdir()
-    ours = OneNode(directory)
+    ours = NodeProcess(directory)
     try:
         ours.start()
         yield f"http://{ours.environ['REST_ADDRESS']}"

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import httpx
 
-from tests.integration.app.one_node import OneNode
+from tests.support.nodes import NodeProcess
 from tests.support.plain_http import NO_TLS
 from tests.support.ports import free_port
 from tests.support.wait import eventually
@@ -48,7 +48,7 @@ def _is_healthy(address: str) -> bool:
 @contextmanager
 def kvorum(directory: Path) -> Iterator[str]:
     """The address of its clients."""
-    node = OneNode(directory)
+    node = NodeProcess(directory)
     address = f"localhost:{free_port()}"
     try:
         node.start(ETCD_ADDRESS=address)

@@ -5,8 +5,8 @@ from base64 import b64decode, b64encode
 from pathlib import Path
 
 from tests.etcd import moves, servers
-from tests.integration.app.one_node import OneNode
 from tests.support.command_line import CommandLine, ended
+from tests.support.nodes import NodeProcess
 from tests.support.ports import free_port
 from tests.support.wait import eventually
 
@@ -19,7 +19,7 @@ def test_keys_move_there_and_back(tmp_path: Path) -> None:
 
 def test_it_goes_on_when_etcd_is_there_again(tmp_path: Path) -> None:
     address = f"localhost:{free_port()}"
-    etcd, old = moves.EtcdKeys(address), OneNode(tmp_path)
+    etcd, old = moves.EtcdKeys(address), NodeProcess(tmp_path)
     with moves.node(tmp_path / "moved") as endpoint:
         run = CommandLine(endpoint)
         endpoints = f"localhost:{free_port()},http://{address}"
@@ -70,7 +70,7 @@ def _text(raw: bytes) -> str:
 def test_keys_that_are_not_utf8_are_left_out(tmp_path: Path) -> None:
     """Neither taken for those whose names show them, nor deleted at the target."""
     address = f"localhost:{free_port()}"
-    old, source = OneNode(tmp_path), moves.EtcdKeys(address)
+    old, source = NodeProcess(tmp_path), moves.EtcdKeys(address)
     (tmp_path / "new").mkdir()
     with servers.kvorum(tmp_path / "new") as new_address:
         target = moves.EtcdKeys(new_address)

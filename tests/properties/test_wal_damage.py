@@ -7,6 +7,7 @@ bit anywhere in any segment. Neither may ever give other data, or another error.
 from collections.abc import Iterator
 from pathlib import Path
 
+import pytest
 from hypothesis import HealthCheck, assume, given, settings
 
 from kvorum.errors import CorruptLog
@@ -30,6 +31,8 @@ from tests.unit.storage.logs import (
     said,
     segments,
 )
+
+pytestmark = pytest.mark.system
 
 every_byte = settings(
     max_examples=6,

@@ -2,10 +2,10 @@
 
 from typing import Any
 
-from tests.integration.app.one_node import OneNode
+from tests.support.nodes import NodeProcess
 
 
-def answers(node: OneNode) -> dict[str, Any]:
+def answers(node: NodeProcess) -> dict[str, Any]:
     """By topic, as ``expected.json.xz`` has it."""
     return {
         "command": ask(node, "/command/release-1"),
@@ -17,13 +17,13 @@ def answers(node: OneNode) -> dict[str, Any]:
     }
 
 
-def ask(node: OneNode, path: str) -> Any:
+def ask(node: NodeProcess, path: str) -> Any:
     answer = node.request("GET", path)
     assert answer.status_code == 200, answer.text
     return answer.json()
 
 
-def all_keys(node: OneNode) -> dict[str, Any]:
+def all_keys(node: NodeProcess) -> dict[str, Any]:
     """Key → item."""
     page = ask(node, "/keys?limit=100")
     items = page["items"]
@@ -33,7 +33,7 @@ def all_keys(node: OneNode) -> dict[str, Any]:
     return {item["key"]: item for item in items}
 
 
-def level(node: OneNode) -> int:
+def level(node: NodeProcess) -> int:
     """The format level in force."""
     found: int = ask(node, "/cluster/info")["store"]["formatLevel"]
     return found

@@ -16,7 +16,7 @@ from kvorum.client import Client
 from kvorum.client.errors import NotSignedIn
 from tests.released.kept import Released
 from tests.support.certificates import Authority
-from tests.support.numbered_nodes import NumberedNodes, numbered_nodes
+from tests.support.nodes import PodCluster
 from tests.support.wait import eventually
 
 NODES = range(3)
@@ -58,17 +58,17 @@ class Writer:
             raise self._failure
 
 
-def restart(nodes: NumberedNodes, settings: Mapping[str, str]) -> None:
+def restart(nodes: PodCluster, settings: Mapping[str, str]) -> None:
     """One after the other."""
     for number in NODES:
-        assert nodes.stop(number) == 0
+        assert nodes[number].stop() == 0
         nodes.start(number, **settings)
         nodes.await_ready([number])
 
 
 @pytest.fixture
-def nodes(tmp_path: Path, first_release: Released) -> Iterator[NumberedNodes]:
-    with numbered_nodes(tmp_path, len(NODES), started=False) as found:
+def nodes(tmp_path: Path, first_release: Released) -> Iterator[PodCluster]:
+    with PodCluster(tmp_path, len(NODES)) as found:
         for number in NODES:
             found.start(number, PYTHONPATH=str(first_release.path))
         found.await_ready(NODES)
@@ -76,7 +76,7 @@ def nodes(tmp_path: Path, first_release: Released) -> Iterator[NumberedNodes]:
 
 
 @pytest.mark.long
-def test_nobody_notices(nodes: NumberedNodes, tmp_path: Path) -> None:
+def test_nobody_notices(nodes: PodCluster, tmp_path: Path) -> None:
     authority = Authority(tmp_path)
     pair = authority.node(hosts=[nodes.host(number) for number in NODES])
     files = {
@@ -109,7 +109,7 @@ def test_nobody_notices(nodes: NumberedNodes, tmp_path: Path) -> None:
     assert httpx.get(f"{plain_url}/readyz").status_code == 200
 
 
-def _come_and_go_by_users(nodes: NumberedNodes, authority: Authority) -> None:
+def _come_and_go_by_users(nodes: PodCluster, authority: Authority) -> None:
     """Whoever signs in is served all the time; others until users count."""
     endpoints, password = nodes.endpoints(NODES), "correct horse battery"
     with Client(endpoints, ca_file=authority.ca) as anybody:
@@ -132,20 +132,20 @@ def _come_and_go_by_users(nodes: NumberedNodes, authority: Authority) -> None:
             eventually("root goes on", lambda: root.written > written + 10)
 
 
-def _refuse_strangers(nodes: NumberedNodes, authority: Authority, files: dict[str, str]) -> None:
+def _refuse_strangers(nodes: PodCluster, authority: Authority, files: dict[str, str]) -> None:
     """Another certificate of the same authority is not enough to be a member."""
     other = authority.node("other", hosts=["elsewhere.example"])
     paths = {
         "PEER_TLS_CERT_FILE": str(other.certificate),
         "PEER_TLS_KEY_FILE": str(other.key),
     }
-    nodes.stop(2)
+    nodes[2].stop()
     nodes.start(2, **(files | paths))
     eventually(
         "the others refuse it",
-        lambda: "the certificate is for elsewhere.example" in nodes.log(0) + nodes.log(1),
+        lambda: "the certificate is for elsewhere.example" in nodes[0].full_log + nodes[1].full_log,
     )
-    assert not nodes.is_ready(2)
-    assert nodes.stop(2) == 0
+    assert not nodes[2].is_ready()
+    assert nodes[2].stop() == 0
     nodes.start(2, **files)
     nodes.await_ready([2])

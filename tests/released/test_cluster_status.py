@@ -6,13 +6,12 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from tests.integration.app.one_node import OneNode
-from tests.integration.client.three_nodes import ThreeNodes
 from tests.released.kept import Released
+from tests.support.nodes import LocalCluster, NodeProcess
 from tests.support.wait import eventually
 
 
-def told_by_command(node: OneNode) -> dict[str, str]:
+def told_by_command(node: NodeProcess) -> dict[str, str]:
     """The state of each member, by today's `kvorum status` through this node alone."""
     endpoint = f"http://{node.environ['REST_ADDRESS']}"
     words = ("-m", "kvorum.cli.main", "status", "-o", "json", "--endpoint", endpoint)
@@ -21,12 +20,12 @@ def told_by_command(node: OneNode) -> dict[str, str]:
 
 
 def test_members_of_the_released_program_are_named(first_release: Released, tmp_path: Path) -> None:
-    cluster = ThreeNodes(tmp_path)
+    cluster = LocalCluster(tmp_path)
     today, *others = cluster.nodes
     for node in others:
         node.environ["PYTHONPATH"] = str(first_release.path)
     try:
-        cluster.heal()
+        cluster.start_all()
 
         def seen() -> dict[str, Any] | None:
             told: dict[str, Any] = today.request("GET", "/cluster/status").json()

@@ -16,11 +16,10 @@ from kvorum.mvcc.format_level import FIRST_LEVEL, NEWEST_LEVEL
 from kvorum.mvcc.key_range import prefix_range
 from kvorum.mvcc.user_changes import Access, Mode, Permission
 from kvorum.storage.files.file_system import OsFileSystem
-from tests.integration.app.one_node import OneNode
-from tests.integration.client.three_nodes import Nodes
 from tests.released.answers import all_keys, ask, level
 from tests.released.kept import HERE, V_0_3, decompress, read, unpack
 from tests.released.users_in_log import TOKEN_ID
+from tests.support.nodes import LocalCluster, NodeProcess
 from tests.support.ports import shipped_ports
 from tests.support.wait import eventually
 
@@ -68,28 +67,28 @@ def kvorum(*words: str, endpoint: str = "") -> str:
 
 
 @pytest.fixture(scope="module")
-def nodes(kept: Kept, tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[OneNode]]:
+def nodes(kept: Kept, tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[NodeProcess]]:
     """The members over their data directories of then, at their addresses of then."""
     place = tmp_path_factory.mktemp("kept")
     unpack(kept.directory / "data.tar.xz", place)
     members = kept.expected["members"]["members"]
     first = [member["address"] for member in members if member["id"] == member["address"]]
-    cluster = Nodes(place, len(members))
+    cluster = LocalCluster(place, len(members))
     for node, member in zip(cluster.nodes, members, strict=True):
         node.environ["SELF_ADDRESS"] = member["address"]
         node.environ["OTHER_NODES"] = ",".join(each for each in first if each != member["address"])
         node.environ["DATA_DIR"] = str(place / "data" / member["name"])
     with shipped_ports():
         try:
-            cluster.heal()
+            cluster.start_all()
             yield cluster.nodes
         finally:
             cluster.close()
 
 
 @pytest.fixture(scope="module")
-def node(nodes: list[OneNode], request: pytest.FixtureRequest) -> OneNode:
-    one: OneNode = nodes[request.param]
+def node(nodes: list[NodeProcess], request: pytest.FixtureRequest) -> NodeProcess:
+    one: NodeProcess = nodes[request.param]
     return one
 
 
@@ -97,14 +96,16 @@ def without(answer: dict[str, Any], *names: str) -> dict[str, Any]:
     return {name: value for name, value in answer.items() if name not in names}
 
 
-def test_every_key_is_there_with_its_revisions_version_and_lease(kept: Kept, node: OneNode) -> None:
+def test_every_key_is_there_with_its_revisions_version_and_lease(
+    kept: Kept, node: NodeProcess
+) -> None:
     found = all_keys(node)
     for key, item in kept.keys.items():
         assert found[key] | item == found[key], key  # newer programs may tell more
     assert found.keys() == kept.keys.keys()
 
 
-def test_every_member_has_its_id_name_and_role(kept: Kept, node: OneNode) -> None:
+def test_every_member_has_its_id_name_and_role(kept: Kept, node: NodeProcess) -> None:
     then, now = kept.expected["members"], ask(node, "/cluster/members")
     assert (now["clusterId"], now["isJoint"]) == (then["clusterId"], False)
     lasting = ("id", "name", "address", "role")
@@ -115,7 +116,7 @@ def test_every_member_has_its_id_name_and_role(kept: Kept, node: OneNode) -> Non
     assert described[0] == described[1]
 
 
-def test_every_lease_goes_on_where_the_log_had_it(kept: Kept, node: OneNode) -> None:
+def test_every_lease_goes_on_where_the_log_had_it(kept: Kept, node: NodeProcess) -> None:
     """Time stands still while nobody leads: a lease of a day lasts, however old this is."""
     then = {lease["id"]: lease for lease in kept.expected["leases"]["leases"]}
     now = {lease["id"]: lease for lease in ask(node, "/leases")["leases"]}
@@ -127,13 +128,13 @@ def test_every_lease_goes_on_where_the_log_had_it(kept: Kept, node: OneNode) -> 
         assert shown == [key for key, item in kept.keys.items() if item.get("lease") == name]
 
 
-def test_the_lock_has_its_holder(kept: Kept, node: OneNode) -> None:
+def test_the_lock_has_its_holder(kept: Kept, node: NodeProcess) -> None:
     then, now = kept.expected["locks"], ask(node, "/locks/job")
     assert now["holder"] | then["holder"] == now["holder"]
     assert now["queue"] == []
 
 
-def test_a_request_that_was_applied_is_not_applied_again(kept: Kept, node: OneNode) -> None:
+def test_a_request_that_was_applied_is_not_applied_again(kept: Kept, node: NodeProcess) -> None:
     then = kept.expected["command"]["info"]
     assert ask(node, "/command/release-1")["info"] | then == ask(node, "/command/release-1")["info"]
     again = node.request(
@@ -143,7 +144,7 @@ def test_a_request_that_was_applied_is_not_applied_again(kept: Kept, node: OneNo
     assert ask(node, "/key/idem")["value"] == kept.keys["idem"]["value"]
 
 
-def test_history_can_be_watched_from_its_first_revision(kept: Kept, node: OneNode) -> None:
+def test_history_can_be_watched_from_its_first_revision(kept: Kept, node: NodeProcess) -> None:
     """What its changes make, one after the other, is what is there."""
     last = kept.revision
     made: dict[str, Any] = {}
@@ -164,7 +165,7 @@ def test_history_can_be_watched_from_its_first_revision(kept: Kept, node: OneNod
     assert there == {key: item["modRevision"] for key, item in kept.keys.items()}
 
 
-def test_it_goes_on_with_the_next_revision(kept: Kept, node: OneNode) -> None:
+def test_it_goes_on_with_the_next_revision(kept: Kept, node: NodeProcess) -> None:
     """What it writes is gone afterwards: others share the cluster."""
     before = ask(node, "/key/idem")["revision"]
     written = node.put("today", 1)
@@ -173,7 +174,7 @@ def test_it_goes_on_with_the_next_revision(kept: Kept, node: OneNode) -> None:
     assert node.request("DELETE", "/key/today").json()["revision"] == before + 2
 
 
-def test_it_comes_to_todays_format_level(kept: Kept, node: OneNode) -> None:
+def test_it_comes_to_todays_format_level(kept: Kept, node: NodeProcess) -> None:
     """From that of then, which was no higher."""
     assert kept.expected["info"]["store"].get("formatLevel", FIRST_LEVEL) <= level(node)
     eventually("the level has risen", lambda: level(node) == NEWEST_LEVEL)
@@ -193,7 +194,7 @@ def test_the_backup_can_be_restored(kept: Kept, tmp_path: Path) -> None:
     backup = decompress(kept.directory / "backup.snapshot.xz", tmp_path)
     status = json.loads(kvorum("snapshot", "status", str(backup), "-o", "json"))
     assert status["keys"] == len(kept.keys)
-    node = OneNode(tmp_path)
+    node = NodeProcess(tmp_path)
     node.environ["DATA_DIR"] = str(tmp_path / "restored")
     kvorum(
         *("snapshot", "restore", str(backup), "--data-dir", node.environ["DATA_DIR"]),
@@ -228,7 +229,7 @@ def test_users_roles_and_tokens_are_in_the_backup(tmp_path: Path) -> None:
 def test_the_export_can_be_imported(kept: Kept, tmp_path: Path) -> None:
     """It has all keys but those on leases."""
     exported = decompress(kept.directory / "export.jsonl.xz", tmp_path)
-    node = OneNode(tmp_path)
+    node = NodeProcess(tmp_path)
     try:
         node.start()
         kvorum("import", str(exported), endpoint=f"http://{node.environ['REST_ADDRESS']}")

@@ -12,22 +12,22 @@ from pathlib import Path
 
 import pytest
 
-from tests.integration.app.one_node import OneNode
 from tests.released.kept import COMMITS, V_0_1, V_0_3, Released
+from tests.support.nodes import NodeProcess
 from tests.support.ports import free_port
 
 
 @pytest.fixture
-def node(tmp_path: Path) -> Iterator[OneNode]:
+def node(tmp_path: Path) -> Iterator[NodeProcess]:
     """A new one for each: some forget history."""
-    one = OneNode(tmp_path)
+    one = NodeProcess(tmp_path)
     try:
         yield one
     finally:
         one.close()
 
 
-def run(program: Path, node: OneNode, directory: Path, **environ: str) -> None:
+def run(program: Path, node: NodeProcess, directory: Path, **environ: str) -> None:
     """It must end well, without a word of warning."""
     if not program.is_relative_to(V_0_1):
         node.environ["ETCD_ADDRESS"] = f"localhost:{free_port()}"
@@ -54,20 +54,22 @@ def run(program: Path, node: OneNode, directory: Path, **environ: str) -> None:
     [file for commit in COMMITS for file in sorted(commit.glob("programs/*.py"))],
     ids=lambda file: file.stem,
 )
-def test_a_program_runs_with_todays_package(program: Path, node: OneNode, tmp_path: Path) -> None:
+def test_a_program_runs_with_todays_package(
+    program: Path, node: NodeProcess, tmp_path: Path
+) -> None:
     run(program, node, tmp_path)
 
 
 @pytest.mark.parametrize("name", ["asyncio_program", "threads"])
 def test_a_program_that_was_not_upgraded_runs(
-    name: str, node: OneNode, tmp_path: Path, first_release: Released
+    name: str, node: NodeProcess, tmp_path: Path, first_release: Released
 ) -> None:
     program = V_0_1 / "programs" / f"{name}.py"
     run(program, node, tmp_path, PYTHONPATH=str(first_release.path))
 
 
 def test_a_program_with_users_that_was_not_upgraded_runs(
-    node: OneNode, tmp_path: Path, release_with_users: Released
+    node: NodeProcess, tmp_path: Path, release_with_users: Released
 ) -> None:
     program = V_0_3 / "programs" / "users.py"
     run(program, node, tmp_path, PYTHONPATH=str(release_with_users.path))

@@ -20,10 +20,10 @@ from kvorum.client import Client
 from kvorum.client.errors import PreconditionFailed
 from kvorum.client.txn import delete, key, put
 from kvorum.mvcc.format_level import NEWEST_LEVEL
-from tests.integration.app.one_node import OneNode
 from tests.released.answers import answers, level
 from tests.released.kept import compress
 from tests.released.users_in_log import FIRST, LATER, change_users
+from tests.support.nodes import NodeProcess
 from tests.support.ports import free_port
 from tests.support.wait import eventually
 
@@ -58,11 +58,11 @@ def raise_alarm(address: str) -> None:
         assert answer.json()["alarms"], answer.text
 
 
-def is_advertised(node: OneNode) -> bool:
+def is_advertised(node: NodeProcess) -> bool:
     return '"advertise"' in node.request("GET", "/cluster/log").text
 
 
-def write(node: OneNode, directory: Path) -> None:
+def write(node: NodeProcess, directory: Path) -> None:
     """The node is killed in the end."""
     data_dir = Path(node.environ["DATA_DIR"])
     node.environ["ETCD_ADDRESS"] = f"localhost:{free_port()}"
@@ -103,7 +103,7 @@ def write(node: OneNode, directory: Path) -> None:
 def main(directory: Path) -> None:
     directory.mkdir(exist_ok=True)
     with TemporaryDirectory() as place:
-        node = OneNode(Path(place))
+        node = NodeProcess(Path(place))
         node.environ["SELF_ADDRESS"] = ADDRESS
         try:
             write(node, directory)

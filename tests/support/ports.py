@@ -1,4 +1,4 @@
-"""Ports of this machine, shared out among all processes of these tests that run on it."""
+"""Allocate ports without conflicts between test processes on the same machine."""
 
 import fcntl
 import os
@@ -14,22 +14,22 @@ from typing import Final
 from tests.support.wait import eventually
 
 _FIRST, _END, _BLOCK = 10_000, 32_000, 1000
-"""Below those that the kernel gives to connections."""
+"""The range is below the kernel's ephemeral ports."""
 _WAIT_S: Final = 100.0
-"""Less than any test may take."""
+"""This is shorter than the test timeout."""
 
 
 def free_port() -> int:
-    """Nobody listens there on 127.0.0.1, and no other process of these tests is given it.
+    """Return a port that is free on 127.0.0.1 and that no other test process receives.
 
-    A former one comes again only after a thousand others.
+    A port is reused only after a thousand others.
     """
     return next(port for port in _own_ports() if _is_free(port))
 
 
 @cache
 def _own_ports() -> Iterator[int]:
-    """A block of them, for ever in turn."""
+    """Lock a block of ports and cycle through it."""
     for first in range(_FIRST, _END, _BLOCK):
         if _lock(f"{first}") is not None:
             return cycle(range(first, first + _BLOCK))
@@ -46,9 +46,9 @@ def _is_free(port: int) -> bool:
 
 @contextmanager
 def shipped_ports() -> Iterator[None]:
-    """Have 8001 to 8005 and 8081 to 8085 alone, which shipped settings and released data name.
+    """Reserve 8001 to 8005 and 8081 to 8085, which the shipped settings and released data use.
 
-    Other tests on this machine that want them wait, and fail if that takes too long.
+    Other test processes wait for them, and fail if that takes too long.
     """
     what = f"ports 8001 to 8005 are free of other runs of these tests; see {_path('shipped')}"
     descriptor = eventually(what, lambda: _lock("shipped"), within_s=_WAIT_S)

@@ -56,6 +56,7 @@ def test_the_last_line_counts_the_results(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],
+    *,
     body: str,
     summary: str,
     code: int,
@@ -64,5 +65,5 @@ def test_the_last_line_counts_the_results(
     (tmp_path / "tests" / "test_a.py").write_text(f"def test_a(): {body}")
     monkeypatch.setattr(run_tests, "ROOT", tmp_path)
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
-    assert run_jobs([Job(["tests"], [], only_computes=False)], []) == code
+    assert run_jobs([Job(["tests"], [], niceness=0)], []) == code
     assert capsys.readouterr().out.splitlines()[-1] == summary

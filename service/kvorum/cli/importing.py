@@ -399,7 +399,6 @@ class Importer:
         return []
 
 
-
 OPERATIONS_MAX = 512
 PARALLEL_MAX = 64
 LAST_KEYS = 100

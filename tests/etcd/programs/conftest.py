@@ -2,11 +2,12 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.etcd.programs.cluster import Cluster, running_cluster
+from tests.etcd.programs.cluster import EtcdCluster
 
 
 @pytest.fixture(scope="module")
-def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[EtcdCluster]:
     """Shared by the tests of a program, which use keys of their own and leave all nodes running."""
-    with running_cluster(tmp_path_factory.mktemp("cluster")) as cluster:
+    with EtcdCluster(tmp_path_factory.mktemp("cluster")) as cluster:
+        cluster.start_founders()
         yield cluster

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.etcd.programs.cluster import Cluster
+from tests.etcd.programs.cluster import EtcdCluster
 from tests.etcd.programs.environments import go_program, node_modules_with, python_with
 from tools.ensure_programs import ROOT
 
@@ -21,12 +21,12 @@ PYTHON = {
 
 
 def run(
-    cluster: Cluster, command: Sequence[str | Path], environ: dict[str, str], **others: Action
+    cluster: EtcdCluster, command: Sequence[str | Path], environ: dict[str, str], **others: Action
 ) -> None:
     """Its first node ends and starts when it asks for that; ``others`` do more."""
-    actions: dict[str, Action] = {"kill": cluster.kill, "start": cluster.start, **others}
+    actions: dict[str, Action] = {"kill": cluster.kill, "start": cluster.resume, **others}
     process = subprocess.Popen(
-        [*command, *cluster.endpoints],
+        [*command, *cluster.etcd_addresses],
         env={**os.environ, **environ},
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
@@ -47,54 +47,54 @@ def run(
 
 
 @pytest.fixture(autouse=True)
-def _empty(cluster: Cluster) -> None:
+def _empty(cluster: EtcdCluster) -> None:
     cluster.clear()
 
 
 @pytest.mark.parametrize("program", PYTHON)
-def test_python(cluster: Cluster, program: str) -> None:
+def test_python(cluster: EtcdCluster, program: str) -> None:
     run_python(cluster, program, {})
 
 
 @pytest.mark.parametrize("program", PYTHON)
-def test_python_with_a_password(cluster: Cluster, program: str) -> None:
+def test_python_with_a_password(cluster: EtcdCluster, program: str) -> None:
     with cluster.closed() as user:
         run_python(cluster, program, user)
 
 
-def run_python(cluster: Cluster, program: str, environ: Mapping[str, str]) -> None:
+def run_python(cluster: EtcdCluster, program: str, environ: Mapping[str, str]) -> None:
     python = python_with(*PYTHON[program])
     run(cluster, [python, CLIENTS / program], {"PYTHONPATH": str(ROOT), **environ})
 
 
-def test_node(cluster: Cluster) -> None:
+def test_node(cluster: EtcdCluster) -> None:
     run_node(cluster, {})
 
 
-def test_node_with_a_password(cluster: Cluster) -> None:
+def test_node_with_a_password(cluster: EtcdCluster) -> None:
     with cluster.closed() as user:
         run_node(cluster, user)
 
 
-def run_node(cluster: Cluster, environ: Mapping[str, str]) -> None:
+def run_node(cluster: EtcdCluster, environ: Mapping[str, str]) -> None:
     modules = node_modules_with("etcd3@1.1.2")
     run(cluster, ["node", CLIENTS / "with_etcd3.cjs"], {"NODE_PATH": str(modules), **environ})
 
 
-def test_go(cluster: Cluster) -> None:
+def test_go(cluster: EtcdCluster) -> None:
     run_go(cluster, {})
 
 
-def test_go_with_a_password(cluster: Cluster) -> None:
+def test_go_with_a_password(cluster: EtcdCluster) -> None:
     """It signs in again when its login has ended."""
 
     def start(number: int) -> None:
-        cluster.start(number)
+        cluster.resume(number)
         cluster.end_logins()
 
     with cluster.closed() as user:
         run_go(cluster, user, start=start)
 
 
-def run_go(cluster: Cluster, environ: Mapping[str, str], **actions: Action) -> None:
+def run_go(cluster: EtcdCluster, environ: Mapping[str, str], **actions: Action) -> None:
     run(cluster, [go_program(CLIENTS / "with_clientv3.go")], dict(environ), **actions)

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from bench.programs import etcd_program
-from tests.etcd.programs.cluster import NODES, Cluster
+from tests.etcd.programs.cluster import NODES, EtcdCluster
 from tests.support.wait import eventually
 
 
@@ -44,8 +44,8 @@ class Etcdctl:
 
 
 @pytest.fixture
-def etcdctl(cluster: Cluster, tmp_path: Path) -> Iterator[Etcdctl]:
-    program = Etcdctl(",".join(cluster.endpoints), tmp_path)
+def etcdctl(cluster: EtcdCluster, tmp_path: Path) -> Iterator[Etcdctl]:
+    program = Etcdctl(",".join(cluster.etcd_addresses), tmp_path)
     try:
         yield program
     finally:
@@ -62,7 +62,7 @@ def test_all_members_are_healthy(etcdctl: Etcdctl) -> None:
 
 
 def test_a_watch_misses_nothing_while_each_node_restarts(
-    cluster: Cluster, etcdctl: Etcdctl
+    cluster: EtcdCluster, etcdctl: Etcdctl
 ) -> None:
     first = json.loads(etcdctl("put", "k/", "first", "-w=json")[0])["header"]["revision"]
     _, printed = etcdctl.start("watch", "--prefix", "k/", f"--rev={first}")
@@ -76,7 +76,7 @@ def test_a_watch_misses_nothing_while_each_node_restarts(
         put(f"before {number}")
         cluster.kill(number)
         put(f"without {number}")
-        cluster.start(number)
+        cluster.resume(number)
         put(f"after {number}")
     eventually("all is told", lambda: len(printed()) >= len(expected))
     assert printed() == expected
@@ -91,7 +91,7 @@ def test_a_watch_misses_nothing_while_each_node_restarts(
     ],
 )
 def test_one_holds_it_at_a_time(
-    cluster: Cluster, etcdctl: Etcdctl, words: tuple[str, ...], how: signal.Signals
+    cluster: EtcdCluster, etcdctl: Etcdctl, words: tuple[str, ...], how: signal.Signals
 ) -> None:
     """Who is killed lets go when the lease ends."""
     name = next(word for word in words[1:] if not word.startswith("-"))
@@ -110,7 +110,7 @@ def _keys(etcdctl: Etcdctl, prefix: str) -> list[str]:
     return [line for line in etcdctl("get", "--prefix", "--keys-only", prefix) if line]
 
 
-def test_a_lease_lasts_as_long_as_it_is_renewed(cluster: Cluster, etcdctl: Etcdctl) -> None:
+def test_a_lease_lasts_as_long_as_it_is_renewed(cluster: EtcdCluster, etcdctl: Etcdctl) -> None:
     lease = etcdctl("lease", "grant", "4")[0].split()[1]
     etcdctl("put", "a", "1", f"--lease={lease}")
     renewing, renewed = etcdctl.start("lease", "keep-alive", lease)
@@ -119,7 +119,7 @@ def test_a_lease_lasts_as_long_as_it_is_renewed(cluster: Cluster, etcdctl: Etcdc
     cluster.kill(leader)
     before = len(renewed())
     eventually("it is renewed for longer than it lasts", lambda: len(renewed()) > before + 4)
-    cluster.start(leader)
+    cluster.resume(leader)
     assert etcdctl("get", "a") == ["a", "1"]
     renewing.kill()
     eventually("its key is gone", lambda: etcdctl("get", "a") == [])

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from tests.etcd.programs.cluster import NODES, Cluster
+from tests.etcd.programs.cluster import NODES, EtcdCluster
 from tests.etcd.programs.kubernetes import Kubernetes
 from tests.support.wait import eventually
 
@@ -18,8 +18,10 @@ COUNT = 300
 
 
 @pytest.fixture(scope="module")
-def kubernetes(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Kubernetes]:
-    running = Kubernetes(tmp_path_factory.mktemp("kubernetes"), cluster.endpoints)
+def kubernetes(
+    cluster: EtcdCluster, tmp_path_factory: pytest.TempPathFactory
+) -> Iterator[Kubernetes]:
+    running = Kubernetes(tmp_path_factory.mktemp("kubernetes"), cluster.etcd_addresses)
     try:
         created = running.api.post("/api/v1/namespaces", json={"metadata": {"name": "shop"}})
         assert created.status_code == 201, created.text
@@ -29,7 +31,7 @@ def kubernetes(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> It
 
 
 def test_it_signs_in_with_a_certificate(
-    cluster: Cluster, tmp_path_factory: pytest.TempPathFactory
+    cluster: EtcdCluster, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     """As docs/etcd.md says; it may also compact the history. Runs before the others do."""
     directory = tmp_path_factory.mktemp("closed")
@@ -45,7 +47,7 @@ def test_it_signs_in_with_a_certificate(
             cluster.administer("user/grant", {"user": "kube", "role": role})
         closed = Kubernetes(
             directory,
-            cluster.endpoints,
+            cluster.etcd_addresses,
             f"--etcd-cafile={cluster.authority.ca}",
             f"--etcd-certfile={files.certificate}",
             f"--etcd-keyfile={files.key}",
@@ -72,7 +74,7 @@ def config_map(number: int) -> dict[str, Any]:
     return {"metadata": {"name": f"c{number:03}"}, "data": {"number": str(number)}}
 
 
-def test_objects_outlast_every_node(cluster: Cluster, kubernetes: Kubernetes) -> None:
+def test_objects_outlast_every_node(cluster: EtcdCluster, kubernetes: Kubernetes) -> None:
     """A watch tells of each once and in order, and pages of a list make a whole."""
     api, told = kubernetes.api, []
     start = api.get(f"{SHOP}/configmaps").json()["metadata"]["resourceVersion"]
@@ -93,7 +95,7 @@ def test_objects_outlast_every_node(cluster: Cluster, kubernetes: Kubernetes) ->
         if made == 50:
             cluster.kill(node)
         if made == 80:
-            cluster.start(node)
+            cluster.resume(node)
         created = api.post(f"{SHOP}/configmaps", json=config_map(number))
         assert created.status_code == 201, created.text
     watching.join(60)
@@ -119,7 +121,9 @@ def test_of_two_writers_one_is_told_of_the_other(kubernetes: Kubernetes) -> None
     assert api.get(f"{path}/s").json()["data"] == first.json()["data"]
 
 
-def test_controllers_go_on_without_any_one_node(cluster: Cluster, kubernetes: Kubernetes) -> None:
+def test_controllers_go_on_without_any_one_node(
+    cluster: EtcdCluster, kubernetes: Kubernetes
+) -> None:
     """They make a deployment's pods, and at last take the whole namespace away."""
     api, labels = kubernetes.api, {"app": "web"}
     pod = {"containers": [{"name": "web", "image": "web:1"}]}
@@ -143,6 +147,6 @@ def test_controllers_go_on_without_any_one_node(cluster: Cluster, kubernetes: Ku
         merge = {"Content-Type": "application/merge-patch+json"}
         assert api.patch(f"{deployments}/web", content=patch, headers=merge).is_success
         eventually("it has grown", partial(has_pods, 5 + number))
-        cluster.start(number)
+        cluster.resume(number)
     assert api.delete(SHOP).is_success
     eventually("nothing is left", lambda: api.get(SHOP).status_code == 404, within_s=120)

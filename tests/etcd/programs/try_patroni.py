@@ -8,15 +8,15 @@ from pathlib import Path
 
 import pytest
 
-from tests.etcd.programs.cluster import NODES, Cluster
+from tests.etcd.programs.cluster import NODES, EtcdCluster
 from tests.etcd.programs.postgres import Instances
 from tests.support.wait import eventually
 
 
 @pytest.fixture
-def instances(cluster: Cluster) -> Iterator[Instances]:
+def instances(cluster: EtcdCluster) -> Iterator[Instances]:
     with tempfile.TemporaryDirectory(prefix="patroni-") as directory:
-        three = Instances(Path(directory), cluster.hosts, cluster.endpoints)
+        three = Instances(Path(directory), cluster.hosts, cluster.etcd_addresses)
         try:
             yield three
         finally:
@@ -53,7 +53,7 @@ def settled(instances: Instances) -> str:
 
 
 @pytest.mark.timeout(600)
-def test_one_leads_whoever_ends(cluster: Cluster, instances: Instances) -> None:
+def test_one_leads_whoever_ends(cluster: EtcdCluster, instances: Instances) -> None:
     for name in instances.names:
         instances.start(name)
     first = settled(instances)
@@ -82,12 +82,12 @@ def test_one_leads_whoever_ends(cluster: Cluster, instances: Instances) -> None:
         cluster.kill(leader)
         cluster.kill((leader + 1) % len(NODES))
         eventually("nobody leads without a majority", lambda: not instances.primaries())
-        cluster.start(leader, (leader + 1) % len(NODES))
+        cluster.resume(leader, (leader + 1) % len(NODES))
         assert instances.sql(settled(instances), "SELECT count(*) FROM told") == "2"
 
 
 @pytest.mark.timeout(600)
-def test_one_leads_with_a_password(cluster: Cluster, instances: Instances) -> None:
+def test_one_leads_with_a_password(cluster: EtcdCluster, instances: Instances) -> None:
     cluster.clear()
     with cluster.closed() as user:
         instances.sign_in = {"username": user["ETCD_USER"], "password": user["ETCD_PASSWORD"]}

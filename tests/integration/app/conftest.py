@@ -3,12 +3,12 @@ from pathlib import Path
 
 import pytest
 
-from tests.integration.app.one_node import OneNode
+from tests.support.nodes import NodeProcess
 
 
 @pytest.fixture
-def node(tmp_path: Path) -> Iterator[OneNode]:
-    one = OneNode(tmp_path)
+def node(tmp_path: Path) -> Iterator[NodeProcess]:
+    one = NodeProcess(tmp_path)
     try:
         yield one
     finally:

@@ -9,7 +9,7 @@ from typing import Any
 import httpx
 import pytest
 
-from tests.integration.app.one_node import OneNode
+from tests.support.nodes import NodeProcess
 from tests.support.otlp_receiver import otlp_receiver
 from tests.support.ports import free_port
 
@@ -20,8 +20,8 @@ VALUE = "a value that nobody else may see"
 
 
 @pytest.fixture
-def node(tmp_path: Path) -> Iterator[OneNode]:
-    node = OneNode(tmp_path)
+def node(tmp_path: Path) -> Iterator[NodeProcess]:
+    node = NodeProcess(tmp_path)
     try:
         yield node
     finally:
@@ -34,7 +34,7 @@ def basic(user: str, password: str) -> dict[str, str]:
 
 
 @pytest.mark.parametrize("wanted", ["false", "true"])
-def test_reads_are_told_if_they_are_to_be(node: OneNode, tmp_path: Path, wanted: str) -> None:
+def test_reads_are_told_if_they_are_to_be(node: NodeProcess, tmp_path: Path, wanted: str) -> None:
     """With the trace that they belong to; renewals of leases count as reads."""
     file, etcd = tmp_path / "audit.jsonl", f"localhost:{free_port()}"
     with otlp_receiver() as collector:
@@ -65,7 +65,7 @@ def test_reads_are_told_if_they_are_to_be(node: OneNode, tmp_path: Path, wanted:
     assert not found or TRACE in {line.get("traceId") for line in found}
 
 
-def read_in_every_way(node: OneNode, etcd: str) -> None:
+def read_in_every_way(node: NodeProcess, etcd: str) -> None:
     assert node.put("jobs%2F1", VALUE).status_code == 200
     traced = {"traceparent": f"00-{TRACE}-{'1' * 16}-01"}
     node.request("GET", "/key/jobs%2F1", headers=traced)
@@ -86,7 +86,7 @@ def read_in_every_way(node: OneNode, etcd: str) -> None:
     assert httpx.post(f"http://{etcd}/v3/kv/range", json=keys).json()["count"] == "1"
 
 
-def test_secrets_are_told_nowhere(node: OneNode, tmp_path: Path) -> None:
+def test_secrets_are_told_nowhere(node: NodeProcess, tmp_path: Path) -> None:
     """Answers, logs, traces, metrics, the disk and the list of processes have none."""
     users, audit = tmp_path / "users", tmp_path / "audit.jsonl"
     users.mkdir()
@@ -124,7 +124,7 @@ def test_secrets_are_told_nowhere(node: OneNode, tmp_path: Path) -> None:
     assert not found
 
 
-def test_lines_name_user_key_and_result(node: OneNode, tmp_path: Path) -> None:
+def test_lines_name_user_key_and_result(node: NodeProcess, tmp_path: Path) -> None:
     file = tmp_path / "audit.jsonl"
     node.start(AUDIT_LOG=str(file))
 

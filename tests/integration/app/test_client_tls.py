@@ -18,9 +18,9 @@ from kvorum.client.errors import Unavailable
 from kvorum.etcd.api import METHODS
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.transport.pb import kvorum_pb2, kvorum_pb2_grpc
-from tests.integration.app.one_node import OneNode
 from tests.support.certificates import Authority, PairFiles
 from tests.support.command_line import CommandLine
+from tests.support.nodes import NodeProcess
 from tests.support.ports import free_port
 from tests.support.wait import eventually
 
@@ -30,7 +30,7 @@ def authority(tmp_path: Path) -> Authority:
     return Authority(tmp_path)
 
 
-def start(node: OneNode, authority: Authority, **changes: str) -> str:
+def start(node: NodeProcess, authority: Authority, **changes: str) -> str:
     """Where etcd's API is."""
     pair = authority.node()
     address = f"localhost:{free_port()}"
@@ -56,7 +56,7 @@ def client_urls(address: str, authority: Authority | None) -> list[str]:
     return [url for member in answer.members for url in member.clientURLs]
 
 
-def serial_number(node: OneNode) -> str:
+def serial_number(node: NodeProcess) -> str:
     """Of the certificate that a new connection is shown."""
     host, port = node.environ["REST_ADDRESS"].split(":")
     assert node.tls is not None
@@ -69,7 +69,7 @@ def serial_number(node: OneNode) -> str:
     return str(certificate["serialNumber"])
 
 
-def test_with_a_certificate_it_is_required(node: OneNode, authority: Authority) -> None:
+def test_with_a_certificate_it_is_required(node: NodeProcess, authority: Authority) -> None:
     address = start(node, authority)
     assert node.put("colour", "green").status_code == 200
     assert node.request("GET", "/key/colour").json()["value"] == "green"
@@ -83,7 +83,7 @@ def test_with_a_certificate_it_is_required(node: OneNode, authority: Authority) 
     assert node.stop() == 0
 
 
-def test_changes_are_watched_over_grpc(node: OneNode, authority: Authority) -> None:
+def test_changes_are_watched_over_grpc(node: NodeProcess, authority: Authority) -> None:
     address = start(node, authority)
     credentials = grpc.ssl_channel_credentials(authority.ca.read_bytes())
     with grpc.secure_channel(address, credentials) as channel:
@@ -100,7 +100,7 @@ def test_changes_are_watched_over_grpc(node: OneNode, authority: Authority) -> N
         assert caught.value.code() == grpc.StatusCode.INVALID_ARGUMENT
 
 
-def test_a_certificate_is_a_user(node: OneNode, authority: Authority) -> None:
+def test_a_certificate_is_a_user(node: NodeProcess, authority: Authority) -> None:
     """At both ports: what its name may do, and no more."""
     address = start(node, authority, TLS_CLIENT_CA_FILE=str(authority.ca))
     root = {"password": "correct horse battery", "roles": ["root"]}
@@ -141,7 +141,7 @@ def _watch_code(address: str, authority: Authority, pair: PairFiles) -> grpc.Sta
 
 
 def test_where_it_is_optional_both_are_served_and_counted(
-    node: OneNode, authority: Authority
+    node: NodeProcess, authority: Authority
 ) -> None:
     address = start(node, authority, TLS_MODE="optional")
     assert client_urls(address, authority) == [f"https://{address}"]
@@ -153,7 +153,7 @@ def test_where_it_is_optional_both_are_served_and_counted(
     assert 'kvorum_certificate_lifetime_seconds{use="clients"} 2.59' in plain
 
 
-def test_a_new_certificate_is_taken_up_on_sighup(node: OneNode, authority: Authority) -> None:
+def test_a_new_certificate_is_taken_up_on_sighup(node: NodeProcess, authority: Authority) -> None:
     start(node, authority)
     before = serial_number(node)
     with httpx.Client(verify=node.tls or False) as staying:
@@ -167,7 +167,7 @@ def test_a_new_certificate_is_taken_up_on_sighup(node: OneNode, authority: Autho
 
 
 def test_files_change_while_clients_come_and_go(
-    node: OneNode, authority: Authority, tmp_path: Path
+    node: NodeProcess, authority: Authority, tmp_path: Path
 ) -> None:
     """Half a key, the key of another one, then a pair of another authority: all are served."""
     start(node, authority)
@@ -206,14 +206,14 @@ def test_files_change_while_clients_come_and_go(
         httpx.get(url, verify=node.tls or False)
 
 
-def test_files_that_do_not_fit_are_named(node: OneNode, authority: Authority) -> None:
+def test_files_that_do_not_fit_are_named(node: NodeProcess, authority: Authority) -> None:
     one, other = authority.node("one"), authority.node("other")
     told = node.refuses_to_start(TLS_CERT_FILE=str(one.certificate), TLS_KEY_FILE=str(other.key))
     assert f"TLS_KEY_FILE {other.key} does not belong to the certificate" in told
 
 
 def test_a_certificate_for_another_use_is_refused_by_name(
-    node: OneNode, authority: Authority
+    node: NodeProcess, authority: Authority
 ) -> None:
     """One for servers alone is no client's, and the other way round."""
     start(node, authority, TLS_CLIENT_CA_FILE=str(authority.ca))
@@ -229,7 +229,7 @@ def test_a_certificate_for_another_use_is_refused_by_name(
 
 
 def test_a_certificate_of_a_foreign_authority_is_refused_at_once(
-    node: OneNode, authority: Authority, tmp_path: Path
+    node: NodeProcess, authority: Authority, tmp_path: Path
 ) -> None:
     start(node, authority, TLS_CLIENT_CA_FILE=str(authority.ca))
     run = CommandLine(f"https://{node.environ['REST_ADDRESS']}")
@@ -252,7 +252,7 @@ def test_a_certificate_of_a_foreign_authority_is_refused_at_once(
 
 
 def test_a_node_warns_if_its_certificate_is_for_another_host(
-    node: OneNode, authority: Authority
+    node: NodeProcess, authority: Authority
 ) -> None:
     pair = authority.node(hosts=["node1"])
     node.start(
@@ -263,7 +263,7 @@ def test_a_node_warns_if_its_certificate_is_for_another_host(
     assert "is not valid for localhost, the host of SELF_ADDRESS" in node.log
 
 
-def refusal(node: OneNode, authority: Authority, shown: PairFiles | None) -> str:
+def refusal(node: NodeProcess, authority: Authority, shown: PairFiles | None) -> str:
     """What a client is told that shows this certificate; empty: it is served."""
     certificate, key = shown or (None, None)
     url = f"https://{node.environ['REST_ADDRESS']}"

@@ -11,8 +11,7 @@ import pytest
 
 from kvorum.etcd.api import METHODS
 from kvorum.etcd.pb import etcd_pb2 as pb
-from tests.integration.app.one_node import OneNode
-from tests.support.numbered_nodes import numbered_nodes
+from tests.support.nodes import NodeProcess, PodCluster
 from tests.support.ports import free_port
 from tests.support.wait import eventually
 
@@ -27,7 +26,7 @@ def members(address: str) -> pb.MemberListResponse:
         return answer
 
 
-def test_it_is_served_where_the_setting_says(node: OneNode) -> None:
+def test_it_is_served_where_the_setting_says(node: NodeProcess) -> None:
     address = f"localhost:{free_port()}"
     node.start(ETCD_ADDRESS=address)
     [member] = members(address).members
@@ -35,7 +34,7 @@ def test_it_is_served_where_the_setting_says(node: OneNode) -> None:
     assert node.stop() == 0
 
 
-def test_calls_count_where_the_node_is_scraped(node: OneNode) -> None:
+def test_calls_count_where_the_node_is_scraped(node: NodeProcess) -> None:
     """REST shows them also by the names that etcd's dashboards and alerts know."""
     address = f"localhost:{free_port()}"
     node.start(ETCD_ADDRESS=address)
@@ -52,7 +51,7 @@ def test_calls_count_where_the_node_is_scraped(node: OneNode) -> None:
 
 def test_members_know_where_the_others_serve_it(tmp_path: Path) -> None:
     """Clients that ask for the members go on at any of them."""
-    with numbered_nodes(tmp_path, founders=2, started=False) as nodes:
+    with PodCluster(tmp_path, founders=2) as nodes:
         port = free_port()
         for number in (0, 1):
             nodes.start(number, ETCD_ADDRESS=f"{nodes.host(number)}:{port}")
@@ -68,7 +67,7 @@ def test_members_know_where_the_others_serve_it(tmp_path: Path) -> None:
 
 def test_a_snapshot_outlasts_the_loss_of_the_leader(tmp_path: Path) -> None:
     """Clients take it from the member that they want to save; watches are sent elsewhere."""
-    with numbered_nodes(tmp_path, founders=2, started=False) as nodes:
+    with PodCluster(tmp_path, founders=2) as nodes:
         port = free_port()
         for number in (0, 1):
             nodes.start(number, ETCD_ADDRESS=f"{nodes.host(number)}:{port}")
@@ -87,7 +86,7 @@ def test_a_snapshot_outlasts_the_loss_of_the_leader(tmp_path: Path) -> None:
             converse: grpc.StreamStreamMultiCallable[bytes, bytes]
             converse = channel.stream_stream(METHODS["Watch"].path)
             watching = converse(iter([watch.SerializeToString()]), timeout=60)
-            nodes.stop(1, signal.SIGKILL)
+            nodes[1].stop(signal.SIGKILL)
             with pytest.raises(grpc.RpcError, match="UNAVAILABLE"):
                 list(watching)
             data += map(pb.SnapshotResponse.FromString, parts)
@@ -96,8 +95,8 @@ def test_a_snapshot_outlasts_the_loss_of_the_leader(tmp_path: Path) -> None:
         assert sha256(b"".join(blocks)).digest() == digest
 
 
-def test_a_port_in_use_is_named(node: OneNode) -> None:
-    other = OneNode(node.directory)
+def test_a_port_in_use_is_named(node: NodeProcess) -> None:
+    other = NodeProcess(node.directory)
     address = f"localhost:{free_port()}"
     node.start(ETCD_ADDRESS=address)
     try:
@@ -107,7 +106,7 @@ def test_a_port_in_use_is_named(node: OneNode) -> None:
         other.close()
 
 
-def test_clients_that_stay_do_not_keep_it_from_ending(node: OneNode) -> None:
+def test_clients_that_stay_do_not_keep_it_from_ending(node: NodeProcess) -> None:
     address = f"localhost:{free_port()}"
     node.start(ETCD_ADDRESS=address)
     with grpc.insecure_channel(address) as channel:

@@ -12,7 +12,7 @@ from kvorum.etcd.api import METHODS
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.client import connect
 from tests.etcd.conversation import Server
-from tests.support.numbered_nodes import NumberedNodes, numbered_nodes
+from tests.support.nodes import PodCluster
 from tests.support.ports import free_port
 from tests.support.wait import eventually, soon
 
@@ -20,7 +20,7 @@ from tests.support.wait import eventually, soon
 class EtcdCluster:
     """Nodes that serve etcd's API, all on one port of their own hosts."""
 
-    def __init__(self, nodes: NumberedNodes) -> None:
+    def __init__(self, nodes: PodCluster) -> None:
         self.nodes = nodes
         self.port = free_port()
         self.clients: dict[int, Server] = {}
@@ -55,7 +55,7 @@ class EtcdCluster:
 
 @pytest.fixture
 def cluster(tmp_path: Path) -> Iterator[EtcdCluster]:
-    with numbered_nodes(tmp_path, founders=3, started=False) as nodes:
+    with PodCluster(tmp_path, founders=3) as nodes:
         cluster = EtcdCluster(nodes)
         try:
             for number in range(3):

@@ -9,7 +9,7 @@ import pytest
 
 from kvorum.etcd.api import METHODS
 from kvorum.etcd.pb import etcd_pb2 as pb
-from tests.integration.app.one_node import OneNode
+from tests.support.nodes import NodeProcess
 from tests.support.ports import free_port
 from tests.support.wait import eventually
 
@@ -18,7 +18,7 @@ LEASE = 77
 
 
 @pytest.fixture
-def address(node: OneNode) -> str:
+def address(node: NodeProcess) -> str:
     address = f"localhost:{free_port()}"
     node.environ["ETCD_ADDRESS"] = address
     node.start()
@@ -70,7 +70,7 @@ def put(channel: grpc.Channel, number: int) -> int:
 
 @pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGKILL])
 def test_a_watch_goes_on_where_it_was(
-    node: OneNode, channel: grpc.Channel, how: signal.Signals
+    node: NodeProcess, channel: grpc.Channel, how: signal.Signals
 ) -> None:
     first = put(channel, 0)
     watching = Watching(channel, first)
@@ -88,7 +88,7 @@ def test_a_watch_goes_on_where_it_was(
     watching.close()
 
 
-def test_a_lock_is_held_over_a_restart(node: OneNode, channel: grpc.Channel) -> None:
+def test_a_lock_is_held_over_a_restart(node: NodeProcess, channel: grpc.Channel) -> None:
     for lease in (LEASE, LEASE + 1):
         ask(channel, "LeaseGrant", pb.LeaseGrantRequest(TTL=DEADLINE_S, ID=lease))
     held = ask(channel, "Lock", pb.LockRequest(name=b"n", lease=LEASE))

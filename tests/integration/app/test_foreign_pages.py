@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 from selenium.webdriver import Chrome
 
-from tests.integration.app.one_node import OneNode
 from tests.support.browser import open_browser
+from tests.support.nodes import NodeProcess
 
 pytestmark = pytest.mark.deploy
 
@@ -62,7 +62,7 @@ def attempt(browser: Chrome, page: str, key: str, *, framed: bool = False) -> li
     return [str(browser.execute_async_script(*script, key, method)) for method in ways]
 
 
-def test_they_neither_write_nor_read(browser: Chrome, node: OneNode, site: int) -> None:
+def test_they_neither_write_nor_read(browser: Chrome, node: NodeProcess, site: int) -> None:
     node.start()
     node.put("colour", "green")
     port = node.environ["REST_ADDRESS"].rpartition(":")[2]
@@ -78,7 +78,7 @@ def test_they_neither_write_nor_read(browser: Chrome, node: OneNode, site: int) 
         assert node.request("GET", "/key/colour").json()["value"] == "green", who
 
 
-def test_a_name_that_was_pointed_here_is_no_way_in(browser: Chrome, node: OneNode) -> None:
+def test_a_name_that_was_pointed_here_is_no_way_in(browser: Chrome, node: NodeProcess) -> None:
     """To the browser node and page are one site then, so it lets the page read and write."""
     node.start()
     node.put("colour", "green")
@@ -89,7 +89,7 @@ def test_a_name_that_was_pointed_here_is_no_way_in(browser: Chrome, node: OneNod
     assert node.request("GET", "/key/colour").json()["value"] == "green"
 
 
-def test_its_own_pages_may(browser: Chrome, node: OneNode) -> None:
+def test_its_own_pages_may(browser: Chrome, node: NodeProcess) -> None:
     """The same script, so that the others can fail."""
     node.start()
     origin = f"http://{node.environ['REST_ADDRESS']}"

@@ -21,20 +21,20 @@ from kvorum.raft.types import Entry, EntryKind, HardState, Index, Term
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
 from kvorum.transport.pb import kvorum_pb2 as pb
 from kvorum.transport.pb import kvorum_pb2_grpc
-from tests.integration.app.one_node import OneNode
 from tests.support.node_cluster import OPTIONS, Disk
+from tests.support.nodes import NodeProcess
 from tests.unit.transport.handshake.parties import ONE, options_of
 
 DEADLINE_S = 60
 
 
 @pytest.fixture
-def stub(node: OneNode) -> Iterator[Any]:
+def stub(node: NodeProcess) -> Iterator[Any]:
     with grpc.insecure_channel(node.environ["SELF_ADDRESS"]) as channel:
         yield kvorum_pb2_grpc.WatchStub(channel)
 
 
-def test_changes_come_and_the_end_is_told(node: OneNode, stub: Any) -> None:
+def test_changes_come_and_the_end_is_told(node: NodeProcess, stub: Any) -> None:
     node.start()
     call = stub.Watch(pb.WatchRequest(prefix=b""), timeout=DEADLINE_S)
     assert next(call).opened.revision == 0
@@ -52,7 +52,7 @@ def test_changes_come_and_the_end_is_told(node: OneNode, stub: Any) -> None:
     assert node.process.wait(timeout=DEADLINE_S) == 0
 
 
-def test_the_limit_is_a_setting(node: OneNode, stub: Any) -> None:
+def test_the_limit_is_a_setting(node: NodeProcess, stub: Any) -> None:
     node.start(WATCHERS_MAX="1")
     call = stub.Watch(pb.WatchRequest(prefix=b""), timeout=DEADLINE_S)
     assert next(call).WhichOneof("response") == "opened"

@@ -5,29 +5,29 @@ import socket
 import pytest
 
 from kvorum.app.http_protocol import HEAD_BYTES_MAX
-from tests.integration.app.one_node import SLOW, OneNode
+from tests.support.nodes import SLOW, NodeProcess
 from tests.support.wait import eventually
 
 
-def _connected(node: OneNode) -> socket.socket:
+def _connected(node: NodeProcess) -> socket.socket:
     host, port = node.environ["REST_ADDRESS"].split(":")
     return socket.create_connection((host, int(port)), timeout=10)
 
 
-def _try_to_connect(node: OneNode) -> socket.socket | None:
+def _try_to_connect(node: NodeProcess) -> socket.socket | None:
     try:
         return _connected(node)
     except ConnectionError:
         return None
 
 
-def _pending_writes(node: OneNode) -> float:
+def _pending_writes(node: NodeProcess) -> float:
     lines = node.request("GET", "/metrics").text.splitlines()
     return float(next(x for x in lines if x.startswith("kvorum_proposals_pending ")).split()[1])
 
 
 @pytest.mark.parametrize("beginning", [b"GET /key/", b"GET /livez HTTP/1.1\r\nx: "])
-def test_an_endless_request_head_is_cut_off(node: OneNode, beginning: bytes) -> None:
+def test_an_endless_request_head_is_cut_off(node: NodeProcess, beginning: bytes) -> None:
     node.start()
     with _connected(node) as client:
         client.sendall(beginning)
@@ -42,7 +42,7 @@ def test_an_endless_request_head_is_cut_off(node: OneNode, beginning: bytes) -> 
     assert node.request("GET", "/livez").status_code == 200
 
 
-def test_a_large_body_is_no_large_head(node: OneNode) -> None:
+def test_a_large_body_is_no_large_head(node: NodeProcess) -> None:
     node.start()
     assert node.put("large", "x" * 1_000_000).status_code == 200
     for _ in range(3):  # and so are several on one connection
@@ -57,7 +57,7 @@ def test_a_large_body_is_no_large_head(node: OneNode) -> None:
         b"Upgrade: TLS/1.2\r\nConnection: Upgrade\r\n",
     ],
 )
-def test_an_offer_of_another_protocol_is_ignored(node: OneNode, offer: bytes) -> None:
+def test_an_offer_of_another_protocol_is_ignored(node: NodeProcess, offer: bytes) -> None:
     """Some clients make it with every request on plain HTTP."""
     node.start()
     body = b'{"value":"Upgrade: h2c"}'
@@ -73,7 +73,7 @@ def test_an_offer_of_another_protocol_is_ignored(node: OneNode, offer: bytes) ->
     assert node.request("GET", "/key/k").json()["value"] == "Upgrade: h2c"
 
 
-def test_a_write_that_waits_when_the_node_stops_is_told_what_is_known(node: OneNode) -> None:
+def test_a_write_that_waits_when_the_node_stops_is_told_what_is_known(node: NodeProcess) -> None:
     """Not cut off with a 500: the outcome is unknown or it was certainly not applied."""
     silent = socket.create_server(("localhost", 0))  # a member that accepts and says nothing
     node.launch(OTHER_NODES=f"localhost:{silent.getsockname()[1]}", **SLOW)

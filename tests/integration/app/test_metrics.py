@@ -16,10 +16,9 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from kvorum.transport.pb import kvorum_pb2 as pb
 from kvorum.transport.pb import kvorum_pb2_grpc, raft_pb2, raft_pb2_grpc
-from tests.integration.app.one_node import OneNode
-from tests.integration.client.three_nodes import Nodes
 from tests.support.certificates import Authority
 from tests.support.dead_endpoint import dead_endpoint
+from tests.support.nodes import LocalCluster, NodeProcess
 from tests.support.wait import eventually
 from tools.generate_metrics import DOCUMENT, SERIES_MAX
 
@@ -28,11 +27,11 @@ _FOREIGN = ("process_", "python_")
 
 
 @pytest.fixture(scope="module")
-def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Nodes]:
+def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
     """A cluster that has done everything that is counted."""
     directory = tmp_path_factory.mktemp("five")
     pair = Authority(directory).node()
-    cluster = Nodes(
+    cluster = LocalCluster(
         directory,
         5,
         SNAPSHOT_ENTRIES="20",
@@ -44,14 +43,14 @@ def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Nodes]:
     try:
         with dead_endpoint() as collector:
             cluster.nodes[0].environ["OTEL_EXPORTER_OTLP_ENDPOINT"] = collector
-            cluster.heal()
+            cluster.start_all()
             _work(cluster)
             yield cluster
     finally:
         cluster.close()
 
 
-def _work(cluster: Nodes) -> None:
+def _work(cluster: LocalCluster) -> None:
     leader = cluster.leader()
     followers = [node for node in cluster.nodes if node is not leader]
     with _rest_watch(leader), _grpc_watch(followers[0]):
@@ -66,18 +65,18 @@ def _work(cluster: Nodes) -> None:
     assert leader.request("POST", "/cluster/transfer", json={}).status_code == 200
     cluster.kill(_bystander(cluster, leader))
     eventually("a message was dropped", lambda: _shown(cluster, "kvorum_peer_dropped_messages"))
-    cluster.heal()
+    cluster.start_all()
     eventually("a snapshot was taken", lambda: _shown(cluster, "kvorum_snapshot_last_index"))
 
 
-def _bystander(cluster: Nodes, former: OneNode) -> OneNode:
+def _bystander(cluster: LocalCluster, former: NodeProcess) -> NodeProcess:
     """Neither the leader nor the one before."""
     present = cluster.leader()
     return next(node for node in cluster.nodes if node not in (present, former))
 
 
 @contextmanager
-def _rest_watch(node: OneNode) -> Iterator[None]:
+def _rest_watch(node: NodeProcess) -> Iterator[None]:
     """Open until the end of the block."""
     url = f"http://{node.environ['REST_ADDRESS']}/watch?prefix=a"
     with httpx.stream("GET", url, timeout=_WAIT_S) as answer:
@@ -86,7 +85,7 @@ def _rest_watch(node: OneNode) -> Iterator[None]:
 
 
 @contextmanager
-def _grpc_watch(node: OneNode) -> Iterator[None]:
+def _grpc_watch(node: NodeProcess) -> Iterator[None]:
     with grpc.insecure_channel(node.environ["SELF_ADDRESS"]) as channel:
         call = kvorum_pb2_grpc.WatchStub(channel).Watch(pb.WatchRequest(prefix=b""))
         assert next(call).WhichOneof("response") == "opened"
@@ -94,7 +93,7 @@ def _grpc_watch(node: OneNode) -> Iterator[None]:
         call.cancel()
 
 
-def _call_over_grpc(node: OneNode) -> None:
+def _call_over_grpc(node: NodeProcess) -> None:
     """One call that is answered, and one that is refused: it names no cluster."""
     with grpc.insecure_channel(node.environ["SELF_ADDRESS"]) as channel:
         health: Any = health_pb2_grpc.HealthStub(channel)
@@ -105,7 +104,7 @@ def _call_over_grpc(node: OneNode) -> None:
             )
 
 
-def _scrape(node: OneNode) -> str:
+def _scrape(node: NodeProcess) -> str:
     return node.request("GET", "/metrics").text
 
 
@@ -122,7 +121,7 @@ def _with_series(text: str) -> set[str]:
     }
 
 
-def _shown(cluster: Nodes, name: str) -> bool:
+def _shown(cluster: LocalCluster, name: str) -> bool:
     running = [node for node in cluster.nodes if node.process.poll() is None]
     return any(f"\n{name}" in _scrape(node) for node in running)
 
@@ -135,7 +134,7 @@ def _value(text: str, name: str, **labels: str) -> float | None:
     return None
 
 
-def test_every_documented_metric_is_there_and_no_other(nodes: Nodes) -> None:
+def test_every_documented_metric_is_there_and_no_other(nodes: LocalCluster) -> None:
     documented = set(re.findall(r"^\| `(kvorum_\w+)` \|", DOCUMENT.read_text(), re.MULTILINE))
 
     def own() -> set[str]:
@@ -147,7 +146,7 @@ def test_every_documented_metric_is_there_and_no_other(nodes: Nodes) -> None:
 
 
 @pytest.mark.deploy
-def test_promtool_finds_nothing_to_improve(nodes: Nodes) -> None:
+def test_promtool_finds_nothing_to_improve(nodes: LocalCluster) -> None:
     for node in nodes.nodes:
         checked = subprocess.run(
             ["promtool", "check", "metrics"],
@@ -160,13 +159,13 @@ def test_promtool_finds_nothing_to_improve(nodes: Nodes) -> None:
         assert checked.stdout + checked.stderr == ""
 
 
-def test_gauges_do_not_look_like_counters(nodes: Nodes) -> None:
+def test_gauges_do_not_look_like_counters(nodes: LocalCluster) -> None:
     for family in _families(_scrape(nodes.nodes[0])):
         for sample in family.samples:
             assert sample.name.endswith("_total") == (family.type == "counter"), sample.name
 
 
-def test_the_number_of_series_is_bounded(nodes: Nodes) -> None:
+def test_the_number_of_series_is_bounded(nodes: LocalCluster) -> None:
     counts = {
         node.environ["SELF_ID"]: sum(len(family.samples) for family in _families(_scrape(node)))
         for node in nodes.nodes
@@ -175,7 +174,7 @@ def test_the_number_of_series_is_bounded(nodes: Nodes) -> None:
     assert max(counts.values()) < SERIES_MAX
 
 
-def test_only_the_leader_tells_what_only_it_knows(nodes: Nodes) -> None:
+def test_only_the_leader_tells_what_only_it_knows(nodes: LocalCluster) -> None:
     leader = nodes.leader()
     name = leader.environ["SELF_ID"]
     peers = {node.environ["SELF_ID"] for node in nodes.nodes} - {name}
@@ -208,7 +207,7 @@ def test_only_the_leader_tells_what_only_it_knows(nodes: Nodes) -> None:
             assert _value(_scrape(node), "kvorum_leader", leader=name) == 1
 
 
-def test_figures_of_what_was_done(nodes: Nodes) -> None:
+def test_figures_of_what_was_done(nodes: LocalCluster) -> None:
     shown = [_scrape(node) for node in nodes.nodes]
 
     def total(name: str, **labels: str) -> float:

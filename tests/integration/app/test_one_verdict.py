@@ -13,8 +13,8 @@ from kvorum.mvcc.key_range import KeyRange, single_key
 from kvorum.mvcc.user_changes import Access, Permission
 from kvorum.transport.pb import kvorum_pb2 as pb
 from kvorum.transport.pb import kvorum_pb2_grpc
-from tests.integration.app.one_node import OneNode
 from tests.integration.etcd.test_generated_rights import EDGES, Need, is_allowed
+from tests.support.nodes import NodeProcess
 from tests.support.ports import free_port
 
 PASSWORD = "correct horse battery"
@@ -99,7 +99,7 @@ def some_keys(chance: Random) -> KeyRange:
 
 
 @pytest.fixture
-def root(node: OneNode) -> Iterator[Client]:
+def root(node: NodeProcess) -> Iterator[Client]:
     node.environ["ETCD_ADDRESS"] = f"localhost:{free_port()}"
     node.start()
     url = f"http://{node.environ['REST_ADDRESS']}"
@@ -122,7 +122,7 @@ def new_user(root: Client, name: str, chance: Random) -> tuple[list[Permission],
     return [Permission(access, keys) for keys, access in permissions.items()], token
 
 
-def test_all_ways_give_one_verdict(node: OneNode, root: Client) -> None:
+def test_all_ways_give_one_verdict(node: NodeProcess, root: Client) -> None:
     chance, verdicts = Random(7), set()
     for number in range(USERS):
         permissions, token = new_user(root, f"u{number}", chance)

@@ -5,13 +5,13 @@ from pathlib import Path
 
 from kvorum.client import Client
 from tests.support.certificates import Authority
-from tests.support.numbered_nodes import NumberedNodes, numbered_nodes
+from tests.support.nodes import PodCluster
 from tests.support.wait import eventually
 
 
 def test_nodes_that_speak_plain_text_by_distrust_say_so(tmp_path: Path) -> None:
     """With PEER_TLS_MODE=required they would not find each other any more."""
-    with numbered_nodes(tmp_path, 2, started=False) as nodes:
+    with PodCluster(tmp_path, 2) as nodes:
         for number in range(2):
             authority = Authority(tmp_path, f"ca-{number}")
             pair = authority.node(f"tls-{number}", hosts=[nodes.host(number)])
@@ -33,7 +33,7 @@ def test_a_read_replica_with_a_certificate_of_its_own_waits_for_an_operator(
 ) -> None:
     """That certificate might be any program's: whoever joins by himself reads everything."""
     authority = Authority(tmp_path)
-    with numbered_nodes(tmp_path, 3, started=False) as nodes:
+    with PodCluster(tmp_path, 3) as nodes:
 
         def start(number: int, **changes: str) -> None:
             pair = authority.node(f"tls-{number}", hosts=[nodes.host(number)])
@@ -49,7 +49,7 @@ def test_a_read_replica_with_a_certificate_of_its_own_waits_for_an_operator(
         nodes.await_ready(range(3))
         start(5, READ_REPLICA="true")
         advice = f"run `kvorum member add {nodes.peer(5)}`"
-        eventually("a member tells", lambda: any(advice in nodes.log(n) for n in range(3)))
+        eventually("a member tells", lambda: any(advice in nodes[n].full_log for n in range(3)))
         with Client(nodes.endpoints(range(3))) as client:
             assert len(client.cluster.members().members) == 3
             client.cluster.add(nodes.peer(5))
@@ -57,5 +57,5 @@ def test_a_read_replica_with_a_certificate_of_its_own_waits_for_an_operator(
             assert client.cluster.members().members[-1].role == "learner"
 
 
-def _is_told(nodes: NumberedNodes, number: int, text: str) -> bool:
-    return text in nodes.log(number)
+def _is_told(nodes: PodCluster, number: int, text: str) -> bool:
+    return text in nodes[number].full_log

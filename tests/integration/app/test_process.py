@@ -10,13 +10,13 @@ from pathlib import Path
 import httpx
 import pytest
 
-from tests.integration.app.one_node import SLOW, OneNode
 from tests.support.dead_endpoint import dead_endpoint
+from tests.support.nodes import SLOW, NodeProcess
 from tests.support.ports import free_port
 from tests.support.wait import eventually
 
 
-def test_a_single_node_keeps_what_it_acknowledged_through_kill_9(node: OneNode) -> None:
+def test_a_single_node_keeps_what_it_acknowledged_through_kill_9(node: NodeProcess) -> None:
     node.start()
     for number in range(20):
         assert node.put(f"k{number}", number).status_code == 200
@@ -29,7 +29,9 @@ def test_a_single_node_keeps_what_it_acknowledged_through_kill_9(node: OneNode) 
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
-def test_a_signal_stops_it_although_a_client_stays(node: OneNode, number: signal.Signals) -> None:
+def test_a_signal_stops_it_although_a_client_stays(
+    node: NodeProcess, number: signal.Signals
+) -> None:
     node.start()
     with httpx.Client() as idle:  # a kept-alive connection must not delay the end
         idle.get(f"http://{node.environ['REST_ADDRESS']}/livez")
@@ -37,7 +39,7 @@ def test_a_signal_stops_it_although_a_client_stays(node: OneNode, number: signal
     assert "Traceback" not in node.log
 
 
-def test_sighup_ends_no_node(node: OneNode) -> None:
+def test_sighup_ends_no_node(node: NodeProcess) -> None:
     """As a rule of logrotate sends it, also while the node starts."""
     node.launch()
     status = Path(f"/proc/{node.process.pid}/status")
@@ -49,7 +51,7 @@ def test_sighup_ends_no_node(node: OneNode) -> None:
     assert node.stop() == 0
 
 
-def test_a_node_ends_with_the_terminal_that_it_was_started_in(node: OneNode) -> None:
+def test_a_node_ends_with_the_terminal_that_it_was_started_in(node: NodeProcess) -> None:
     terminal, node.terminal = os.openpty()
     node.launch()
     os.close(node.terminal)
@@ -58,7 +60,7 @@ def test_a_node_ends_with_the_terminal_that_it_was_started_in(node: OneNode) -> 
     assert node.exit_code() == 0
 
 
-def test_a_node_outlives_its_terminal_if_it_is_to(node: OneNode) -> None:
+def test_a_node_outlives_its_terminal_if_it_is_to(node: NodeProcess) -> None:
     """As by ``nohup``."""
     before = signal.signal(signal.SIGHUP, signal.SIG_IGN)
     try:
@@ -80,14 +82,14 @@ def _catches(status: str, number: signal.Signals) -> bool:
     return bool(int(caught, 16) >> (number - 1) & 1)
 
 
-def _is_alive(node: OneNode) -> bool:
+def _is_alive(node: NodeProcess) -> bool:
     try:
         return node.request("GET", "/livez").status_code == 200
     except httpx.ConnectError:
         return False
 
 
-def test_a_drained_node_serves_and_ends_its_connections(node: OneNode) -> None:
+def test_a_drained_node_serves_and_ends_its_connections(node: NodeProcess) -> None:
     """Whoever has not heard that it is not ready loses nothing, and comes anew."""
     node.start()
     url = f"http://{node.environ['REST_ADDRESS']}"
@@ -107,7 +109,7 @@ def test_a_drained_node_serves_and_ends_its_connections(node: OneNode) -> None:
         assert "connection" not in client.get("/key/x").headers
 
 
-def test_a_node_whose_state_was_wrong_serves_nobody_after_a_restart(node: OneNode) -> None:
+def test_a_node_whose_state_was_wrong_serves_nobody_after_a_restart(node: NodeProcess) -> None:
     node.start()
     node.put("k", 1)
     node.stop()
@@ -125,7 +127,7 @@ def test_a_node_whose_state_was_wrong_serves_nobody_after_a_restart(node: OneNod
     assert node.request("GET", "/key/k").json()["value"] == 1
 
 
-def test_a_signal_stops_a_node_whose_clients_wait_for_a_majority(node: OneNode) -> None:
+def test_a_signal_stops_a_node_whose_clients_wait_for_a_majority(node: NodeProcess) -> None:
     """A request that waits for a leader is answered, not cut off with a traceback."""
     node.launch(OTHER_NODES=f"localhost:{free_port()},localhost:{free_port()}", **SLOW)
     eventually("it listens", lambda: _listens(node))
@@ -135,7 +137,7 @@ def test_a_signal_stops_a_node_whose_clients_wait_for_a_majority(node: OneNode) 
     assert "Traceback" not in node.log
 
 
-def test_a_node_without_a_leader_ends_idle_connections(node: OneNode) -> None:
+def test_a_node_without_a_leader_ends_idle_connections(node: NodeProcess) -> None:
     """Behind a load balancer their clients would stay with it."""
     node.launch(OTHER_NODES=f"localhost:{free_port()},localhost:{free_port()}")
     eventually("it listens", lambda: _listens(node))
@@ -148,12 +150,12 @@ def test_a_node_without_a_leader_ends_idle_connections(node: OneNode) -> None:
     assert b"connection: close" not in answer
 
 
-def _rest_address(node: OneNode) -> tuple[str, int]:
+def _rest_address(node: NodeProcess) -> tuple[str, int]:
     host, port = node.environ["REST_ADDRESS"].split(":")
     return host, int(port)
 
 
-def _listens(node: OneNode) -> bool:
+def _listens(node: NodeProcess) -> bool:
     try:
         return node.request("GET", "/livez").status_code == 200
     except httpx.TransportError:
@@ -161,7 +163,7 @@ def _listens(node: OneNode) -> bool:
 
 
 @pytest.mark.parametrize("variable", ["REST_ADDRESS", "SELF_ADDRESS"])
-def test_a_port_in_use_is_named_with_its_variable(node: OneNode, variable: str) -> None:
+def test_a_port_in_use_is_named_with_its_variable(node: NodeProcess, variable: str) -> None:
     with socket.create_server(("localhost", 0)) as taken:
         address = f"localhost:{taken.getsockname()[1]}"
         said = node.refuses_to_start(**{variable: address})
@@ -170,16 +172,18 @@ def test_a_port_in_use_is_named_with_its_variable(node: OneNode, variable: str) 
     assert "in use" in said
 
 
-def test_a_second_process_on_one_data_directory_is_refused(node: OneNode, tmp_path: Path) -> None:
+def test_a_second_process_on_one_data_directory_is_refused(
+    node: NodeProcess, tmp_path: Path
+) -> None:
     node.start()
     (tmp_path / "second").mkdir()
-    second = OneNode(tmp_path / "second")
+    second = NodeProcess(tmp_path / "second")
     said = second.refuses_to_start(DATA_DIR=node.environ["DATA_DIR"])
     assert f"in use by process {node.process.pid}" in said
     assert node.put("still", "works").status_code == 200
 
 
-def test_another_id_on_the_same_data_is_refused(node: OneNode) -> None:
+def test_another_id_on_the_same_data_is_refused(node: NodeProcess) -> None:
     node.start()
     node.stop()
     said = node.refuses_to_start(SELF_ID="Node-2")
@@ -187,7 +191,7 @@ def test_another_id_on_the_same_data_is_refused(node: OneNode) -> None:
     assert "'Node-2'" in said
 
 
-def test_the_members_are_those_of_the_log_whatever_other_nodes_says(node: OneNode) -> None:
+def test_the_members_are_those_of_the_log_whatever_other_nodes_says(node: NodeProcess) -> None:
     node.start()
     node.put("k", 1)
     node.stop()
@@ -200,7 +204,7 @@ def test_the_members_are_those_of_the_log_whatever_other_nodes_says(node: OneNod
     assert "OTHER_NODES" in node.log
 
 
-def test_a_correction_of_other_nodes_that_comes_too_late_is_told(node: OneNode) -> None:
+def test_a_correction_of_other_nodes_that_comes_too_late_is_told(node: NodeProcess) -> None:
     """Its directory keeps those of the first start."""
     wrong, right = (f"localhost:{free_port()}" for _ in range(2))
     for other in (wrong, right):
@@ -211,7 +215,7 @@ def test_a_correction_of_other_nodes_that_comes_too_late_is_told(node: OneNode) 
     assert wrong in node.log
 
 
-def test_another_address_is_refused(node: OneNode) -> None:
+def test_another_address_is_refused(node: NodeProcess) -> None:
     node.start()
     node.stop()
     said = node.refuses_to_start(SELF_ADDRESS="localhost:1", LISTEN_ADDRESS="localhost:1")
@@ -219,7 +223,7 @@ def test_another_address_is_refused(node: OneNode) -> None:
     assert "set it back" in said
 
 
-def test_a_damaged_log_is_named_and_left_alone(node: OneNode) -> None:
+def test_a_damaged_log_is_named_and_left_alone(node: NodeProcess) -> None:
     node.start()
     for number in range(5):
         node.put("k", number)
@@ -234,7 +238,7 @@ def test_a_damaged_log_is_named_and_left_alone(node: OneNode) -> None:
     assert node.wal.read_bytes() == damaged
 
 
-def test_a_torn_tail_is_cut_with_a_warning(node: OneNode) -> None:
+def test_a_torn_tail_is_cut_with_a_warning(node: NodeProcess) -> None:
     """As after a power cut in the middle of a write: the last record's second half is missing."""
     node.start()
     node.put("kept", "x" * 3000)
@@ -251,7 +255,7 @@ def test_a_torn_tail_is_cut_with_a_warning(node: OneNode) -> None:
     assert node.request("GET", "/key/torn").status_code == 404
 
 
-def test_a_log_that_cannot_be_written_ends_the_process(node: OneNode) -> None:
+def test_a_log_that_cannot_be_written_ends_the_process(node: NodeProcess) -> None:
     """EFBIG stands in for a full disk; what was not durable is not acknowledged."""
     node.start(WAL_SEGMENT_BYTES=str(64 << 10))
     for number in range(3):
@@ -267,7 +271,7 @@ def test_a_log_that_cannot_be_written_ends_the_process(node: OneNode) -> None:
         assert node.request("GET", f"/key/k{number}").status_code == 200
 
 
-def _acknowledged_until_it_fails(node: OneNode) -> list[int]:
+def _acknowledged_until_it_fails(node: NodeProcess) -> list[int]:
     acknowledged = []
     for number in range(100):
         try:
@@ -281,7 +285,7 @@ def _acknowledged_until_it_fails(node: OneNode) -> list[int]:
     return acknowledged
 
 
-def test_metrics_tell_the_state_of_the_node(node: OneNode) -> None:
+def test_metrics_tell_the_state_of_the_node(node: NodeProcess) -> None:
     node.start()
     node.put("k", 1)
     shown = node.request("GET", "/metrics").text

@@ -10,7 +10,7 @@ import pytest
 
 from kvorum.client import Client
 from tests.support.command_line import CommandLine
-from tests.support.numbered_nodes import NumberedNodes, numbered_nodes
+from tests.support.nodes import PodCluster
 from tests.support.plain_http import NO_TLS
 from tests.support.wait import eventually
 
@@ -18,21 +18,22 @@ VOTER, REPLICA, OTHER = 0, 5, 6
 
 
 @pytest.fixture
-def nodes(tmp_path: Path) -> Iterator[NumberedNodes]:
-    with numbered_nodes(tmp_path, founders=1) as nodes:
+def nodes(tmp_path: Path) -> Iterator[PodCluster]:
+    with PodCluster(tmp_path, founders=1) as nodes:
+        nodes.start_founders()
         yield nodes
 
 
-def _roles(nodes: NumberedNodes) -> dict[str, str]:
+def _roles(nodes: PodCluster) -> dict[str, str]:
     with Client(nodes.url(VOTER)) as client:
         return {member.name: member.role for member in client.cluster.members().members}
 
 
-def _metrics(nodes: NumberedNodes, number: int) -> str:
+def _metrics(nodes: PodCluster, number: int) -> str:
     return httpx.get(f"{nodes.url(number)}/metrics", timeout=10, verify=NO_TLS).text
 
 
-def test_replicas_join_serve_and_leave(nodes: NumberedNodes) -> None:
+def test_replicas_join_serve_and_leave(nodes: PodCluster) -> None:
     with Client(nodes.url(VOTER)) as voter:
         voter.put("colour", "green")
     for number in (REPLICA, OTHER):
@@ -54,38 +55,39 @@ def test_replicas_join_serve_and_leave(nodes: NumberedNodes) -> None:
         assert voter.get("colour").value == "red"
 
         voter.cluster.remove("kv-5")
-        eventually("the removed one is not ready", lambda: not nodes.is_ready(REPLICA))
+        eventually("the removed one is not ready", lambda: not nodes[REPLICA].is_ready())
         assert _roles(nodes) == {"kv-0": "voter", "kv-6": "learner"}
 
-    nodes.stop(REPLICA)
+    nodes[REPLICA].stop()
     nodes.start(REPLICA, READ_REPLICA="true")
     nodes.await_ready([REPLICA])
     assert _roles(nodes) == {"kv-0": "voter", "kv-5": "learner", "kv-6": "learner"}
 
 
 def test_joining_is_no_reason_for_a_warning(tmp_path: Path) -> None:
-    with numbered_nodes(tmp_path, founders=3) as nodes:
+    with PodCluster(tmp_path, founders=3) as nodes:
+        nodes.start_founders()
         nodes.start(REPLICA, READ_REPLICA="true")
         nodes.await_ready([REPLICA])
         told = []
         for number in (0, 1, 2, REPLICA):
-            lines = [json.loads(line) for line in nodes.log(number).splitlines()]
+            lines = [json.loads(line) for line in nodes[number].full_log.splitlines()]
             assert [line for line in lines if line["level"] != "info"] == []
             told.append(sum("asked to be added" in line["message"] for line in lines))
         assert max(told) == 1, "each node that was asked says so once"
 
 
-def test_a_replica_that_lost_its_disk_comes_back(nodes: NumberedNodes) -> None:
+def test_a_replica_that_lost_its_disk_comes_back(nodes: PodCluster) -> None:
     nodes.start(REPLICA, READ_REPLICA="true")
     nodes.await_ready([REPLICA])
-    nodes.stop(REPLICA)
+    nodes[REPLICA].stop()
     nodes.data(REPLICA).rename(nodes.data(REPLICA).with_name("lost"))
     nodes.start(REPLICA, READ_REPLICA="true")
     nodes.await_ready([REPLICA])
     assert _roles(nodes) == {"kv-0": "voter", "kv-5": "learner"}
 
 
-def test_a_replica_can_outlive_all_voters(nodes: NumberedNodes) -> None:
+def test_a_replica_can_outlive_all_voters(nodes: PodCluster) -> None:
     """What only it still has becomes a new cluster."""
     nodes.start(REPLICA, READ_REPLICA="true")
     nodes.await_ready([REPLICA])
@@ -94,11 +96,11 @@ def test_a_replica_can_outlive_all_voters(nodes: NumberedNodes) -> None:
         voter.put("colour", "green")
     stale = ("get", "colour", "--stale")
     eventually("it has the write", lambda: "green" in kvorum(*stale, code=None).out)
-    nodes.stop(VOTER, signal.SIGKILL)
+    nodes[VOTER].stop(signal.SIGKILL)
     data = str(nodes.data(REPLICA))
     assert "a node would start" in kvorum("wal-dump", data).out, "while it runs"
 
-    nodes.stop(REPLICA)
+    nodes[REPLICA].stop()
     kvorum("recover", "--data-dir", data, "--yes")
     nodes.start(REPLICA, READ_REPLICA="true")
     nodes.await_ready([REPLICA])

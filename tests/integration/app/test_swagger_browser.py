@@ -14,8 +14,8 @@ from selenium.webdriver.remote.webelement import WebElement
 from selenium.webdriver.support import expected_conditions as until
 from selenium.webdriver.support.ui import WebDriverWait
 
-from tests.integration.app.one_node import OneNode
 from tests.support.browser import errors, hosts, open_browser, requested
+from tests.support.nodes import NodeProcess
 from tests.support.tls_proxy import make_certificate, tls_proxy
 
 pytestmark = pytest.mark.deploy
@@ -93,7 +93,7 @@ def operations_of(document: dict[str, Any]) -> set[str]:
     }
 
 
-def test_try_it_out_writes_a_key(browser: Chrome, node: OneNode) -> None:
+def test_try_it_out_writes_a_key(browser: Chrome, node: NodeProcess) -> None:
     node.start()
     page = Page(browser, f"http://{node.environ['REST_ADDRESS']}")
     assert page.put("swagger/kéy", '{"value": {"from": "browser"}}').startswith("200")
@@ -105,7 +105,7 @@ def test_try_it_out_writes_a_key(browser: Chrome, node: OneNode) -> None:
     assert errors(browser) == []
 
 
-def test_try_it_out_behind_an_ingress(browser: Chrome, node: OneNode, tmp_path: Path) -> None:
+def test_try_it_out_behind_an_ingress(browser: Chrome, node: NodeProcess, tmp_path: Path) -> None:
     """It ends TLS and has a name of its own, which the settings of the node have to know."""
     node_port = int(node.environ["REST_ADDRESS"].rpartition(":")[2])
     with tls_proxy(node_port, *make_certificate(tmp_path)) as port:
@@ -117,7 +117,7 @@ def test_try_it_out_behind_an_ingress(browser: Chrome, node: OneNode, tmp_path: 
     assert hosts(requested(browser)) == {OUTSIDE}
 
 
-def test_every_operation_is_shown(browser: Chrome, node: OneNode) -> None:
+def test_every_operation_is_shown(browser: Chrome, node: NodeProcess) -> None:
     node.start()
     page = Page(browser, f"http://{node.environ['REST_ADDRESS']}")
     document = node.request("GET", "/swagger/openapi.json").json()

@@ -8,14 +8,14 @@ import pytest
 
 from kvorum.transport.pb import kvorum_pb2 as pb
 from kvorum.transport.pb import kvorum_pb2_grpc
-from tests.integration.app.one_node import OneNode
+from tests.support.nodes import NodeProcess
 
 DEADLINE_S = 60
 PASSWORD = "correct horse battery"
 LEASE = {"id": "jobs", "ttlSeconds": 60}
 
 
-def test_requests_and_watches_over_the_limits(node: OneNode, tmp_path: Path) -> None:
+def test_requests_and_watches_over_the_limits(node: NodeProcess, tmp_path: Path) -> None:
     users = tmp_path / "users"
     users.mkdir()
     (users / "root").write_text(PASSWORD)

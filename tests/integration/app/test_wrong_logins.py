@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.chaos.rest_client import Access, Answer, RestClient
-from tests.integration.client.three_nodes import Nodes
+from tests.support.nodes import LocalCluster
 
 LOGINS = 1000
 PASSWORD, ANNS = "correct horse battery", "incorrect donkey battery"
@@ -83,9 +83,9 @@ async def storm(places: list[Place]) -> None:
 
 def test_they_hold_up_nobody_else(tmp_path: Path) -> None:
     calm = {"MIN_ELECTION_TIMEOUT_MS": "1000", "MAX_ELECTION_TIMEOUT_MS": "1500"}
-    nodes = Nodes(tmp_path, 3, **calm)
+    nodes = LocalCluster(tmp_path, 3, **calm)
     try:
-        nodes.heal()
+        nodes.start_all()
         leader = nodes.leader()
         others = [node for node in nodes.nodes if node is not leader]
         asyncio.run(storm([Place(node.environ["REST_ADDRESS"]) for node in (leader, *others)]))

@@ -12,15 +12,15 @@ import pytest
 from kvorum.cli.check import Plan, check_cluster
 from kvorum.cli.cluster_view import ClusterSample, Metrics, NodeSample
 from kvorum.client import AsyncClient
-from tests.integration.app.one_node import OneNode
 from tests.support.command_line import kvorum
+from tests.support.nodes import NodeProcess
 from tests.support.ports import free_port
 from tests.support.wait import eventually
 
 
 @pytest.fixture
-def node(tmp_path: Path) -> Iterator[OneNode]:
-    one = OneNode(tmp_path)
+def node(tmp_path: Path) -> Iterator[NodeProcess]:
+    one = NodeProcess(tmp_path)
     try:
         one.start()
         yield one
@@ -28,7 +28,7 @@ def node(tmp_path: Path) -> Iterator[OneNode]:
         one.close()
 
 
-def at(node: OneNode, *arguments: str) -> subprocess.CompletedProcess[str]:
+def at(node: NodeProcess, *arguments: str) -> subprocess.CompletedProcess[str]:
     return kvorum(*arguments, "--endpoint", node.environ["REST_ADDRESS"])
 
 
@@ -36,7 +36,7 @@ def told(done: subprocess.CompletedProcess[str]) -> Any:
     return json.loads(done.stdout)
 
 
-def test_status_tells_of_a_node_and_of_none(node: OneNode) -> None:
+def test_status_tells_of_a_node_and_of_none(node: NodeProcess) -> None:
     assert node.put("colour", "green").status_code == 200
     done = at(node, "status", "-o", "json", "--timeout", "30s")
     assert (done.returncode, done.stderr) == (0, ""), done.stdout
@@ -54,7 +54,7 @@ def test_status_tells_of_a_node_and_of_none(node: OneNode) -> None:
     assert "ALARM no endpoint can be reached" in gone.stdout
 
 
-def test_check_measures_and_cleans_up(node: OneNode) -> None:
+def test_check_measures_and_cleans_up(node: NodeProcess) -> None:
     done = at(node, "check", "--seconds", "200ms", "--writers", "1,4", "-o", "json")
     report = told(done)
     assert done.returncode == (4 if report["level"] == "unfit" else 0)
@@ -78,7 +78,7 @@ def test_check_measures_and_cleans_up(node: OneNode) -> None:
     ],
 )
 async def test_check_compares_no_metrics_of_two_processes(
-    node: OneNode, after: tuple[str, float], trouble: str
+    node: NodeProcess, after: tuple[str, float], trouble: str
 ) -> None:
     def look(name: str, started_s: float, changes: float) -> ClusterSample:
         values = {"process_start_time_seconds": started_s, "kvorum_leader_changes_total": changes}
@@ -98,7 +98,7 @@ async def test_check_compares_no_metrics_of_two_processes(
 
 
 def test_a_backup_becomes_a_new_cluster_and_the_old_one_stays_out(
-    node: OneNode, tmp_path: Path
+    node: NodeProcess, tmp_path: Path
 ) -> None:
     for number in range(20):
         assert node.put(f"k{number}", number).status_code == 200
@@ -112,7 +112,7 @@ def test_a_backup_becomes_a_new_cluster_and_the_old_one_stays_out(
     looked = told(kvorum("snapshot", "status", file, "-o", "json"))
     assert (looked["keys"], looked["revision"]) == (20, 20)
 
-    first, second = OneNode(tmp_path / "first"), OneNode(tmp_path / "second")
+    first, second = NodeProcess(tmp_path / "first"), NodeProcess(tmp_path / "second")
     addresses = [one.environ["SELF_ADDRESS"] for one in (first, second, node)]
     assert node.stop() == 0
     same: tuple[str, ...] = ()
@@ -144,7 +144,7 @@ def test_a_backup_becomes_a_new_cluster_and_the_old_one_stays_out(
         second.close()
 
 
-def restore(one: OneNode, file: str, *more: str) -> subprocess.CompletedProcess[str]:
+def restore(one: NodeProcess, file: str, *more: str) -> subprocess.CompletedProcess[str]:
     environ = one.environ
     return kvorum(
         *("snapshot", "restore", file, "--data-dir", environ["DATA_DIR"], "-o", "json"),
@@ -155,7 +155,7 @@ def restore(one: OneNode, file: str, *more: str) -> subprocess.CompletedProcess[
 
 
 def test_an_interrupted_restore_does_not_start(tmp_path: Path) -> None:
-    one = OneNode(tmp_path)
+    one = NodeProcess(tmp_path)
     data = tmp_path / "data"
     data.mkdir()
     (data / "identity.json").write_text(

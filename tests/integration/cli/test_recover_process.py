@@ -7,21 +7,21 @@ from pathlib import Path
 
 import pytest
 
-from tests.integration.app.one_node import OneNode
 from tests.support.command_line import kvorum
+from tests.support.nodes import NodeProcess
 from tests.support.ports import free_port
 
 
 @pytest.fixture
-def node(tmp_path: Path) -> Iterator[OneNode]:
-    one = OneNode(tmp_path)
+def node(tmp_path: Path) -> Iterator[NodeProcess]:
+    one = NodeProcess(tmp_path)
     try:
         yield one
     finally:
         one.close()
 
 
-def test_a_survivor_goes_on_alone_with_everything_it_had(node: OneNode) -> None:
+def test_a_survivor_goes_on_alone_with_everything_it_had(node: NodeProcess) -> None:
     node.start()
     assert node.put("colour", "green").status_code == 200
     data_dir = node.environ["DATA_DIR"]
@@ -47,7 +47,9 @@ def test_a_survivor_goes_on_alone_with_everything_it_had(node: OneNode) -> None:
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can write for others")
 @pytest.mark.deploy
-def test_what_root_writes_belongs_to_the_user_of_the_node(node: OneNode, tmp_path: Path) -> None:
+def test_what_root_writes_belongs_to_the_user_of_the_node(
+    node: NodeProcess, tmp_path: Path
+) -> None:
     node.start()
     backup, restored = str(tmp_path / "backup"), tmp_path / "restored"
     saved = kvorum("snapshot", "save", backup, "--endpoint", node.environ["REST_ADDRESS"])

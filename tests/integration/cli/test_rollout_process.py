@@ -10,21 +10,22 @@ import httpx
 import pytest
 
 from tests.support.command_line import CommandLine, Ran
-from tests.support.numbered_nodes import NumberedNodes, numbered_nodes
+from tests.support.nodes import PodCluster
 from tests.support.plain_http import NO_TLS
 from tests.support.wait import eventually
 
 
 @pytest.fixture
-def nodes(tmp_path: Path) -> Iterator[NumberedNodes]:
-    with numbered_nodes(tmp_path, founders=3) as started:
+def nodes(tmp_path: Path) -> Iterator[PodCluster]:
+    with PodCluster(tmp_path, founders=3) as started:
+        started.start_founders()
         yield started
 
 
 class Rollout:
     """The commands, asking through one endpoint after the other as a Service would."""
 
-    def __init__(self, nodes: NumberedNodes) -> None:
+    def __init__(self, nodes: PodCluster) -> None:
         self._nodes = nodes
         self._asked = 0
 
@@ -51,27 +52,27 @@ class Rollout:
         return {member["name"]: member["id"] for member in members}
 
 
-def put(nodes: NumberedNodes, number: int, count: int) -> None:
+def put(nodes: PodCluster, number: int, count: int) -> None:
     with httpx.Client(base_url=nodes.url(number), timeout=30, verify=NO_TLS) as client:
         for index in range(count):
             client.put(f"/key/k{index}", json={"value": index}).raise_for_status()
 
 
-def status(nodes: NumberedNodes, number: int) -> str:
+def status(nodes: PodCluster, number: int) -> str:
     return httpx.get(f"{nodes.url(number)}/cluster/status", verify=NO_TLS).text
 
 
-def keys_at(nodes: NumberedNodes, number: int) -> int:
+def keys_at(nodes: PodCluster, number: int) -> int:
     return int(CommandLine(nodes.url(number))("ls", "--count", "--stale").out)
 
 
-def began_anew(nodes: NumberedNodes, number: int, former: str) -> bool:
+def began_anew(nodes: PodCluster, number: int, former: str) -> bool:
     aside = nodes.data(number) / f"former-{former}"
-    told = "it begins anew, and what it had is put aside" in nodes.log(number)
+    told = "it begins anew, and what it had is put aside" in nodes[number].full_log
     return told and (aside / "identity.json").exists()
 
 
-def test_a_set_grows_shrinks_and_grows_again_over_its_old_disks(nodes: NumberedNodes) -> None:
+def test_a_set_grows_shrinks_and_grows_again_over_its_old_disks(nodes: PodCluster) -> None:
     rollout = Rollout(nodes)
     put(nodes, 1, 20)
     rollout("before", 5)
@@ -94,7 +95,7 @@ def test_a_set_grows_shrinks_and_grows_again_over_its_old_disks(nodes: NumberedN
         "3 is removed: 3 voters, of which 1 may fail",
     ]
     for number in (3, 4):
-        assert nodes.stop(number) == 0
+        assert nodes[number].stop() == 0
     put(nodes, 2, 120)  # among these entries, snapshots are taken and the log is released
 
     rollout("before", 5)
@@ -111,9 +112,9 @@ def test_a_set_grows_shrinks_and_grows_again_over_its_old_disks(nodes: NumberedN
         assert keys_at(nodes, number) == 120
 
 
-def test_a_member_that_is_down_holds_an_upgrade_up_until_it_is_to_go(nodes: NumberedNodes) -> None:
+def test_a_member_that_is_down_holds_an_upgrade_up_until_it_is_to_go(nodes: PodCluster) -> None:
     rollout = Rollout(nodes)
-    nodes.stop(2, signal.SIGKILL)
+    nodes[2].stop(signal.SIGKILL)
     refused = rollout("before", 3, "--timeout", "3s", code=1, through=2)
     assert f"{nodes.peer(2)} does not answer" in refused.err
     assert "Nothing was changed." in refused.err
@@ -129,8 +130,8 @@ def test_a_member_that_is_down_holds_an_upgrade_up_until_it_is_to_go(nodes: Numb
     rollout.members(3)
 
 
-def test_a_member_that_refuses_requests_holds_an_upgrade_up(nodes: NumberedNodes) -> None:
-    nodes.stop(0)
+def test_a_member_that_refuses_requests_holds_an_upgrade_up(nodes: PodCluster) -> None:
+    nodes[0].stop()
     mark = {"member_id": nodes.peer(0), "index": 3}
     (nodes.data(0) / "mismatch.json").write_text(json.dumps(mark))
     nodes.start(0, STATE_CHECK_INTERVAL_S="0")
@@ -139,28 +140,28 @@ def test_a_member_that_refuses_requests_holds_an_upgrade_up(nodes: NumberedNodes
     refused = Rollout(nodes)("before", 3, "--timeout", "4s", code=1)
     assert refuses in refused.err
     assert "leads now" not in refused.out
-    assert nodes.is_ready(1)
+    assert nodes[1].is_ready()
 
 
-def test_a_node_that_was_removed_and_not_stopped_comes_back(nodes: NumberedNodes) -> None:
+def test_a_node_that_was_removed_and_not_stopped_comes_back(nodes: PodCluster) -> None:
     """An upgrade that failed after its hook had run; then the former number is set again."""
     rollout = Rollout(nodes)
     put(nodes, 0, 5)
-    pid = nodes.pid(2)
+    pid = nodes[2].process.pid
     former = rollout.members(3)["kv-2"]
     rollout("before", 2)
-    eventually("the node knows", lambda: not nodes.is_ready(2))
+    eventually("the node knows", lambda: not nodes[2].is_ready())
     rollout("before", 3, through=2)
     rollout("after", 3, through=2)
     nodes.await_ready((2,))
     assert rollout.members(3)["kv-2"] != former
-    assert nodes.pid(2) == pid
+    assert nodes[2].process.pid == pid
     assert keys_at(nodes, 2) == 5
 
 
-def test_without_a_majority_nothing_is_done(nodes: NumberedNodes) -> None:
+def test_without_a_majority_nothing_is_done(nodes: PodCluster) -> None:
     for number in (0, 1):
-        nodes.stop(number, signal.SIGKILL)
+        nodes[number].stop(signal.SIGKILL)
     kvorum = CommandLine(nodes.url(2))
     options = ["--replicas", "3", "--members", nodes.pattern, "--timeout", "3s"]
     for when in ("before", "after"):

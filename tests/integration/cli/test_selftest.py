@@ -8,15 +8,15 @@ import pytest
 
 from kvorum.cli.selftest import Trial
 from kvorum.client import AsyncClient
-from tests.integration.app.one_node import OneNode
 from tests.support.command_line import CommandLine, line_of
 from tests.support.dead_endpoint import dead_endpoint
+from tests.support.nodes import NodeProcess
 from tests.support.wait import eventually
 
 
 @pytest.fixture(scope="module")
-def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[OneNode]:
-    one = OneNode(Path(tmp_path_factory.mktemp("node")))
+def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
+    one = NodeProcess(Path(tmp_path_factory.mktemp("node")))
     try:
         one.start()
         yield one
@@ -25,7 +25,7 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[OneNode]:
 
 
 @pytest.fixture
-def kvorum(node: OneNode) -> CommandLine:
+def kvorum(node: NodeProcess) -> CommandLine:
     return CommandLine(f"http://{node.environ['REST_ADDRESS']}")
 
 
@@ -59,7 +59,7 @@ def test_without_a_node() -> None:
     ],
 )
 async def test_a_store_that_lies_is_found_out(
-    node: OneNode, method: str, answer: dict[str, object], why: str
+    node: NodeProcess, method: str, answer: dict[str, object], why: str
 ) -> None:
     told: list[str] = []
     async with AsyncClient(f"http://{node.environ['REST_ADDRESS']}") as client:

@@ -5,18 +5,18 @@ from pathlib import Path
 
 import pytest
 
-from tests.integration.app.one_node import OneNode
 from tests.support.certificates import Authority
 from tests.support.command_line import CommandLine
+from tests.support.nodes import NodeProcess
 from tests.support.ports import free_port
 
 
 @pytest.fixture
-def nodes(tmp_path: Path) -> Iterator[tuple[OneNode, OneNode]]:
+def nodes(tmp_path: Path) -> Iterator[tuple[NodeProcess, NodeProcess]]:
     directories = tmp_path / "one", tmp_path / "other"
     for directory in directories:
         directory.mkdir()
-    one, other = map(OneNode, directories)
+    one, other = map(NodeProcess, directories)
     try:
         yield one, other
     finally:
@@ -25,7 +25,7 @@ def nodes(tmp_path: Path) -> Iterator[tuple[OneNode, OneNode]]:
 
 
 def test_keys_move_between_two_clusters_by_tls(
-    nodes: tuple[OneNode, OneNode], tmp_path: Path
+    nodes: tuple[NodeProcess, NodeProcess], tmp_path: Path
 ) -> None:
     """Every CA file holds only an intermediate CA, as cert-manager writes with Vault."""
     authority = Authority(tmp_path, "root").below("intermediate")

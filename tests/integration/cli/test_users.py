@@ -9,17 +9,17 @@ from pathlib import Path
 import pytest
 
 from kvorum.cli.parsers.cluster import AUTH
-from tests.integration.app.one_node import OneNode
 from tests.support.certificates import Authority
 from tests.support.command_line import CommandLine, ended, line_of
+from tests.support.nodes import NodeProcess
 from tests.support.wait import eventually
 
 ROOT, ANN = "correct horse battery", "incorrect donkey battery"
 
 
 @pytest.fixture
-def node(tmp_path: Path) -> Iterator[OneNode]:
-    node = OneNode(tmp_path)
+def node(tmp_path: Path) -> Iterator[NodeProcess]:
+    node = NodeProcess(tmp_path)
     try:
         yield node
     finally:
@@ -32,7 +32,7 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path / "config"
 
 
-def command_line(node: OneNode, **environ: str) -> CommandLine:
+def command_line(node: NodeProcess, **environ: str) -> CommandLine:
     run = CommandLine(f"http://{node.environ['REST_ADDRESS']}")
     run.environ |= environ
     return run
@@ -44,7 +44,9 @@ def secret(folder: Path, name: str, text: str) -> str:
     return str(file)
 
 
-def test_from_the_first_user_to_the_owners_door(node: OneNode, tmp_path: Path, home: Path) -> None:
+def test_from_the_first_user_to_the_owners_door(
+    node: NodeProcess, tmp_path: Path, home: Path
+) -> None:
     peers = secret(tmp_path, "peers", f"{'x' * 16}\n-")  # strangers are still let in as nodes
     node.start(CLUSTER_SECRET_FILE=peers)
     anybody = command_line(node)
@@ -92,7 +94,7 @@ def test_from_the_first_user_to_the_owners_door(node: OneNode, tmp_path: Path, h
     anybody("get", "jobs/1")
 
 
-def test_a_watch_takes_up_a_renewed_token(node: OneNode, tmp_path: Path) -> None:
+def test_a_watch_takes_up_a_renewed_token(node: NodeProcess, tmp_path: Path) -> None:
     node.start()
     run = command_line(node)
     run("user", "add", "root", "--role", "root", stdin=ROOT.encode())
@@ -111,7 +113,7 @@ def test_a_watch_takes_up_a_renewed_token(node: OneNode, tmp_path: Path) -> None
 
 @pytest.mark.parametrize("command", ["lock", "elect"])
 def test_who_loses_a_claim_for_lack_of_rights_is_told(
-    node: OneNode, tmp_path: Path, command: str
+    node: NodeProcess, tmp_path: Path, command: str
 ) -> None:
     node.start()
     run = command_line(node)
@@ -130,7 +132,7 @@ def test_who_loses_a_claim_for_lack_of_rights_is_told(
     assert "its lease was not renewed: user 'ann' may not write" in err
 
 
-def test_a_token_that_ends_sooner_than_asked(node: OneNode, tmp_path: Path) -> None:
+def test_a_token_that_ends_sooner_than_asked(node: NodeProcess, tmp_path: Path) -> None:
     node.start()
     run = command_line(node)
     run("user", "add", "root", "--role", "root", stdin=ROOT.encode())
@@ -147,7 +149,7 @@ def test_a_token_that_ends_sooner_than_asked(node: OneNode, tmp_path: Path) -> N
     assert (longer.json["endsInSeconds"] > 86_400, longer.err) == (True, "")
 
 
-def test_the_examples_of_the_help_work_as_printed(node: OneNode, tmp_path: Path) -> None:
+def test_the_examples_of_the_help_work_as_printed(node: NodeProcess, tmp_path: Path) -> None:
     node.environ["CLUSTER_SECRET_FILE"] = secret(tmp_path, "cluster", "a" * 40)
     node.start()
     run = command_line(node, KVORUM_PASSWORD_FILE=secret(tmp_path, "root", ROOT))
@@ -157,7 +159,7 @@ def test_the_examples_of_the_help_work_as_printed(node: OneNode, tmp_path: Path)
     assert run("auth", "status", "--user", "root", "-o", "raw").out == "on\n"
 
 
-def test_a_mistyped_token_is_not_reported_as_revoked(node: OneNode) -> None:
+def test_a_mistyped_token_is_not_reported_as_revoked(node: NodeProcess) -> None:
     node.start()
     run = command_line(node)
     run("user", "add", "ann", "--no-password")
@@ -169,7 +171,7 @@ def test_a_mistyped_token_is_not_reported_as_revoked(node: OneNode) -> None:
     run("token", "revoke", token, code=3)
 
 
-def test_a_second_rotation_says_that_it_ends_the_first_secret(node: OneNode) -> None:
+def test_a_second_rotation_says_that_it_ends_the_first_secret(node: NodeProcess) -> None:
     node.start()
     run = command_line(node)
     run("user", "add", "ann", "--no-password")
@@ -179,7 +181,7 @@ def test_a_second_rotation_says_that_it_ends_the_first_secret(node: OneNode) -> 
     assert run("token", "rotate", token).err == "", "whoever wants no overlap knows it"
 
 
-def test_a_permission_may_be_for_a_range(node: OneNode) -> None:
+def test_a_permission_may_be_for_a_range(node: NodeProcess) -> None:
     """As `etcdctl role grant-permission jobs read a m` grants one."""
     node.start()
     run = command_line(node)
@@ -191,7 +193,7 @@ def test_a_permission_may_be_for_a_range(node: OneNode) -> None:
     assert "nothing yet" in run("role", "revoke", "jobs", "--start=x").out
 
 
-def test_a_password_file_of_windows_serves_both_ways(node: OneNode, tmp_path: Path) -> None:
+def test_a_password_file_of_windows_serves_both_ways(node: NodeProcess, tmp_path: Path) -> None:
     node.start()
     run = command_line(node)
     run("user", "add", "root", "--role", "root", stdin=ROOT.encode())
@@ -205,7 +207,7 @@ def test_a_password_file_of_windows_serves_both_ways(node: OneNode, tmp_path: Pa
     command_line(node, KVORUM_PASSWORD_FILE=str(file))("login", "ann")
 
 
-def test_refusals_say_what_is_wrong(node: OneNode, tmp_path: Path) -> None:
+def test_refusals_say_what_is_wrong(node: NodeProcess, tmp_path: Path) -> None:
     node.start()
     run = command_line(node)
     run("user", "add", "root", "--role", "root", stdin=ROOT.encode())
@@ -220,7 +222,7 @@ def test_refusals_say_what_is_wrong(node: OneNode, tmp_path: Path) -> None:
     assert '"kind":"not-found"' in run("user", "get", "nobody", "-o", "json", code=3).err
 
 
-def test_a_new_cluster_can_begin_closed(node: OneNode, tmp_path: Path) -> None:
+def test_a_new_cluster_can_begin_closed(node: NodeProcess, tmp_path: Path) -> None:
     users = tmp_path / "users"
     users.mkdir()
     files = {name: secret(users, name, f"{name}, {ANN}") for name in ("root", "jobs", "prometheus")}
@@ -253,7 +255,7 @@ def test_a_new_cluster_can_begin_closed(node: OneNode, tmp_path: Path) -> None:
     assert copy.json["users"] == 0
 
 
-def test_the_owner_is_let_in_where_tls_is_required(node: OneNode, tmp_path: Path) -> None:
+def test_the_owner_is_let_in_where_tls_is_required(node: NodeProcess, tmp_path: Path) -> None:
     """As by `kubectl exec` in a closed installation: the pod's variables name the secret port."""
     users = tmp_path / "users"
     users.mkdir()
@@ -271,7 +273,7 @@ def test_the_owner_is_let_in_where_tls_is_required(node: OneNode, tmp_path: Path
 
 
 def test_the_owner_is_let_in_however_long_the_path_of_the_data_is(
-    node: OneNode, tmp_path: Path
+    node: NodeProcess, tmp_path: Path
 ) -> None:
     users = tmp_path / "users"
     users.mkdir()
@@ -284,7 +286,7 @@ def test_the_owner_is_let_in_however_long_the_path_of_the_data_is(
 
 
 def test_who_came_by_a_certificate_gives_the_current_password(
-    node: OneNode, tmp_path: Path
+    node: NodeProcess, tmp_path: Path
 ) -> None:
     users = tmp_path / "users"
     users.mkdir()
@@ -314,7 +316,7 @@ def test_who_came_by_a_certificate_gives_the_current_password(
     assert "the first one has to be set by root" in refused.err
 
 
-def test_without_root_nobody_could_open_it_again(node: OneNode, tmp_path: Path) -> None:
+def test_without_root_nobody_could_open_it_again(node: NodeProcess, tmp_path: Path) -> None:
     users = tmp_path / "users"
     users.mkdir()
     assert "holds no file root" in node.refuses_to_start(AUTH_SETUP_DIR=str(users))

@@ -4,13 +4,12 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.integration.app.one_node import OneNode
-from tests.integration.client.three_nodes import ThreeNodes
+from tests.support.nodes import LocalCluster, NodeProcess
 
 
 @pytest.fixture(scope="session")
-def one_node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[OneNode]:
-    node = OneNode(tmp_path_factory.mktemp("client"))
+def one_node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
+    node = NodeProcess(tmp_path_factory.mktemp("client"))
     try:
         node.start()
         yield node
@@ -25,13 +24,13 @@ def kind(request: pytest.FixtureRequest) -> str:
 
 
 @pytest.fixture
-def url(one_node: OneNode) -> str:
+def url(one_node: NodeProcess) -> str:
     return f"http://{one_node.environ['REST_ADDRESS']}"
 
 
 @pytest.fixture(scope="session")
-def three_processes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ThreeNodes]:
-    cluster = ThreeNodes(tmp_path_factory.mktemp("three"))
+def three_processes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
+    cluster = LocalCluster(tmp_path_factory.mktemp("three"))
     try:
         yield cluster
     finally:
@@ -39,7 +38,7 @@ def three_processes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ThreeN
 
 
 @pytest.fixture
-def three_nodes(three_processes: ThreeNodes) -> ThreeNodes:
+def three_nodes(three_processes: LocalCluster) -> LocalCluster:
     """All of them run, whatever the test before did to them."""
-    three_processes.heal()
+    three_processes.start_all()
     return three_processes

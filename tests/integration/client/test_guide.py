@@ -17,8 +17,8 @@ import pytest
 
 from kvorum.client import Client
 from kvorum.client.errors import Full
-from tests.integration.app.one_node import OneNode
 from tests.support.command_line import CommandLine
+from tests.support.nodes import NodeProcess
 from tests.support.ports import free_port
 from tests.support.wait import eventually
 
@@ -71,7 +71,7 @@ def is_given(command: str) -> bool:
 @pytest.mark.parametrize("page", ["guide.md", "cli.md", "client.md"])
 def test_the_page_is_true(page: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
-    node = OneNode(tmp_path)
+    node = NodeProcess(tmp_path)
     namespace: dict[str, object] = {"__name__": "__main__"}
     try:
         node.start(ETCD_ADDRESS=f"localhost:{free_port()}")  # as `kvorum dev` has it
@@ -104,9 +104,9 @@ def test_the_page_is_true(page: str, tmp_path: Path, monkeypatch: pytest.MonkeyP
 
 
 @pytest.fixture
-def recipes(tmp_path: Path) -> Iterator[tuple[OneNode, dict[str, Any]]]:
+def recipes(tmp_path: Path) -> Iterator[tuple[NodeProcess, dict[str, Any]]]:
     """A node, and what the recipes of the guide define, with a client of it."""
-    node = OneNode(tmp_path)
+    node = NodeProcess(tmp_path)
     try:
         node.start()
         address = node.environ["REST_ADDRESS"]
@@ -122,7 +122,7 @@ def recipes(tmp_path: Path) -> Iterator[tuple[OneNode, dict[str, Any]]]:
 
 
 def test_jobs_that_fail_do_not_stop_the_others(
-    recipes: tuple[OneNode, dict[str, Any]], caplog: pytest.LogCaptureFixture
+    recipes: tuple[NodeProcess, dict[str, Any]], caplog: pytest.LogCaptureFixture
 ) -> None:
     _, guide = recipes
     client = guide["client"]
@@ -138,7 +138,7 @@ def test_jobs_that_fail_do_not_stop_the_others(
 
 
 def test_the_cache_serves_while_the_store_is_full(
-    recipes: tuple[OneNode, dict[str, Any]],
+    recipes: tuple[NodeProcess, dict[str, Any]],
 ) -> None:
     node, guide = recipes
     node.stop()
@@ -149,7 +149,7 @@ def test_the_cache_serves_while_the_store_is_full(
 
 
 def test_one_process_computes_what_the_cache_lacks(
-    recipes: tuple[OneNode, dict[str, Any]],
+    recipes: tuple[NodeProcess, dict[str, Any]],
 ) -> None:
     _, guide = recipes
     client, name, computed = guide["client"], "cache/slow", []
@@ -168,7 +168,7 @@ def test_one_process_computes_what_the_cache_lacks(
 def test_the_job_of_the_day_waits_for_the_cluster(tmp_path: Path) -> None:
     script = dict(commands((DOCS / "guide.md").read_text(encoding="utf-8")))["cat nightly.sh"]
     quickly = 'sleep() { :; }\nkvorum() { command kvorum --timeout 100ms "$@"; }\n'
-    node = OneNode(tmp_path)
+    node = NodeProcess(tmp_path)
     environ = {
         **os.environ,
         "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",

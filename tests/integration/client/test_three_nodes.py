@@ -5,8 +5,7 @@ import threading
 from typing import Any
 
 from kvorum.client import AsyncClient, Client
-from tests.integration.app.one_node import OneNode
-from tests.integration.client.three_nodes import ThreeNodes
+from tests.support.nodes import LocalCluster, NodeProcess
 from tests.support.wait import eventually
 from tests.unit.client.scripted import entered, first_of, is_set, settled
 
@@ -14,13 +13,13 @@ SECOND_HALF = 300  # writes under two nodes
 TTL_S = 6  # longer than any election here should take
 
 
-def client_of(kind: str, cluster: ThreeNodes) -> Any:
+def client_of(kind: str, cluster: LocalCluster) -> Any:
     made = Client if kind == "sync" else AsyncClient
     return made(cluster.endpoints, timeout_s=60, attempt_timeout_s=2)
 
 
 async def test_counting_up_through_the_death_of_the_leader(
-    kind: str, three_nodes: ThreeNodes
+    kind: str, three_nodes: LocalCluster
 ) -> None:
     """Each write adds one to what it read; one that was done twice or not at all would show."""
     name, enough = f"n-{kind}", threading.Event()
@@ -35,7 +34,7 @@ async def test_counting_up_through_the_death_of_the_leader(
         await asyncio.to_thread(three_nodes.kill, leader)
         await _read(changes, seen, seen[-1] + SECOND_HALF)
         await asyncio.to_thread(_found_leader, client, three_nodes)
-        await asyncio.to_thread(three_nodes.heal)
+        await asyncio.to_thread(three_nodes.start_all)
         await _read(changes, seen, seen[-1] + 50)
         enough.set()
         last = await asyncio.wait_for(counting, 60)
@@ -44,10 +43,10 @@ async def test_counting_up_through_the_death_of_the_leader(
         assert await settled(client.value(name)) == last
 
 
-def _found_leader(client: Any, cluster: ThreeNodes) -> OneNode:
+def _found_leader(client: Any, cluster: LocalCluster) -> NodeProcess:
     """Once the client goes to it."""
 
-    def found() -> OneNode | None:
+    def found() -> NodeProcess | None:
         leader = cluster.leader()
         return leader if client.router.leader.endswith(leader.environ["REST_ADDRESS"]) else None
 
@@ -79,7 +78,7 @@ def _count_in_thread(client: Client, name: str, enough: threading.Event) -> int:
     return number
 
 
-async def test_a_lock_outlives_the_leader(kind: str, three_nodes: ThreeNodes) -> None:
+async def test_a_lock_outlives_the_leader(kind: str, three_nodes: LocalCluster) -> None:
     async with entered(client_of(kind, three_nodes)) as client:
         async with entered(client.lock("l", ttl_s=TTL_S)) as lock:
             await asyncio.to_thread(three_nodes.kill, three_nodes.leader())

@@ -8,15 +8,16 @@ from selenium.webdriver import Chrome
 
 from tests.integration.console.console_page import ConsolePage
 from tests.support.browser import errors, open_browser
-from tests.support.numbered_nodes import NumberedNodes, numbered_nodes
+from tests.support.nodes import PodCluster
 from tests.support.plain_http import NO_TLS
 
 FOUNDERS = range(3)
 
 
 @pytest.fixture(scope="package")
-def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NumberedNodes]:
-    with numbered_nodes(tmp_path_factory.mktemp("console"), len(FOUNDERS)) as running:
+def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[PodCluster]:
+    with PodCluster(tmp_path_factory.mktemp("console"), len(FOUNDERS)) as running:
+        running.start_founders()
         yield running
 
 
@@ -28,7 +29,7 @@ def browser(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Chrome]:
 
 
 @pytest.fixture
-def page(browser: Chrome, nodes: NumberedNodes) -> Iterator[ConsolePage]:
+def page(browser: Chrome, nodes: PodCluster) -> Iterator[ConsolePage]:
     """Served by node 0. Whatever a test does, the browser has nothing to complain about.
 
     It also notes each request that fails, which is right where nodes do.
@@ -44,7 +45,7 @@ def page(browser: Chrome, nodes: NumberedNodes) -> Iterator[ConsolePage]:
 
 
 @pytest.fixture
-def store(nodes: NumberedNodes) -> Iterator[httpx.Client]:
+def store(nodes: PodCluster) -> Iterator[httpx.Client]:
     """Somebody else who uses the cluster, through another node than the page."""
     with httpx.Client(base_url=nodes.url(1), timeout=30, verify=NO_TLS) as client:
         yield client

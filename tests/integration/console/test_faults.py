@@ -11,7 +11,7 @@ import pytest
 from tests.integration.console.conftest import FOUNDERS
 from tests.integration.console.console_page import ConsolePage
 from tests.integration.console.test_editing import put, raw, replace
-from tests.support.numbered_nodes import NumberedNodes
+from tests.support.nodes import PodCluster
 from tests.support.plain_http import NO_TLS
 
 _NOTE_NONE = """
@@ -28,16 +28,16 @@ window.fetch = (address, options) => address.pathname === "/keys"
 
 
 @pytest.fixture(autouse=True)
-def _healed(page: ConsolePage, nodes: NumberedNodes) -> Iterator[None]:
+def _healed(page: ConsolePage, nodes: PodCluster) -> Iterator[None]:
     page.meets_failures = True
     yield
     for number in FOUNDERS:
-        if not nodes.has(number):
+        if not nodes[number].is_started:
             nodes.start(number)
     nodes.await_ready(FOUNDERS)
 
 
-def lead(nodes: NumberedNodes, number: int) -> None:
+def lead(nodes: PodCluster, number: int) -> None:
     """Make it the leader."""
     target = {"target": nodes.peer(number)}
     answer = httpx.post(
@@ -47,14 +47,14 @@ def lead(nodes: NumberedNodes, number: int) -> None:
 
 
 def test_the_leader_dies_while_somebody_edits(
-    page: ConsolePage, nodes: NumberedNodes, store: httpx.Client
+    page: ConsolePage, nodes: PodCluster, store: httpx.Client
 ) -> None:
     put(store, "fault/leader", "[1]")
     lead(nodes, 2)
     page.open("keys", "fault/", key="fault/leader")
     page.click("Edit")
     replace(page, "1", "2")
-    nodes.stop(2, signal.SIGKILL)
+    nodes[2].stop(signal.SIGKILL)
     page.click("Save")
     page.sees("version 2")
     assert raw(store, "fault/leader") == "[2]"
@@ -70,7 +70,7 @@ def test_the_leader_dies_while_somebody_edits(
 
 
 def test_without_a_leader_reads_go_on_and_are_marked(
-    page: ConsolePage, nodes: NumberedNodes, store: httpx.Client, tmp_path: Path
+    page: ConsolePage, nodes: PodCluster, store: httpx.Client, tmp_path: Path
 ) -> None:
     put(store, "fault/stale", '"before"')
     put(store, "fault/stale", '"still here"')
@@ -78,7 +78,7 @@ def test_without_a_leader_reads_go_on_and_are_marked(
     page.click("Edit")
     replace(page, "here", "mine")
     for number in (1, 2):
-        nodes.stop(number, signal.SIGKILL)
+        nodes[number].stop(signal.SIGKILL)
     page.sees("no leader", "What is shown may be old")
     assert page.violations() == []
     assert not page.button("Save").is_enabled()
@@ -101,12 +101,12 @@ def test_without_a_leader_reads_go_on_and_are_marked(
 
 
 def test_without_a_leader_nobody_says_that_there_are_no_leases(
-    page: ConsolePage, nodes: NumberedNodes, store: httpx.Client
+    page: ConsolePage, nodes: PodCluster, store: httpx.Client
 ) -> None:
     claim = {"ttlSeconds": 600, "value": "worker 8"}
     store.post("/locks/fault%2Flock", json=claim).raise_for_status()
     for number in (1, 2):
-        nodes.stop(number, signal.SIGKILL)
+        nodes[number].stop(signal.SIGKILL)
     page.open("locks")
     page.sees("Only a leader knows them")
     page.browser.execute_script(_NOTE_NONE)
@@ -133,12 +133,10 @@ def test_while_reads_fail_old_values_are_not_shown_as_new(
     page.wait("no note", lambda: told not in page.text)
 
 
-def test_a_node_that_falls_silent_is_told_in_the_past(
-    page: ConsolePage, nodes: NumberedNodes
-) -> None:
+def test_a_node_that_falls_silent_is_told_in_the_past(page: ConsolePage, nodes: PodCluster) -> None:
     page.open("cluster")
     page.sees("All 3 members are well")
-    nodes.stop(0, signal.SIGKILL)
+    nodes[0].stop(signal.SIGKILL)
     page.sees("no answer for", "kv-0 does not answer. What you see is from", "Other members:")
     assert page.button("kv-1").get_attribute("href") == f"{nodes.url(1)}/console/"
     assert page.violations() == []
@@ -148,13 +146,13 @@ def test_a_node_that_falls_silent_is_told_in_the_past(
 
 
 def test_a_frozen_node_is_silent_although_its_connections_stand(
-    page: ConsolePage, nodes: NumberedNodes
+    page: ConsolePage, nodes: PodCluster
 ) -> None:
     page.open("keys")
     page.sees("live")
-    os.kill(nodes.pid(0), signal.SIGSTOP)
+    os.kill(nodes[0].process.pid, signal.SIGSTOP)
     try:
         page.sees("no answer for", "kv-0 does not answer. What you see is from")
     finally:
-        os.kill(nodes.pid(0), signal.SIGCONT)
+        os.kill(nodes[0].process.pid, signal.SIGCONT)
     page.sees("live")

@@ -6,10 +6,10 @@ from pathlib import Path
 import httpx
 from selenium.webdriver import Chrome
 
-from tests.integration.app.one_node import OneNode
 from tests.integration.console.console_page import ConsolePage
 from tests.integration.console.test_editing import EXACT, put, raw
 from tests.support.browser import requested
+from tests.support.nodes import NodeProcess
 from tests.support.ports import free_port
 
 
@@ -41,7 +41,7 @@ def test_a_folder_leaves_as_a_file_and_comes_back_the_same(
 def test_a_key_that_is_not_utf8_is_not_taken_for_the_one_that_its_text_names(
     browser: Chrome, tmp_path: Path
 ) -> None:
-    address, node = f"localhost:{free_port()}", OneNode(tmp_path)
+    address, node = f"localhost:{free_port()}", NodeProcess(tmp_path)
     try:
         node.start(ETCD_ADDRESS=address)
 

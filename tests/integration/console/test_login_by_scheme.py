@@ -2,11 +2,11 @@
 
 from pathlib import Path
 
-from tests.integration.app.one_node import OneNode
 from tests.integration.console.console_page import ConsolePage
 from tests.integration.console.test_users import PASSWORDS, sign_in
 from tests.support.browser import open_browser
 from tests.support.certificates import Authority
+from tests.support.nodes import NodeProcess
 
 SCHEMES = ("https", "http")
 NAME = "kvorum.example"
@@ -14,7 +14,7 @@ NAME = "kvorum.example"
 
 
 def test_somebody_signs_in_by_https_and_then_by_http(tmp_path: Path) -> None:
-    node, pair = OneNode(tmp_path), Authority(tmp_path).node()
+    node, pair = NodeProcess(tmp_path), Authority(tmp_path).node()
     try:
         files = {"TLS_CERT_FILE": str(pair.certificate), "TLS_KEY_FILE": str(pair.key)}
         node.start(TLS_MODE="optional", ALLOWED_HOSTS=NAME, **files)

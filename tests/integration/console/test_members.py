@@ -4,7 +4,7 @@ import httpx
 
 from tests.integration.console.conftest import FOUNDERS
 from tests.integration.console.console_page import ConsolePage
-from tests.support.numbered_nodes import NumberedNodes
+from tests.support.nodes import PodCluster
 from tests.support.wait import eventually
 
 NEW = 3
@@ -16,7 +16,7 @@ def roles(store: httpx.Client) -> dict[str, str]:
 
 
 def test_a_member_comes_votes_leads_and_goes(
-    page: ConsolePage, nodes: NumberedNodes, store: httpx.Client
+    page: ConsolePage, nodes: PodCluster, store: httpx.Client
 ) -> None:
     page.open("cluster")
     page.click("Add a member…")
@@ -42,7 +42,7 @@ def test_a_member_comes_votes_leads_and_goes(
     there.sees("has left", "kv-3 no longer serves", "Other members:")
     founders = {f"kv-{number}" for number in FOUNDERS}
     eventually("the other nodes know that it left", lambda: set(roles(store)) == founders)
-    nodes.stop(NEW)
+    nodes[NEW].stop()
 
 
 def test_a_change_that_leaves_nothing_to_spare_needs_the_name(page: ConsolePage) -> None:

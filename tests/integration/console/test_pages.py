@@ -7,7 +7,7 @@ import pytest
 
 from tests.integration.console.console_page import ConsolePage
 from tests.support.browser import hosts, requested
-from tests.support.numbered_nodes import NumberedNodes
+from tests.support.nodes import PodCluster
 from tests.support.plain_http import NO_TLS
 
 HOSTILE = "look/<img src=x onerror=alert(1)>"
@@ -63,7 +63,7 @@ def test_a_members_name_and_its_numbers_have_places_of_their_own(page: ConsolePa
     assert not page.is_too_wide()
 
 
-def test_no_page_asks_another_host(page: ConsolePage, nodes: NumberedNodes) -> None:
+def test_no_page_asks_another_host(page: ConsolePage, nodes: PodCluster) -> None:
     """Whatever the tests before this one did."""
     page.open("cluster")
     page.sees("members are well")

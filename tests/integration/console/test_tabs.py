@@ -10,7 +10,7 @@ from selenium.webdriver.common.keys import Keys
 
 from tests.integration.console.console_page import ConsolePage
 from tests.integration.console.test_editing import put
-from tests.support.numbered_nodes import NumberedNodes
+from tests.support.nodes import PodCluster
 from tests.support.wait import eventually
 
 
@@ -26,14 +26,14 @@ def first(page: ConsolePage) -> Iterator[str]:
     browser.switch_to.window(own)
 
 
-def watchers(nodes: NumberedNodes) -> int:
+def watchers(nodes: PodCluster) -> int:
     status = httpx.get(f"{nodes.url(0)}/cluster/status", timeout=10).json()
     number: int = status["store"]["watchers"]
     return number
 
 
 def test_changes_of_a_time_when_the_tab_was_hidden_do_not_look_new(
-    page: ConsolePage, nodes: NumberedNodes, store: httpx.Client, first: str
+    page: ConsolePage, nodes: PodCluster, store: httpx.Client, first: str
 ) -> None:
     page.open("live", prefix="tab/")
     page.sees("Changes appear here")

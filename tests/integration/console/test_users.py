@@ -9,7 +9,7 @@ from selenium.webdriver.common.keys import Keys
 
 from tests.integration.console.conftest import FOUNDERS
 from tests.integration.console.console_page import ConsolePage
-from tests.support.numbered_nodes import NumberedNodes
+from tests.support.nodes import PodCluster
 
 PASSWORDS = {
     "root": "correct horse battery",
@@ -19,7 +19,7 @@ PASSWORDS = {
 
 
 @pytest.fixture(scope="module")
-def root(nodes: NumberedNodes) -> Iterator[httpx.Client]:
+def root(nodes: PodCluster) -> Iterator[httpx.Client]:
     """Closes the cluster for these tests; ann may use ``jobs/``."""
     auth = ("root", PASSWORDS["root"])
     with httpx.Client(base_url=nodes.url(1), timeout=30, auth=auth) as client:
@@ -116,7 +116,7 @@ def test_a_login_that_ends_costs_nobody_their_text(page: ConsolePage, root: http
 
 
 @pytest.mark.usefixtures("root")
-def test_nobody_signs_out_without_a_leader(page: ConsolePage, nodes: NumberedNodes) -> None:
+def test_nobody_signs_out_without_a_leader(page: ConsolePage, nodes: PodCluster) -> None:
     page.meets_failures = True
     page.open("cluster")
     sign_in(page, "ann", PASSWORDS["ann"])
@@ -124,7 +124,7 @@ def test_nobody_signs_out_without_a_leader(page: ConsolePage, nodes: NumberedNod
     followers = FOUNDERS[1:]
     try:
         for number in followers:
-            nodes.stop(number, signal.SIGKILL)
+            nodes[number].stop(signal.SIGKILL)
         page.sees("no leader")
         assert not page.button("Sign out").is_enabled()
     finally:

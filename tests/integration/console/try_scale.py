@@ -8,7 +8,7 @@ from selenium.webdriver.common.keys import Keys
 
 from tests.integration.console.console_page import ConsolePage
 from tests.support.browser import requested
-from tests.support.numbered_nodes import NumberedNodes
+from tests.support.nodes import PodCluster
 from tests.support.wait import eventually
 
 SIBLINGS = 100_000
@@ -19,7 +19,7 @@ IDLE_S = 20
 
 
 @pytest.fixture(scope="module", autouse=True)
-def _siblings(nodes: NumberedNodes) -> None:
+def _siblings(nodes: PodCluster) -> None:
     with httpx.Client(base_url=nodes.url(1), timeout=60) as store:
         for first in range(0, SIBLINGS, AT_ONCE):
             puts = [
@@ -74,13 +74,13 @@ def test_nine_tabs_load_and_the_last_one_sees_changes_at_once(
         page.browser.switch_to.window(first)
 
 
-def cpu_s(nodes: NumberedNodes, number: int) -> float:
+def cpu_s(nodes: PodCluster, number: int) -> float:
     lines = httpx.get(f"{nodes.url(number)}/metrics").text.splitlines()
     [line] = (line for line in lines if line.startswith("process_cpu_seconds_total"))
     return float(line.split()[-1])
 
 
-def test_an_open_page_costs_a_node_next_to_nothing(page: ConsolePage, nodes: NumberedNodes) -> None:
+def test_an_open_page_costs_a_node_next_to_nothing(page: ConsolePage, nodes: PodCluster) -> None:
     def share() -> float:
         """Of a core."""
         began_s, used_s = time.monotonic(), cpu_s(nodes, 0)

@@ -6,33 +6,32 @@ from typing import Any
 
 import pytest
 
-from tests.integration.app.one_node import OneNode
-from tests.integration.client.three_nodes import ThreeNodes
+from tests.support.nodes import LocalCluster, NodeProcess
 from tests.support.wait import eventually
 
 
 @pytest.fixture(scope="module")
-def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ThreeNodes]:
-    cluster = ThreeNodes(tmp_path_factory.mktemp("three"))
+def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
+    cluster = LocalCluster(tmp_path_factory.mktemp("three"))
     try:
-        cluster.heal()
+        cluster.start_all()
         yield cluster
     finally:
         cluster.close()
 
 
-def status(node: OneNode) -> dict[str, Any]:
+def status(node: NodeProcess) -> dict[str, Any]:
     answer = node.request("GET", "/cluster/status")
     assert answer.status_code == 200
     told: dict[str, Any] = answer.json()
     return told
 
 
-def name(node: OneNode) -> str:
+def name(node: NodeProcess) -> str:
     return node.environ["SELF_ID"]
 
 
-def test_every_node_tells_of_all(nodes: ThreeNodes) -> None:
+def test_every_node_tells_of_all(nodes: LocalCluster) -> None:
     leader = nodes.leader()
     leader.request("PUT", "/key/a", json={"value": 1})
     for node in nodes.nodes:
@@ -49,7 +48,7 @@ def test_every_node_tells_of_all(nodes: ThreeNodes) -> None:
             assert member["release"] == told["members"][0]["release"]
 
 
-def _well(node: OneNode) -> dict[str, Any] | None:
+def _well(node: NodeProcess) -> dict[str, Any] | None:
     """Nobody has anything to catch up with; ``node`` has heard of the write and of all lately."""
     told = status(node)
     stores = [each["store"] and each["store"]["keys"] for each in told["members"]]
@@ -59,7 +58,7 @@ def _well(node: OneNode) -> dict[str, Any] | None:
     return told if is_well and stores == [1, 1, 1] else None
 
 
-def test_a_crash_shows_as_silence_and_an_election(nodes: ThreeNodes) -> None:
+def test_a_crash_shows_as_silence_and_an_election(nodes: LocalCluster) -> None:
     former = nodes.leader()
     nodes.kill(former)
     new = nodes.leader()

@@ -13,13 +13,13 @@ from httpx_sse import EventSource, ServerSentEvent, connect_sse
 
 from kvorum.app.restore_backup import load_backup
 from kvorum.storage.files.file_system import OsFileSystem
-from tests.integration.app.one_node import OneNode
+from tests.support.nodes import NodeProcess
 from tests.support.wait import eventually
 
 
 @pytest.fixture
-def node(tmp_path: Path) -> Iterator[OneNode]:
-    one = OneNode(tmp_path)
+def node(tmp_path: Path) -> Iterator[NodeProcess]:
+    one = NodeProcess(tmp_path)
     try:
         one.start()
         yield one
@@ -27,7 +27,7 @@ def node(tmp_path: Path) -> Iterator[OneNode]:
         one.close()
 
 
-def url(node: OneNode, path: str) -> str:
+def url(node: NodeProcess, path: str) -> str:
     return f"http://{node.environ['REST_ADDRESS']}{path}"
 
 
@@ -36,13 +36,13 @@ def told(source: EventSource) -> Iterator[ServerSentEvent]:
     return (event for event in source.iter_sse() if event.data)
 
 
-def watchers(node: OneNode) -> int:
+def watchers(node: NodeProcess) -> int:
     count = node.request("GET", "/cluster/info").json()["store"]["watchers"]
     assert isinstance(count, int)
     return count
 
 
-def test_a_standard_client_follows_changes_and_goes_on(node: OneNode) -> None:
+def test_a_standard_client_follows_changes_and_goes_on(node: NodeProcess) -> None:
     with (
         httpx.Client(timeout=10) as client,
         connect_sse(client, "GET", url(node, "/watch?prefix=")) as source,
@@ -65,7 +65,7 @@ def test_a_standard_client_follows_changes_and_goes_on(node: OneNode) -> None:
         assert [next(events).id for _ in range(2)] == ["2", "3"]
 
 
-def test_a_client_that_leaves_is_noticed(node: OneNode) -> None:
+def test_a_client_that_leaves_is_noticed(node: NodeProcess) -> None:
     host, port = node.environ["REST_ADDRESS"].split(":")
     with socket.create_connection((host, int(port)), timeout=10) as client:
         client.sendall(b"GET /watch?prefix= HTTP/1.1\r\nhost: localhost\r\n\r\n")
@@ -74,7 +74,7 @@ def test_a_client_that_leaves_is_noticed(node: OneNode) -> None:
     eventually("the watch is closed", lambda: watchers(node) == 0)
 
 
-def test_a_node_that_stops_says_so_to_everyone(node: OneNode) -> None:
+def test_a_node_that_stops_says_so_to_everyone(node: NodeProcess) -> None:
     node.put("k", 1)
     with (
         httpx.Client(timeout=30) as client,
@@ -93,7 +93,7 @@ def test_a_node_that_stops_says_so_to_everyone(node: OneNode) -> None:
 
 
 def test_a_wait_for_a_lock_outlasts_the_time_for_requests(tmp_path: Path) -> None:
-    node = OneNode(tmp_path)
+    node = NodeProcess(tmp_path)
     try:
         node.start(REQUEST_TIMEOUT_MS="300")
         first = node.request("POST", "/locks/n", json={"ttlSeconds": 60}).json()
@@ -116,7 +116,7 @@ def test_a_wait_for_a_lock_outlasts_the_time_for_requests(tmp_path: Path) -> Non
         node.close()
 
 
-def test_whoever_hangs_up_waits_no_more(node: OneNode) -> None:
+def test_whoever_hangs_up_waits_no_more(node: NodeProcess) -> None:
     node.request("POST", "/locks/n", json={"ttlSeconds": 60})
     body = json.dumps({"ttlSeconds": 60, "waitSeconds": 60}).encode()
     host, port = node.environ["REST_ADDRESS"].split(":")
@@ -130,7 +130,7 @@ def test_whoever_hangs_up_waits_no_more(node: OneNode) -> None:
     eventually("its claim is gone", lambda: node.request("GET", "/locks/n").json()["queue"] == [])
 
 
-def test_a_lease_that_nobody_keeps_alive_frees_the_lock(node: OneNode) -> None:
+def test_a_lease_that_nobody_keeps_alive_frees_the_lock(node: NodeProcess) -> None:
     node.request("POST", "/locks/n", json={"ttlSeconds": 1})
     body = {"ttlSeconds": 60, "waitSeconds": 30}
     answer = httpx.post(url(node, "/locks/n"), json=body, timeout=60)
@@ -138,7 +138,7 @@ def test_a_lease_that_nobody_keeps_alive_frees_the_lock(node: OneNode) -> None:
 
 
 def test_a_backup_holds_the_keys_and_leaves_nothing_on_the_node(
-    node: OneNode, tmp_path: Path
+    node: NodeProcess, tmp_path: Path
 ) -> None:
     for number in range(20):
         node.put(f"k{number}", number)

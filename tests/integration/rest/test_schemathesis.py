@@ -36,7 +36,7 @@ from schemathesis.specs.openapi.checks import (
 )
 
 from kvorum.rest.openapi.document import openapi_document
-from tests.integration.app.one_node import OneNode
+from tests.support.nodes import NodeProcess
 
 EXAMPLES = 15
 WAIT_S_MAX = 0.02
@@ -99,7 +99,7 @@ def map_headers(context: Any, headers: Any) -> Any:
 
 @pytest.fixture(scope="module")
 def base_url(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
-    node = OneNode(tmp_path_factory.mktemp("node"))
+    node = NodeProcess(tmp_path_factory.mktemp("node"))
     try:
         # Those of other tests are shorter than a pause on a busy machine, after which nobody leads.
         node.start(MIN_ELECTION_TIMEOUT_MS="500", MAX_ELECTION_TIMEOUT_MS="700")

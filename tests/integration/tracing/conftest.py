@@ -4,8 +4,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.integration.app.one_node import OneNode
-from tests.integration.client.three_nodes import ThreeNodes
+from tests.support.nodes import LocalCluster, NodeProcess
 from tests.support.otlp_receiver import OtlpReceiver, otlp_receiver
 
 
@@ -18,8 +17,8 @@ def receiver() -> Iterator[OtlpReceiver]:
 @pytest.fixture(scope="session")
 def traced_nodes(
     receiver: OtlpReceiver, tmp_path_factory: pytest.TempPathFactory
-) -> Iterator[ThreeNodes]:
-    cluster = ThreeNodes(tmp_path_factory.mktemp("traced"))
+) -> Iterator[LocalCluster]:
+    cluster = LocalCluster(tmp_path_factory.mktemp("traced"))
     for node in cluster.nodes:
         node.environ |= {
             "OTEL_EXPORTER_OTLP_ENDPOINT": receiver.endpoint,
@@ -27,18 +26,18 @@ def traced_nodes(
             "OTEL_RESOURCE_ATTRIBUTES": f"k8s.pod.name={node.environ['SELF_ID'].lower()}",
         }
     try:
-        cluster.heal()
+        cluster.start_all()
         yield cluster
     finally:
         cluster.close()
 
 
 @pytest.fixture
-def leader(traced_nodes: ThreeNodes) -> OneNode:
-    traced_nodes.heal()
+def leader(traced_nodes: LocalCluster) -> NodeProcess:
+    traced_nodes.start_all()
     return traced_nodes.leader()
 
 
 @pytest.fixture
-def follower(traced_nodes: ThreeNodes, leader: OneNode) -> OneNode:
+def follower(traced_nodes: LocalCluster, leader: NodeProcess) -> NodeProcess:
     return next(node for node in traced_nodes.nodes if node is not leader)

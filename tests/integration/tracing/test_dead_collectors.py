@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.integration.app.one_node import EXIT_S_MAX, OneNode
+from tests.support.nodes import EXIT_S_MAX, NodeProcess
 from tests.support.ports import free_port
 
 
@@ -28,7 +28,7 @@ def silent() -> Iterator[int]:
 def test_it_serves_and_stops(
     collector: Callable[[], AbstractContextManager[int]], tmp_path: Path
 ) -> None:
-    node = OneNode(tmp_path)
+    node = NodeProcess(tmp_path)
     with collector() as port:
         node.environ |= {
             "OTEL_EXPORTER_OTLP_ENDPOINT": f"http://localhost:{port}",
@@ -48,7 +48,7 @@ def test_it_serves_and_stops(
 
 
 def test_a_setting_for_other_programs_costs_the_traces_alone(tmp_path: Path) -> None:
-    node = OneNode(tmp_path)
+    node = NodeProcess(tmp_path)
     try:
         node.start(OTEL_EXPORTER_OTLP_ENDPOINT="collector:4317")
         assert node.put("k", 1).status_code == 200

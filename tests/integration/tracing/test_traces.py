@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import httpx
 
-from tests.integration.app.one_node import OneNode
+from tests.support.nodes import NodeProcess
 from tests.support.otlp_receiver import OtlpReceiver, Received
 from tests.support.wait import eventually
 
@@ -33,7 +33,7 @@ def new_trace() -> tuple[str, dict[str, str]]:
     return trace_id, {"traceparent": f"00-{trace_id}-{CLIENTS_SPAN}-01"}
 
 
-def name_of(node: OneNode) -> str:
+def name_of(node: NodeProcess) -> str:
     return node.environ["SELF_ID"]
 
 
@@ -90,7 +90,7 @@ def check_append(tree: Tree, append: Received, names: Sequence[str]) -> None:
     assert not any(span.failed for span in tree.spans)
 
 
-def test_a_write_through_the_leader(leader: OneNode, receiver: OtlpReceiver) -> None:
+def test_a_write_through_the_leader(leader: NodeProcess, receiver: OtlpReceiver) -> None:
     trace_id, headers = new_trace()
     answer = leader.request("PUT", "/key/secret-key", json={"value": "secret"}, headers=headers)
     assert answer.status_code == 200
@@ -116,7 +116,7 @@ def test_a_write_through_the_leader(leader: OneNode, receiver: OtlpReceiver) -> 
 
 
 def test_a_write_through_a_follower(
-    leader: OneNode, follower: OneNode, receiver: OtlpReceiver
+    leader: NodeProcess, follower: NodeProcess, receiver: OtlpReceiver
 ) -> None:
     trace_id, headers = new_trace()
     answer = follower.request("PUT", "/key/a", json={"value": 1}, headers=headers)
@@ -137,7 +137,7 @@ def test_a_write_through_a_follower(
 
 
 def test_a_linearizable_read_through_a_follower(
-    leader: OneNode, follower: OneNode, receiver: OtlpReceiver
+    leader: NodeProcess, follower: NodeProcess, receiver: OtlpReceiver
 ) -> None:
     trace_id, headers = new_trace()
     assert leader.put("read", 1).status_code == 200
@@ -164,7 +164,7 @@ def test_a_linearizable_read_through_a_follower(
 
 
 def test_a_batch_belongs_to_its_first_write_and_links_to_the_others(
-    traced_nodes: object, leader: OneNode, follower: OneNode, receiver: OtlpReceiver
+    traced_nodes: object, leader: NodeProcess, follower: NodeProcess, receiver: OtlpReceiver
 ) -> None:
     for node in (leader, follower):
         spans = concurrent_writes(node, receiver)
@@ -189,7 +189,7 @@ def test_a_batch_belongs_to_its_first_write_and_links_to_the_others(
         assert sorted(found) == sorted(proposes)
 
 
-def concurrent_writes(node: OneNode, receiver: OtlpReceiver) -> list[Received]:
+def concurrent_writes(node: NodeProcess, receiver: OtlpReceiver) -> list[Received]:
     """All spans of 50 writes at once, each with a trace of its own."""
     traces = [new_trace() for _ in range(50)]
     url = f"http://{node.environ['REST_ADDRESS']}"
@@ -215,7 +215,9 @@ def concurrent_writes(node: OneNode, receiver: OtlpReceiver) -> list[Received]:
     return eventually("every write is proposed and in a batch", settled)
 
 
-def test_what_nobody_wants_traced_makes_no_span(leader: OneNode, receiver: OtlpReceiver) -> None:
+def test_what_nobody_wants_traced_makes_no_span(
+    leader: NodeProcess, receiver: OtlpReceiver
+) -> None:
     trace_id = secrets.token_hex(16)
     unsampled = {"traceparent": f"00-{trace_id}-{CLIENTS_SPAN}-00"}
     began_ns = time.time_ns()  # spans of earlier tests may still arrive
@@ -231,7 +233,7 @@ def test_what_nobody_wants_traced_makes_no_span(leader: OneNode, receiver: OtlpR
     assert made == ["GET /cluster/info"]
 
 
-def test_a_watch_is_traced_until_it_is_open(leader: OneNode, receiver: OtlpReceiver) -> None:
+def test_a_watch_is_traced_until_it_is_open(leader: NodeProcess, receiver: OtlpReceiver) -> None:
     trace_id, headers = new_trace()
     url = f"http://{leader.environ['REST_ADDRESS']}/watch?prefix=a"
     with httpx.stream("GET", url, headers=headers, timeout=20) as answer:
@@ -242,7 +244,7 @@ def test_a_watch_is_traced_until_it_is_open(leader: OneNode, receiver: OtlpRecei
     assert not span.failed
 
 
-def test_metrics_count_the_spans(leader: OneNode, receiver: OtlpReceiver) -> None:
+def test_metrics_count_the_spans(leader: NodeProcess, receiver: OtlpReceiver) -> None:
     _, headers = new_trace()
     assert leader.request("GET", "/cluster/info", headers=headers).is_success
 
@@ -255,7 +257,7 @@ def test_metrics_count_the_spans(leader: OneNode, receiver: OtlpReceiver) -> Non
 
 
 def test_a_client_of_a_state_write_keeps_its_trace_state(
-    leader: OneNode, receiver: OtlpReceiver
+    leader: NodeProcess, receiver: OtlpReceiver
 ) -> None:
     trace_id, headers = new_trace()
     headers["tracestate"] = "vendor=opaque"

@@ -8,8 +8,8 @@ import pytest
 from urllib3.util import Retry
 
 from kvorum.client import Client
-from tests.integration.app.one_node import OneNode
 from tests.support.command_line import CommandLine
+from tests.support.nodes import NodeProcess
 from tests.support.s3_server import S3Server, TestBucket, s3_server
 
 PATIENT = {
@@ -22,8 +22,8 @@ LARGE_BYTES = 1_000_000
 
 
 @pytest.fixture(scope="session")
-def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[OneNode]:
-    node = OneNode(tmp_path_factory.mktemp("backup"))
+def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
+    node = NodeProcess(tmp_path_factory.mktemp("backup"))
     try:
         node.start(**PATIENT)
         for number in range(3):
@@ -34,9 +34,9 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[OneNode]:
 
 
 @pytest.fixture(scope="session")
-def large_node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[OneNode]:
+def large_node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
     """Its store fills three parts of an upload."""
-    node = OneNode(tmp_path_factory.mktemp("large"))
+    node = NodeProcess(tmp_path_factory.mktemp("large"))
     try:
         node.start(**PATIENT)
         with Client(node.environ["REST_ADDRESS"]) as client:
@@ -48,13 +48,13 @@ def large_node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[OneNode]:
 
 
 @pytest.fixture
-def large(large_node: OneNode) -> CommandLine:
+def large(large_node: NodeProcess) -> CommandLine:
     """Commands that ask the large one."""
     return CommandLine(f"http://{large_node.environ['REST_ADDRESS']}")
 
 
 @pytest.fixture
-def kvorum(node: OneNode) -> CommandLine:
+def kvorum(node: NodeProcess) -> CommandLine:
     return CommandLine(f"http://{node.environ['REST_ADDRESS']}")
 
 

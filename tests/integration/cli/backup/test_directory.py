@@ -5,8 +5,8 @@ import re
 import time
 from pathlib import Path
 
-from tests.integration.app.one_node import OneNode
 from tests.support.command_line import CommandLine
+from tests.support.nodes import NodeProcess
 
 SHAPE = re.compile(r"kvorum-\d{8}T\d{6}Z-r\d+\.snapshot")
 
@@ -104,9 +104,9 @@ def test_a_directory_that_is_missing(kvorum: CommandLine, place: Path) -> None:
 
 
 def test_a_record_that_cannot_be_written_is_a_warning(
-    node: OneNode, place: Path, tmp_path: Path
+    node: NodeProcess, place: Path, tmp_path: Path
 ) -> None:
-    strict = OneNode(tmp_path)
+    strict = NodeProcess(tmp_path)
     strict.environ["EXECUTED_COMMANDS_KEY"] = "_backups/last"
     try:
         strict.start()

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 from werkzeug.wrappers import Request
 
-from tests.integration.app.one_node import OneNode
 from tests.support.command_line import CommandLine, ended
+from tests.support.nodes import NodeProcess
 from tests.support.s3_server import SECRET_KEY, Fault, S3Server, TestBucket
 from tests.unit.cli.backup.fake_node import FakeNode, serving
 from tests.unit.storage.logs import flipped
@@ -161,7 +161,7 @@ def test_a_part_that_fails_takes_the_upload_back(large: CommandLine, bucket: Tes
 @pytest.mark.usefixtures("small_parts")
 @pytest.mark.parametrize("damage", ["cut", "flipped"])
 def test_a_node_that_fails_in_the_middle_takes_the_upload_back(
-    large_node: OneNode, bucket: TestBucket, damage: str
+    large_node: NodeProcess, bucket: TestBucket, damage: str
 ) -> None:
     content = large_node.request("GET", "/snapshot").content
     node = FakeNode(content, present=0, records=[])
@@ -235,7 +235,7 @@ def test_the_role_of_a_service_account(
     ],
 )
 def test_a_role_that_has_no_credentials(
-    what: str, words: str, server: S3Server, tmp_path: Path, node: OneNode
+    what: str, words: str, server: S3Server, tmp_path: Path, node: NodeProcess
 ) -> None:
     """As a process: nothing may show on its standard error either."""
     token = tmp_path / "token"
@@ -287,7 +287,7 @@ def test_a_token_service_that_is_down(
 
 
 def test_something_else_answers(
-    kvorum: CommandLine, node: OneNode, server: S3Server, monkeypatch: pytest.MonkeyPatch
+    kvorum: CommandLine, node: NodeProcess, server: S3Server, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("S3_ENDPOINT", f"http://{node.environ['REST_ADDRESS']}")
     ran = kvorum("backup", "s3://backups", code=1)

@@ -6,13 +6,13 @@ from uuid import uuid4
 
 import pytest
 
-from tests.integration.app.one_node import OneNode
 from tests.support.command_line import CommandLine
+from tests.support.nodes import NodeProcess
 
 
 @pytest.fixture(scope="session")
-def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[OneNode]:
-    node = OneNode(tmp_path_factory.mktemp("cli"))
+def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
+    node = NodeProcess(tmp_path_factory.mktemp("cli"))
     try:
         node.start()
         yield node
@@ -21,7 +21,7 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[OneNode]:
 
 
 @pytest.fixture
-def kvorum(node: OneNode) -> CommandLine:
+def kvorum(node: NodeProcess) -> CommandLine:
     return CommandLine(f"http://{node.environ['REST_ADDRESS']}")
 
 

@@ -15,8 +15,8 @@ import httpx
 import pytest
 
 from kvorum.cli.importing import SUFFIX, Failure, ImportState, job_of, save_state
-from tests.integration.app.one_node import OneNode
 from tests.support.command_line import CommandLine, ended
+from tests.support.nodes import NodeProcess
 from tests.support.ports import free_port
 from tests.support.wait import eventually
 
@@ -469,7 +469,7 @@ class TestExport:
 
 
 def test_files_leave_out_what_is_not_utf8(tmp_path: Path) -> None:
-    address, node = f"localhost:{free_port()}", OneNode(tmp_path)
+    address, node = f"localhost:{free_port()}", NodeProcess(tmp_path)
     try:
         node.start(ETCD_ADDRESS=address)
         kvorum = CommandLine(f"http://{node.environ['REST_ADDRESS']}")

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.integration.app.one_node import OneNode
 from tests.support.command_line import CommandLine, ended
+from tests.support.nodes import NodeProcess
 from tests.support.tls_proxy import make_certificate, tls_proxy
 
 
@@ -78,7 +78,7 @@ def test_a_value_that_names_a_file(kvorum: CommandLine, own: str, tmp_path: Path
         assert kvorum("put", own, *words).err == ""
 
 
-def test_a_cluster_behind_tls(kvorum: CommandLine, node: OneNode, tmp_path: Path) -> None:
+def test_a_cluster_behind_tls(kvorum: CommandLine, node: NodeProcess, tmp_path: Path) -> None:
     certificate, key = make_certificate(tmp_path)
     port = int(node.environ["REST_ADDRESS"].rpartition(":")[2])
     with tls_proxy(port, certificate, key) as tls_port:

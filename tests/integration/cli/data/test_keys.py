@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from kvorum.cli.session import TIMEOUT_S
-from tests.integration.app.one_node import OneNode
 from tests.support.command_line import CommandLine
+from tests.support.nodes import NodeProcess
 
 
 def told(text: str) -> tuple[str, int]:
@@ -430,13 +430,13 @@ class TestNobodyThere:
         assert ran.err.startswith("kvorum: gave up after ")
         assert time.monotonic() - begun_s < TIMEOUT_S
 
-    def test_another_port_of_a_node_is_recognised(self, node: OneNode) -> None:
+    def test_another_port_of_a_node_is_recognised(self, node: NodeProcess) -> None:
         peers = CommandLine(f"http://{node.environ['SELF_ADDRESS']}")
         ran = peers("put", "a", "1", "--timeout", "2s", code=5)
         assert "this is no REST port" in ran.err
         assert "Nothing was applied" in ran.err
 
-    def test_a_node_without_tls_is_recognised(self, node: OneNode) -> None:
+    def test_a_node_without_tls_is_recognised(self, node: NodeProcess) -> None:
         for port in ("REST_ADDRESS", "SELF_ADDRESS"):
             ran = CommandLine(f"https://{node.environ[port]}")("get", "a", code=5)
             assert "this port speaks no TLS: use http://" in ran.err

@@ -12,6 +12,8 @@ import pytest
 from tests.support.command_line import CommandLine
 from tests.unit.cli.dev.conftest import FAKE_NODE, Directory, Supervised
 
+pytestmark = pytest.mark.system
+
 StartDev = Callable[[], Awaitable[Supervised]]
 
 
