@@ -18,6 +18,11 @@ _NEARLY_FULL = 0.8
 _FULL_MIN = 0.9
 """Of its quota: a store that holds no more is not full by that."""
 
+ANONYMOUS_ACCESS: Final = (
+    "TLS_CLIENT_CA_FILE is set, but clients without a certificate can read and write all keys; "
+    "set TLS_CLIENT_CERT_REQUIRED=true, or run kvorum auth enable"
+)
+
 Severity = Literal["critical", "warning"]
 """critical: clients are affected, or the next failure affects them."""
 
@@ -38,6 +43,7 @@ class Kind(StrEnum):
     NO_MARGIN = "no-margin"
     VERSIONS = "versions-differ"
     OPEN_PEERS = "open-peers"
+    ANONYMOUS_ACCESS = "anonymous-access"
 
 
 _ABOUT: Final[Mapping[Kind, tuple[Severity, str]]] = MappingProxyType(
@@ -55,6 +61,7 @@ _ABOUT: Final[Mapping[Kind, tuple[Severity, str]]] = MappingProxyType(
         Kind.NO_MARGIN: ("critical", "member-down"),
         Kind.VERSIONS: ("warning", "version-skew"),
         Kind.OPEN_PEERS: ("warning", "open-peers"),
+        Kind.ANONYMOUS_ACCESS: ("warning", "anonymous-access"),
     }
 )
 
@@ -134,13 +141,19 @@ def of_releases(releases: Collection[str]) -> Iterator[Finding]:
 
 
 def of_peers(are_open: Collection[str]) -> Iterator[Finding]:
-    """Members with users that anybody gets around who reaches the nodes' own port."""
+    """Report members whose clients must authenticate while their peer port is open."""
     if are_open:
         told = (
-            f"{', '.join(sorted(are_open))}: who reaches the nodes' own port gets around users; "
+            f"{', '.join(sorted(are_open))}: the open peer port bypasses authentication; "
             "set PEER_TLS_MODE=required, or a CLUSTER_SECRET_FILE without a line -"
         )
         yield Finding(Kind.OPEN_PEERS, told)
+
+
+def of_anonymous_access(members: Collection[str]) -> Iterator[Finding]:
+    """Report members that have a client CA but also serve clients without a certificate."""
+    if members:
+        yield Finding(Kind.ANONYMOUS_ACCESS, f"{', '.join(sorted(members))}: {ANONYMOUS_ACCESS}")
 
 
 def of_stores(stores: Collection[Fullness]) -> Iterator[Finding]:

@@ -73,7 +73,7 @@ def test_of_a_full_store_it_is_told_what_helps(size_bytes: int, helps: str) -> N
 def test_who_can_be_got_around_is_named() -> None:
     assert list(of_peers([])) == []
     [finding] = of_peers(["b", "a"])
-    assert finding.text.startswith("a, b: who reaches the nodes' own port")
+    assert finding.text.startswith("a, b: the open peer port")
 
 
 def test_releases_are_named() -> None:

@@ -465,6 +465,15 @@ class TestTls:
                 {"PEER_TLS_CERT_FILE": "a", "PEER_TLS_KEY_FILE": "b"},
                 "PEER_TLS_CA_FILE is missing, but there is PEER_TLS_MODE=required",
             ),
+            ({"TLS_CLIENT_CERT_REQUIRED": "true"}, "TLS_CLIENT_CA_FILE is missing, but TLS_CLIENT"),
+            (
+                {
+                    "TLS_CLIENT_CERT_REQUIRED": "true",
+                    "TLS_CLIENT_CA_FILE": "a",
+                    "TLS_MODE": "optional",
+                },
+                "TLS_CLIENT_CERT_REQUIRED is true, but TLS_MODE is optional",
+            ),
             ({"TLS_MODE": "on"}, "TLS_MODE 'on' is not one of"),
         ],
     )

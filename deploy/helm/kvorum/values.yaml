@@ -383,6 +383,11 @@ tls:
   # image has it: that of your company. Authorities on the internet do not sign the names that nodes have inside
   # Kubernetes (localhost, *.svc): use their certificates at the Ingress or Gateway.
   publicAuthority: false
+  # -- An existing Secret for client certificates. ca.crt is the CA that signs them. tls.crt and tls.key are a client
+  # certificate for the chart's hooks, backups and `helm test`.
+  clientSecret: ""
+  # -- Reject clients without a certificate from the CA in tls.clientSecret. Probes and metrics need none.
+  requireClientCertificate: false
 
 certificates:
   # -- Mount a certificate at /etc/kvorum/tls (tls.crt, tls.key, ca.crt) for other uses. Nodes use it

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from random import SystemRandom
 from typing import Final
 
+from kvorum.errors import Unauthenticated
 from kvorum.mvcc.key_range import KeyRange
 from kvorum.node.audit.telling import Audit
 from kvorum.node.cluster.own_facts import Assignment, OwnFacts
@@ -146,6 +147,9 @@ class Node:
         puts: bool,
         deletes: bool,
     ) -> Watch:
+        if self.member.options.requires_client_certificate and caller.certificate is None:
+            # Watches are also served on the peer port, which does not ask for client certificates.
+            raise Unauthenticated("a client certificate is required; watch at ETCD_ADDRESS")
         service = await self.member.guard.service_for(caller)
         if from_revision is None:
             await reach_present(service)

@@ -13,6 +13,7 @@ from kvorum.errors import (
     StartError,
     UserChangeRefused,
 )
+from kvorum.health_issues import ANONYMOUS_ACCESS
 from kvorum.mvcc.key_range import prefix_range
 from kvorum.mvcc.user_changes import Access, GrantPermission, Mode, Permission
 from kvorum.mvcc.users.rows import BACKUP, OPERATOR, ROOT
@@ -64,14 +65,29 @@ def _password_in(file: Path) -> str:
     return password
 
 
-async def warn_of_open_peers(guard: Guard) -> None:
-    """For a node whose own port is open to everybody: returns once users count."""
-    while guard.serves_strangers:  # noqa: ASYNC110 - a poll: it happens once in a cluster's life
+async def warn_of_open_peers(guard: Guard, *, requires_certificate: bool) -> None:
+    """Log, as soon as clients must authenticate, that the open peer port bypasses that."""
+    while guard.serves_strangers and not requires_certificate:  # noqa: ASYNC110 - a rare change
         await asyncio.sleep(_LOOK_S)
     _log.warning(
-        "users count, and whoever reaches the port of the nodes among each other gets around them; "
+        "clients must authenticate, but anyone who reaches the peer port bypasses that; "
         "set PEER_TLS_MODE=required, or a CLUSTER_SECRET_FILE without a line -"
     )
+
+
+async def warn_of_anonymous_access(guard: Guard, ready: asyncio.Event) -> None:
+    """Log whenever a node with a client CA starts to serve anonymous clients. Runs until cancelled.
+
+    A node knows whether authentication is enabled only once it is ``ready``.
+    """
+    await ready.wait()
+    was_open = False
+    while True:
+        is_open = guard.serves_strangers and not guard.awaits_users
+        if is_open and not was_open:
+            _log.warning(ANONYMOUS_ACCESS)
+        was_open = is_open
+        await asyncio.sleep(_LOOK_S)
 
 
 async def set_up_users(guard: Guard, read: Callable[[], Sequence[NewUser]]) -> None:

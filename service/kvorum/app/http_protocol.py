@@ -16,6 +16,7 @@ from uvicorn.protocols.http.httptools_impl import RequestResponseCycle
 
 from kvorum.app.refusals import ExplainingProtocol, refusal
 from kvorum.app.room import Room
+from kvorum.app.tls import without_certificate
 from kvorum.app.upgrade_offers import UpgradeOffers
 from kvorum.compiling import mypyc_attr
 from kvorum.node.users.sign_in import Caller
@@ -112,15 +113,18 @@ class HttpProtocol(ExplainingProtocol):
         direct: Direct | None = None,
         is_draining: Callable[[], bool] = bool,
         is_owners: bool = False,
+        requires_certificate: bool = False,
         room: Room,
         **options: Any,
     ) -> None:
         """``is_draining``: whether an answer is to be the last on its connection.
 
         ``is_owners``: only the owner of the data can have opened it.
+        ``requires_certificate``: other clients without one get only probes and metrics.
         """
         super().__init__(*arguments, **options)
         self._room = room
+        self._requires_certificate = requires_certificate and not is_owners
         self.unread = room.unread
         self._is_late = False  # there was no room any more
         self._direct = direct
@@ -153,6 +157,9 @@ class HttpProtocol(ExplainingProtocol):
             certificate=certificate_of(transport),
         )
         self.caller = self._origin
+        if self._requires_certificate and self._origin.certificate is None:
+            self._direct = None
+            self.app = cast("Any", without_certificate(cast("ASGIApp", self.app)))
         connection = transport.get_extra_info("socket")
         if connection is not None and self.client is not None and _USER_TIMEOUT is not None:
             unread_ms = round(self.UNREAD_S * 1000)

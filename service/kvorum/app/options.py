@@ -66,6 +66,8 @@ def node_options(settings: Settings, identity: Identity, *, has_open_peers: bool
         user_watches_max=settings.user_watches_max,
         begins_with_users=settings.auth_setup_dir is not None,
         has_open_peers=has_open_peers,
+        has_client_ca=settings.tls_client_ca_file is not None,
+        requires_client_certificate=settings.tls_client_cert_required,
         begins_at_one=bool(settings.etcd_address),
         etcd_address=_advertised_address(settings),
         is_read_replica=settings.read_replica,

@@ -1,6 +1,7 @@
 """A socket in the data directory: whoever can open it owns the data, and is let in as ``root``.
 
-So nobody is locked out, whatever became of passwords. It is there once there are users.
+So nobody is locked out, whatever became of passwords. It is created once there are users, or
+at once if client certificates are required.
 """
 
 import asyncio
@@ -18,10 +19,10 @@ _log = logging.getLogger("kvorum.node")
 
 
 async def keep_owners_door(
-    directory: Path, protocol: Callable[[], asyncio.Protocol], has_users: Callable[[], bool]
+    directory: Path, protocol: Callable[[], asyncio.Protocol], is_needed: Callable[[], bool]
 ) -> None:
     """Until it is cancelled. A directory that cannot hold a socket costs a warning."""
-    while not has_users():  # noqa: ASYNC110 - a poll: it happens once in a cluster's life
+    while not is_needed():  # noqa: ASYNC110 - a poll: it happens once in a cluster's life
         await asyncio.sleep(_LOOK_S)
     path = directory / OWNERS_SOCKET
     try:

@@ -20,7 +20,12 @@ from prometheus_client import CollectorRegistry, disable_created_metrics
 from kvorum.app.connected_node import Node
 from kvorum.app.disk_usage import DiskWatch
 from kvorum.app.etcd import EtcdServer
-from kvorum.app.first_users import read_users, set_up_users, warn_of_open_peers
+from kvorum.app.first_users import (
+    read_users,
+    set_up_users,
+    warn_of_anonymous_access,
+    warn_of_open_peers,
+)
 from kvorum.app.freed_memory import give_back
 from kvorum.app.hang_up import Terminal
 from kvorum.app.host import host_sample
@@ -35,7 +40,6 @@ from kvorum.etcd.http.metrics import TwiceNamed
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.audit.telling import Audit
 from kvorum.node.cluster.own_facts import Assignment
-from kvorum.node.guard import Guard
 from kvorum.node.snapshots.loader import load_state
 from kvorum.node.start_state import Origin, origin_of
 from kvorum.rest.app import FrontEnd, create_app
@@ -341,7 +345,7 @@ class _Process:
                 serving = tasks.create_task(web.serve(sockets=self._sockets.rest), name="rest")
                 await etcd.start()
                 others = self._background(node, tasks)
-                others += self._letting_in(node.member.guard, web, tasks)
+                others += self._letting_in(node, web, tasks)
                 others.append(tasks.create_task(etcd.run(), name="etcd"))
                 others.append(tasks.create_task(_prepare(rest, node), name="rare routes"))
                 await self._stop.wait()
@@ -366,6 +370,7 @@ class _Process:
             connections_max=self._connections_max,
             direct=direct,
             is_draining=node.service.drain.is_on,
+            requires_certificate=self._settings.tls_client_cert_required,
         )
         node.member.fence.when_raised(web.send_away)  # a client that is idle now asks another node
         return web
@@ -380,14 +385,19 @@ class _Process:
             tasks.create_task(self._metrics.loop_lag.run(), name="loop lag"),
         ]
 
-    def _letting_in(self, guard: Guard, web: WebServer, tasks: TaskGroup) -> list[Task[None]]:
+    def _letting_in(self, node: Node, web: WebServer, tasks: TaskGroup) -> list[Task[None]]:
+        guard, requires_certificate = node.member.guard, self._settings.tls_client_cert_required
         door = keep_owners_door(
-            self._settings.data_dir, lambda: web.protocol(is_owners=True), lambda: guard.has_users
+            self._settings.data_dir,
+            lambda: web.protocol(is_owners=True),
+            lambda: requires_certificate or guard.has_users,
         )
         directory = self._settings.auth_setup_dir
         setup = [] if directory is None else [set_up_users(guard, partial(read_users, directory))]
         if guard.has_open_peers:
-            setup.append(warn_of_open_peers(guard))
+            setup.append(warn_of_open_peers(guard, requires_certificate=requires_certificate))
+        if self._settings.tls_client_ca_file is not None and not requires_certificate:
+            setup.append(warn_of_anonymous_access(guard, node.has_been_ready))
         return [
             tasks.create_task(door, name="owner's door"),
             *(tasks.create_task(one, name="first users") for one in setup),

@@ -11,7 +11,7 @@ from kvorum.rest.http.unread_answers import UnreadAnswers
 LATE_MAX: Final = 16
 """Clients beyond the others who are told so, or how the node is."""
 _TOLD_S: Final = 30.0
-_PROBES: Final = frozenset({"/livez", "/readyz", "/metrics"})
+PROBES: Final = frozenset({"/livez", "/readyz", "/metrics"})
 _REFUSAL: Final = (
     b'{"type":"urn:kvorum:problem:rejected","title":"Rejected","status":503,'
     b'"detail":"this node has as many clients as it can serve; ask another one, or try later"}'
@@ -64,7 +64,7 @@ class Room:
         """``app`` for those who are not served."""
 
         async def serve(scope: Scope, receive: Receive, send: Send) -> None:
-            if cast("HTTPScope", scope)["path"] in _PROBES:
+            if cast("HTTPScope", scope)["path"] in PROBES:
                 await app(scope, receive, send)
                 return
             self.refused += 1

@@ -2,15 +2,18 @@
 
 import asyncio
 import re
+import ssl
 import time
 from collections.abc import Callable, Coroutine
 from http import HTTPStatus
 from pathlib import Path
-from typing import Any, Final, Literal
+from typing import Any, Final, Literal, cast
 
 from kvorum.addresses import split_address
 from kvorum.app.refusals import refusal
+from kvorum.app.room import PROBES
 from kvorum.errors import StartError
+from kvorum.rest.http.asgi import ASGIApp, HTTPScope, Receive, Scope, Send
 from kvorum.settings import Settings
 from kvorum.telemetry.metrics.process import CertificateSample, TlsMetrics
 from kvorum.tls.certificates import Certificates
@@ -30,6 +33,11 @@ _SPEAKS_TLS = refusal(
     HTTPStatus.BAD_REQUEST, "This port is for nodes with a certificate, by TLS alone."
 )
 _SECRET: Final = re.compile(r"[!-~]{16,4096}")
+_NO_CERTIFICATE: Final = (
+    b'{"type":"urn:kvorum:problem:permission-denied","title":"Permission denied","status":403,'
+    b'"detail":"this node requires a client certificate; send one, for example with --cert and '
+    b'--key"}'
+)
 
 
 class NodeTls:
@@ -69,8 +77,16 @@ class NodeTls:
         if certificates is None:
             return None
         number = 0 if port == "rest" else 1
+
+        def context() -> ssl.SSLContext:
+            current = certificates.context(number)
+            # The REST port checks each request instead, because probes have no certificate.
+            if port == "etcd" and self._settings.tls_client_cert_required:
+                current.verify_mode = ssl.CERT_REQUIRED
+            return current
+
         rules = Rules(
-            context=lambda: certificates.context(number),
+            context=context,
             refusal=_SPEAKS_HTTPS if self._settings.tls_mode == "required" else None,
             counted=self._metrics.connections(port),
             are_users=True,
@@ -94,6 +110,25 @@ class NodeTls:
     def admission(self) -> Admission:
         is_required = self._settings.peer_tls_mode == "required"
         return Admission(self._secrets, needs_certificate=is_required)
+
+
+def without_certificate(app: ASGIApp) -> ASGIApp:
+    """Restrict ``app`` to probes and metrics, for a client that lacks the required certificate."""
+    headers = [
+        (b"content-type", b"application/problem+json"),
+        (b"content-length", b"%d" % len(_NO_CERTIFICATE)),
+        (b"cache-control", b"no-store"),
+        (b"connection", b"close"),
+    ]
+
+    async def serve(scope: Scope, receive: Receive, send: Send) -> None:
+        if cast("HTTPScope", scope)["path"] in PROBES:
+            await app(scope, receive, send)
+            return
+        await send({"type": "http.response.start", "status": 403, "headers": headers})
+        await send({"type": "http.response.body", "body": _NO_CERTIFICATE, "more_body": False})
+
+    return serve
 
 
 def _handshakes() -> Handshakes:

@@ -48,6 +48,7 @@ class WebServer(uvicorn.Server):
         connections_max: int,
         direct: Direct | None = None,
         is_draining: Callable[[], bool] = bool,
+        requires_certificate: bool = False,
         protocol: type[HttpProtocol] = HttpProtocol,
     ) -> None:
         """Beyond ``connections_max`` new clients are answered 503 and sent away.
@@ -57,7 +58,13 @@ class WebServer(uvicorn.Server):
         """
         self._exit = asyncio.Event()
         self.room = Room(connections_max)
-        self._make = partial(protocol, direct=direct, is_draining=is_draining, room=self.room)
+        self._make = partial(
+            protocol,
+            direct=direct,
+            is_draining=is_draining,
+            room=self.room,
+            requires_certificate=requires_certificate,
+        )
         config = uvicorn.Config(
             app,
             loop="none",

@@ -124,7 +124,7 @@ class NodeSample(NodeStatus, frozen=True):
     metrics: Metrics = Metrics()
     process: Process = Process()
     former_name: str = ""  # that it had when it was asked before
-    open_peers: str = ""  # who can be got around, in a sentence
+    security_warnings: tuple[str, ...] = ()
     lag: int | None = None
 
     @property
@@ -253,7 +253,7 @@ def told_by(status: ClusterStatus, endpoint: str) -> list[NodeSample]:
                 store=status.store if is_self else to_builtins(each.store) or {},
                 members=members if is_self else None,
                 process=_process(each),
-                open_peers=status.open_peers if is_self else "",
+                security_warnings=status.security_warnings if is_self else (),
                 lag=each.lag,
             )
         )

@@ -313,9 +313,10 @@ class ClusterStatus(Struct, rename="camel"):
     findings: tuple[ToldFinding, ...] = ()
 
     @property
-    def open_peers(self) -> str:
-        """What only nodes can know: whether their own ports are open."""
-        return next((each.text for each in self.findings if each.kind == Kind.OPEN_PEERS), "")
+    def security_warnings(self) -> tuple[str, ...]:
+        """Return the issues that depend on the nodes' settings, which the CLI cannot see."""
+        kinds = (Kind.OPEN_PEERS, Kind.ANONYMOUS_ACCESS)
+        return tuple(each.text for each in self.findings if each.kind in kinds)
 
 
 def status_call() -> Call[ClusterStatus | None]:

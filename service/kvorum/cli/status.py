@@ -259,7 +259,7 @@ def notes(picture: Picture) -> list[str]:
         )
     if margin(picture.rows)[0] == 1:
         found.append("with one voter nothing is replicated, and its disk must not fail")
-    found += dict.fromkeys(node.open_peers for node in sample.reachable if node.open_peers)
+    found += dict.fromkeys(text for node in sample.reachable for text in node.security_warnings)
     return found
 
 

@@ -58,6 +58,8 @@ class NodeOptions(Struct, frozen=True, kw_only=True):
     user_requests_per_s_max: int = 0  # of each user; 0: no bound
     user_watches_max: int = 0  # the same, open at a time
     begins_with_users: bool = False  # a new cluster serves nobody until it has some
+    has_client_ca: bool = False
+    requires_client_certificate: bool = False
     has_open_peers: bool = False  # whoever reaches the nodes' own port is taken for one
     begins_at_one: bool = False  # a new store has a revision before anybody writes
     etcd_address: str = ""  # advertised to clients; "" if etcd's API is not served

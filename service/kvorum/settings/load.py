@@ -238,7 +238,7 @@ def _validate(values: dict[str, str], problems: list[Problem]) -> Settings:
     told = {problem.variable for problem in problems if problem.what.startswith("is missing")}
     problems += [problem for problem in found if problem.variable not in told]
     settings = Settings.model_validate(_made_up(values, wrong))
-    rules = (_timeouts, _addresses, _sizes, _replica, _tls)
+    rules = (_timeouts, _addresses, _sizes, _replica, _tls, _client_certificates)
     conflicts = chain.from_iterable(rule(settings) for rule in rules)
     problems += [problem for involved, problem in conflicts if not involved & wrong]
     return settings
@@ -316,6 +316,18 @@ def _sizes(settings: Settings) -> Conflicts:
         what = f"{settings.pending_bytes_max} is less than the largest write, {write_bytes}"
         hint = "A compare-and-set holds two values: allow KEY_BYTES_MAX + 2 × VALUE_BYTES_MAX."
         yield {name, "KEY_BYTES_MAX", "VALUE_BYTES_MAX"}, Problem(name, what, hint)
+
+
+def _client_certificates(settings: Settings) -> Conflicts:
+    if not settings.tls_client_cert_required:
+        return
+    name, ca = "TLS_CLIENT_CERT_REQUIRED", "TLS_CLIENT_CA_FILE"
+    if settings.tls_client_ca_file is None:
+        yield {name, ca}, Problem(ca, f"is missing, but {name} is true", hint_for(ca))
+    elif settings.tls_mode != "required":
+        what = f"is true, but TLS_MODE is {settings.tls_mode}"
+        hint = "Plain HTTP carries no certificate. Set TLS_MODE=required."
+        yield {name, "TLS_MODE"}, Problem(name, what, hint)
 
 
 def _tls(settings: Settings) -> Conflicts:

@@ -204,6 +204,12 @@ class Settings(BaseSettings):
         "for one.",
         examples=["/etc/kvorum/tls/ca.crt"],
     )
+    tls_client_cert_required: bool = Field(
+        False,
+        description="true: reject clients without a certificate signed by TLS_CLIENT_CA_FILE. "
+        "Only /livez, /readyz and /metrics at REST_ADDRESS are exempt.",
+        examples=["true"],
+    )
     tls_mode: TlsMode = Field(
         default_factory=lambda data: "required" if data.get("tls_cert_file") else "off",
         description="Whether clients speak TLS at REST_ADDRESS and ETCD_ADDRESS: off, optional "

@@ -100,6 +100,13 @@ GUARDED = [
     ({"certificates.enabled": True}, "certificates.enabled without a source"),
     ({"tls.mode": "existing"}, "tls.mode=existing without certificates.existingSecret"),
     ({"tls.mode": "cert-manager"}, "tls.mode=cert-manager without certificates.issuerRef.name"),
+    ({"tls.clientSecret": "clients"}, "tls.clientSecret needs TLS"),
+    (
+        {"tls.requireClientCertificate": True, "tls.stage": "optional"},
+        "tls.requireClientCertificate needs tls.stage=required",
+    ),
+    ({"tls.requireClientCertificate": True}, "tls.requireClientCertificate needs tls.clientSecret"),
+    ({"config": {"TLS_CLIENT_CERT_REQUIRED": True}}, "would lock out the chart's jobs"),
     ({"tls.peers": "required"}, "tls.peers needs certificates: set tls.mode"),
     (
         {"tls.mode": "generated", "tls.publicAuthority": True},

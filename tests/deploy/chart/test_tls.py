@@ -115,3 +115,23 @@ def test_the_notes_show_how_to_speak_it() -> None:
     assert "curl --cacert ca.crt https://localhost:8081/key/greeting" in told
     assert "get secret prod-kvorum-tls" in told
     assert "Plaintext" not in told
+
+
+def test_jobs_present_a_client_certificate_and_nodes_get_only_its_ca() -> None:
+    values = {"tls.clientSecret": "clients", "tls.requireClientCertificate": True}
+    backup = {"backup.enabled": True, "backup.persistence.enabled": True}
+    found = render(ISSUED | values | backup | {"readReplicas": 1})
+    settings = one(found, "ConfigMap", "prod-kvorum")["data"]
+    assert settings["TLS_CLIENT_CERT_REQUIRED"] == "true"
+    pods = list(pod_templates(found))
+    assert {name.partition("/")[0] for name, _ in pods} >= {"StatefulSet", "Job", "CronJob", "Pod"}
+    for name, pod in pods:
+        (secret,) = [v["secret"] for v in pod["spec"]["volumes"] if v["name"] == "client-tls"]
+        container = pod["spec"]["containers"][0]
+        (mount,) = [each for each in container["volumeMounts"] if each["name"] == "client-tls"]
+        files = [f"{mount['mountPath']}/{item['path']}" for item in secret["items"]]
+        assert secret["secretName"] == "clients"
+        if "StatefulSet" in name:
+            assert files == [settings["TLS_CLIENT_CA_FILE"]]
+        else:
+            assert files == [environment(container)[each] for each in ("KVORUM_CERT", "KVORUM_KEY")]

@@ -17,6 +17,7 @@ from kvorum.client import Client
 from kvorum.client.errors import Unavailable
 from kvorum.etcd.api import METHODS
 from kvorum.etcd.pb import etcd_pb2 as pb
+from kvorum.health_issues import ANONYMOUS_ACCESS
 from kvorum.transport.pb import kvorum_pb2, kvorum_pb2_grpc
 from tests.support.certificates import Authority, PairFiles
 from tests.support.command_line import CommandLine
@@ -122,6 +123,72 @@ def test_a_certificate_is_a_user(node: NodeProcess, authority: Authority) -> Non
         "alice": grpc.StatusCode.PERMISSION_DENIED,
         "eve": grpc.StatusCode.UNAUTHENTICATED,
     }
+
+
+def test_required_certificates_keep_anonymous_clients_out_of_every_port(
+    node: NodeProcess, authority: Authority, tmp_path: Path
+) -> None:
+    required = {"TLS_CLIENT_CA_FILE": str(authority.ca), "TLS_CLIENT_CERT_REQUIRED": "true"}
+    address = start(node, authority, **required)
+    for path in ("/livez", "/readyz", "/metrics"):
+        assert node.request("GET", path).status_code == 200
+    for path in (
+        "/key/a",
+        "/cluster/status",
+        "/snapshot",
+        "/watch?prefix=",
+        "/metrics/%2e%2e/keys",
+    ):
+        assert node.request("GET", path).status_code == 403
+    assert node.put("a", 1).status_code == 403
+    with httpx.Client(verify=node.tls or False) as kept_alive:
+        url = f"https://{node.environ['REST_ADDRESS']}"
+        assert kept_alive.get(f"{url}/livez").status_code == 200
+        assert kept_alive.get(f"{url}/key/a").status_code == 403
+
+    pair = authority.user("jobs")
+    assert _watch_code(address, authority, pair) is None
+    before = serial_number(node)
+    authority.node()  # The requirement also applies after a renewal.
+    node.process.send_signal(signal.SIGHUP)
+    eventually("the new certificate is used", lambda: serial_number(node) != before)
+    with pytest.raises(grpc.RpcError) as rejected:
+        client_urls(address, authority)
+    assert rejected.value.code() == grpc.StatusCode.UNAVAILABLE
+    with grpc.insecure_channel(node.environ["SELF_ADDRESS"]) as peer_port:
+        request = kvorum_pb2.WatchRequest(prefix=b"")
+        with pytest.raises(grpc.RpcError) as rejected:
+            next(kvorum_pb2_grpc.WatchStub(peer_port).Watch(request, timeout=60))
+        assert rejected.value.code() == grpc.StatusCode.UNAUTHENTICATED
+
+    run = CommandLine(url)
+    run.environ["KVORUM_CACERT"] = str(authority.ca)
+    assert "requires a client certificate" in run("put", "a", "1", code=None).err
+    run.environ["DATA_DIR"] = node.environ["DATA_DIR"]
+    run("put", "a", "through the admin socket")
+    del run.environ["DATA_DIR"]
+    run.environ |= {"KVORUM_CERT": str(pair.certificate), "KVORUM_KEY": str(pair.key)}
+    run("selftest")
+    run("snapshot", "save", str(tmp_path / "backup"))
+    status = run("status").out
+    assert "the open peer port bypasses authentication" in status
+    assert ANONYMOUS_ACCESS not in status + node.log
+
+
+def test_anonymous_access_is_reported_while_authentication_is_disabled(
+    node: NodeProcess, authority: Authority
+) -> None:
+    start(node, authority, TLS_CLIENT_CA_FILE=str(authority.ca))
+    run = CommandLine(f"https://{node.environ['REST_ADDRESS']}")
+    run.environ["KVORUM_CACERT"] = str(authority.ca)
+    eventually("the log warns", lambda: ANONYMOUS_ACCESS in node.log)
+    assert f"Node-1: {ANONYMOUS_ACCESS}" in run("status").out
+    root = {"password": "correct horse battery", "roles": ["root"]}
+    assert node.request("PUT", "/auth/users/root", json=root).status_code == 201
+    run("auth", "enable", "--open-peers", stdin=b"correct horse battery")
+    pair = authority.user("root")
+    run.environ |= {"KVORUM_CERT": str(pair.certificate), "KVORUM_KEY": str(pair.key)}
+    assert ANONYMOUS_ACCESS not in run("status").out
 
 
 def _watch_code(address: str, authority: Authority, pair: PairFiles) -> grpc.StatusCode | None:

@@ -233,8 +233,8 @@ def test_a_new_cluster_can_begin_closed(node: NodeProcess, tmp_path: Path) -> No
         for name, file in files.items()
     }
     assert run["root"]("auth", "status", "-o", "raw").out == "on\n"
-    assert "Node-1: who reaches the nodes' own port gets around users" in run["root"]("status").out
-    eventually("the log warns, too", lambda: "gets around them" in node.log)
+    assert "Node-1: the open peer port bypasses authentication" in run["root"]("status").out
+    eventually("the log warns, too", lambda: "reaches the peer port bypasses" in node.log)
     run["jobs"]("selftest", "--timeout", "30s")
     run["jobs"]("put", "x", "1", code=1)
     backups = tmp_path / "backups"

@@ -119,6 +119,13 @@ containers:
         value: {{ .endpoint | default (include "kvorum.endpoint" $root) | quote }}
       {{- $trust := include "kvorum.trustEnv" $root }}
       {{- with $trust }}{{ . | nindent 6 }}{{ end }}
+      {{- $hasCertificate := and $root.Values.tls.clientSecret (eq (include "kvorum.scheme" $root) "https") }}
+      {{- if $hasCertificate }}
+      - name: KVORUM_CERT
+        value: {{ include "kvorum.clientTlsDirectory" $root }}/tls.crt
+      - name: KVORUM_KEY
+        value: {{ include "kvorum.clientTlsDirectory" $root }}/tls.key
+      {{- end }}
       {{- with include "kvorum.jobsEnv" $root }}{{ . | nindent 6 }}{{ end }}
       {{- with .env }}
       {{- toYaml . | nindent 6 }}
@@ -135,6 +142,11 @@ containers:
         mountPath: {{ include "kvorum.tlsDirectory" $root }}
         readOnly: true
       {{- end }}
+      {{- if $hasCertificate }}
+      - name: client-tls
+        mountPath: {{ include "kvorum.clientTlsDirectory" $root }}
+        readOnly: true
+      {{- end }}
       {{- if $root.Values.auth.enabled }}
       - name: users
         mountPath: {{ include "kvorum.usersDirectory" $root }}
@@ -149,6 +161,9 @@ volumes:
       sizeLimit: 64Mi
   {{- if $trust }}
   - {{ include "kvorum.authorityVolume" $root | nindent 4 | trim }}
+  {{- end }}
+  {{- if $hasCertificate }}
+  - {{ include "kvorum.clientTlsVolume" (list $root "tls.crt" "tls.key") | nindent 4 | trim }}
   {{- end }}
   {{- if $root.Values.auth.enabled }}
   - {{ include "kvorum.jobsVolume" $root | nindent 4 | trim }}

@@ -55,6 +55,12 @@ replicas are always there: a certificate that Helm has made is kept when some ar
 {{- $_ := set $data "TLS_MODE" .Values.tls.stage -}}
 {{- $_ := set $data "TLS_CERT_FILE" (printf "%s/tls.crt" $directory) -}}
 {{- $_ := set $data "TLS_KEY_FILE" (printf "%s/tls.key" $directory) -}}
+{{- if .Values.tls.clientSecret -}}
+{{- $_ := set $data "TLS_CLIENT_CA_FILE" (printf "%s/ca.crt" (include "kvorum.clientTlsDirectory" .)) -}}
+{{- end -}}
+{{- if .Values.tls.requireClientCertificate -}}
+{{- $_ := set $data "TLS_CLIENT_CERT_REQUIRED" "true" -}}
+{{- end -}}
 {{- if ne .Values.tls.peers "off" -}}
 {{- $_ := set $data "PEER_TLS_MODE" .Values.tls.peers -}}
 {{- $_ := set $data "PEER_TLS_CERT_FILE" (printf "%s/tls.crt" $directory) -}}
@@ -82,4 +88,22 @@ secret:
   items:
     - key: ca.crt
       path: ca.crt
+{{- end -}}
+
+{{/* Where tls.clientSecret is mounted. */}}
+{{- define "kvorum.clientTlsDirectory" -}}
+/etc/kvorum/client-tls
+{{- end -}}
+
+{{/* The given keys of tls.clientSecret: nodes get only the CA, and jobs only the pair. Takes (list $ keys...). */}}
+{{- define "kvorum.clientTlsVolume" -}}
+name: client-tls
+secret:
+  secretName: {{ (first .).Values.tls.clientSecret }}
+  defaultMode: 0440
+  items:
+    {{- range rest . }}
+    - key: {{ . }}
+      path: {{ . }}
+    {{- end }}
 {{- end -}}

@@ -114,8 +114,9 @@ What the schema cannot see: values that do not fit together. All of it is told a
 {{- $problems = append $problems (printf "terminationGracePeriodSeconds is %d: after preStopSeconds, %d, a node hands over and drains; give it 10 seconds more than that, %d" (int $values.terminationGracePeriodSeconds) (int $values.preStopSeconds) $needed) }}
 {{- end }}
 {{- $users := ternary (list "users") list $values.auth.enabled }}
+{{- $clientTls := ternary list (list "client-tls") (empty $values.tls.clientSecret) }}
 {{- range $values.extraVolumes }}
-{{- if has .name (concat (list "data" "tmp" "tls") $users) }}
+{{- if has .name (concat (list "data" "tmp" "tls") $users $clientTls) }}
 {{- $problems = append $problems (printf "extraVolumes has one called %s, which is the chart's own" .name) }}
 {{- end }}
 {{- end }}
@@ -169,6 +170,18 @@ What the schema cannot see: values that do not fit together. All of it is told a
 {{- if and (eq $values.tls.mode "off") (ne $values.tls.peers "off") }}
 {{- $problems = append $problems "tls.peers needs certificates: set tls.mode" }}
 {{- end }}
+{{- if and $values.tls.clientSecret (eq $values.tls.mode "off") }}
+{{- $problems = append $problems "tls.clientSecret needs TLS: set tls.mode" }}
+{{- end }}
+{{- if and $values.tls.requireClientCertificate (not $values.tls.clientSecret) }}
+{{- $problems = append $problems "tls.requireClientCertificate needs tls.clientSecret: name a Secret with the clients' CA (ca.crt) and a client certificate for the chart's jobs (tls.crt, tls.key)" }}
+{{- end }}
+{{- if and $values.tls.requireClientCertificate (ne $values.tls.stage "required") }}
+{{- $problems = append $problems "tls.requireClientCertificate needs tls.stage=required: plain HTTP carries no certificate" }}
+{{- end }}
+{{- if eq (get $config "TLS_CLIENT_CERT_REQUIRED" | toString) "true" }}
+{{- $problems = append $problems "config.TLS_CLIENT_CERT_REQUIRED would lock out the chart's jobs: set tls.requireClientCertificate and tls.clientSecret instead" }}
+{{- end }}
 
 {{- /* Users */}}
 {{- if and $values.auth.enabled (hasKey $config "AUTH_SETUP_DIR") }}
@@ -199,7 +212,7 @@ What the schema cannot see: values that do not fit together. All of it is told a
 {{- if and .s3.bucket (not .s3.existingSecret) (not .s3.workloadIdentity) }}
 {{- $problems = append $problems "backup.s3 without credentials: set backup.s3.existingSecret, or backup.s3.workloadIdentity=true if the pod's service account is enough" }}
 {{- end }}
-{{- $own := concat (list "tmp") $users (ternary (list "backups") list .persistence.enabled) }}
+{{- $own := concat (list "tmp") $users $clientTls (ternary (list "backups") list .persistence.enabled) }}
 {{- if include "kvorum.trustEnv" $ }}
 {{- $own = append $own "authority" }}
 {{- end }}

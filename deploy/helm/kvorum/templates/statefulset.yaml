@@ -151,6 +151,11 @@ spec:
               mountPath: {{ include "kvorum.tlsDirectory" . }}
               readOnly: true
             {{- end }}
+            {{- if .Values.tls.clientSecret }}
+            - name: client-tls
+              mountPath: {{ include "kvorum.clientTlsDirectory" . }}
+              readOnly: true
+            {{- end }}
             {{- if .Values.auth.enabled }}
             - name: users
               mountPath: {{ include "kvorum.usersDirectory" . }}
@@ -176,6 +181,9 @@ spec:
           secret:
             secretName: {{ include "kvorum.certificateSecret" . }}
             defaultMode: 0440
+        {{- end }}
+        {{- if .Values.tls.clientSecret }}
+        - {{ include "kvorum.clientTlsVolume" (list . "ca.crt") | nindent 10 | trim }}
         {{- end }}
         {{- if .Values.auth.enabled }}
         - name: users

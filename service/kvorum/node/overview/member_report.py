@@ -40,7 +40,8 @@ class MemberReport(Struct, frozen=True, kw_only=True, rename="camel"):
     ``lag``: entries that it knows to be decided and has yet to apply. ``refusal``: why it stopped
     serving, "" if it serves. ``mismatches``: how often it found the states of nodes to differ
     since all voters agreed.
-    ``has_open_peers``: users count, and whoever reaches the nodes' own port gets around them.
+    ``has_open_peers``: clients must authenticate, but the peer port is open to anyone.
+    ``allows_anonymous``: a client CA is set, but clients without a certificate have full access.
     ``is_disk_stalled``: a write to its log takes longer than an election timeout. What its machine
     does not tell is None. ``followers`` is empty unless it leads.
     """
@@ -64,6 +65,7 @@ class MemberReport(Struct, frozen=True, kw_only=True, rename="camel"):
     disk_free_bytes: int | None = None
     has_open_peers: bool = False
     is_disk_stalled: bool = False
+    allows_anonymous: bool = False
 
 
 class Parts(Protocol):
@@ -94,6 +96,8 @@ class OwnReport:
         member, host = self._member, self._host()
         state = member.core.state
         applied, committed = member.machine.applied_index, state.log.commit
+        options = member.options
+        is_secured = options.requires_client_certificate or member.machine.users.mode is Mode.ON
         return MemberReport(
             state=state.role,
             term=state.term,
@@ -112,7 +116,8 @@ class OwnReport:
             sync_ms=host.sync_ms,
             memory_bytes=host.memory_bytes,
             disk_free_bytes=host.disk_free_bytes,
-            has_open_peers=member.options.has_open_peers and member.machine.users.mode is Mode.ON,
+            has_open_peers=options.has_open_peers and is_secured,
+            allows_anonymous=options.has_client_ca and not is_secured,
             is_disk_stalled=member.stall.is_disk_stalled,
         )
 

@@ -122,6 +122,9 @@ def _findings(members: tuple[MemberStatus, ...]) -> Iterator[Finding]:
     yield from health_issues.of_peers(
         [_seen(each).name for each in members if each.report and each.report.has_open_peers]
     )
+    yield from health_issues.of_anonymous_access(
+        [_seen(each).name for each in members if each.report and each.report.allows_anonymous]
+    )
     releases = (OLD_RELEASE if each.is_old else each.release for each in members if each.answers)
     yield from health_issues.of_releases([each for each in releases if each])
 
