@@ -14,6 +14,7 @@ from kvorum.http2.calls import (
     Call,
     CallFailed,
     Handlers,
+    ResponseMemory,
     Status,
     StreamCall,
     StreamHandler,
@@ -185,6 +186,10 @@ class _CountedCall(_Counted):
         self._call = call
         self._counts = counts
         self._began_s = perf_counter()
+
+    @property
+    def memory(self) -> ResponseMemory:
+        return self._call.memory
 
     def answer(self, message: bytes) -> None:
         counts = self._counts

@@ -1,5 +1,6 @@
 """Keys with their values, as etcd's clients see them and as the store keeps them."""
 
+from collections.abc import Iterable
 from typing import Final
 
 import msgspec
@@ -15,6 +16,9 @@ JSON_BYTES_MAX: Final = 64 << 10
 """Longer values are not looked into: that would take as long as to store them."""
 _JSON_BEGINS: Final = frozenset(b'{["-0123456789tfn')
 
+_PAIR_OVERHEAD_BYTES: Final = 32
+"""An estimate for the revisions, version, lease and framing of an encoded pair."""
+
 _decode: Final = msgspec.json.Decoder(Raw).decode
 
 
@@ -22,6 +26,13 @@ def pair(key: bytes, record: Record) -> pb.KeyValue:
     found = pb.KeyValue()
     fill_pair(found, key, record)
     return found
+
+
+def size_of_pairs(items: Iterable[tuple[bytes, Record]], *, keys_only: bool = False) -> int:
+    """Estimate the encoded size in bytes."""
+    if keys_only:
+        return sum(len(key) + _PAIR_OVERHEAD_BYTES for key, _ in items)
+    return sum(len(key) + len(record.value) + _PAIR_OVERHEAD_BYTES for key, record in items)
 
 
 def pair_without_value(key: bytes, record: Record) -> pb.KeyValue:

@@ -47,6 +47,17 @@ class CallFailed(Exception):
         self.metadata = metadata
 
 
+class ResponseMemory(Protocol):
+    """The memory that responses hold on one connection."""
+
+    building_bytes: int
+    """Reserved by handlers for responses that they are still building."""
+    waiting_bytes: int
+    """Complete responses that have not been sent yet."""
+    can_stall: bool
+    """Whether ``waiting_bytes`` shrinks only if a client reads."""
+
+
 class Call(Protocol):
     """What every call has."""
 
@@ -76,6 +87,10 @@ class Call(Protocol):
 
 class UnaryCall(Call, Protocol):
     """Answered once: by one of these two."""
+
+    @property
+    def memory(self) -> ResponseMemory:
+        """Shared with the other calls of the same connection."""
 
     def answer(self, message: bytes) -> None:
         """Success. Ignored if the client has given up."""

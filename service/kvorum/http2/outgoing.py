@@ -56,6 +56,8 @@ class Outgoing:
         self.stream_window_bytes = WINDOW_BYTES  # what each stream has at first
         self.frame_bytes = FRAME_BYTES
         self.waiting_bytes = 0
+        self.can_stall = True
+        self.building_bytes = 0  # reserved by handlers for responses that are not complete yet
         self.taken_bytes = 0  # of what had to wait
         self._turn_bytes = TURN_BYTES  # that may still be sent in this turn
         self._wake = wake

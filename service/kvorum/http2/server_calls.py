@@ -8,7 +8,7 @@ from struct import Struct
 from typing import Final, Protocol
 
 from kvorum.http2 import frames, statuses
-from kvorum.http2.calls import CallFailed, Metadata, Status, UnaryHandler
+from kvorum.http2.calls import CallFailed, Metadata, ResponseMemory, Status, UnaryHandler
 from kvorum.http2.frames import END_HEADERS, END_STREAM, FRAME_BYTES, NUMBER, ErrorCode
 from kvorum.http2.limits import CUT_OFF_FACTOR
 from kvorum.http2.messages import PREFIX_BYTES
@@ -168,6 +168,10 @@ class UnaryServerCall(ServerCall):
         super().__init__(connection, stream_id, head)
         self._handler = handler
         self._request: bytes | None = None
+
+    @property
+    def memory(self) -> ResponseMemory:
+        return self.connection.outgoing
 
     def data(self, payload: bytes, frame_bytes: int, *, end_stream: bool) -> None:
         """A request that comes in a single frame, as nearly all do, is not gathered."""

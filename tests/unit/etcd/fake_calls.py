@@ -6,6 +6,7 @@ from typing import TypeVar
 
 from google.protobuf.message import Message
 
+from kvorum.etcd.http.calls import GatewayMemory
 from kvorum.http2.calls import CallFailed, Handlers, Status
 from kvorum.tls.peer_certificate import PeerCertificate
 
@@ -37,6 +38,7 @@ class FakeUnaryCall(FakeCall):
 
     def __init__(self, path: str = "", metadata: Mapping[str, str] | None = None) -> None:
         super().__init__(path, metadata)
+        self.memory = GatewayMemory()
         self.result: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
 
     def answer(self, message: bytes) -> None:

@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager
 from google.protobuf.message import Message
 
 from kvorum.etcd.api import Method
-from kvorum.etcd.http.calls import JsonCall, JsonStreamCall, JsonUnaryCall
+from kvorum.etcd.http.calls import GatewayMemory, JsonCall, JsonStreamCall, JsonUnaryCall
 from kvorum.etcd.http.exchange import (
     JSON_TYPE,
     Answer,
@@ -71,18 +71,21 @@ class Gateway:
     def __init__(self, handlers: Handlers) -> None:
         self._handlers = handlers
         self._bodies = Bodies()
+        self._memory = GatewayMemory()
 
     async def answer(self, method: Method, scope: Scope, receive: Receive, send: Send) -> None:
         """Sends the whole answer of a method that has one message, whatever it is."""
+        call = JsonUnaryCall(method.path, scope, self._memory)
         try:
             request = first_of(method.request, await self._bodies.read(receive))
-            call = JsonUnaryCall(method.path, scope)
             async with _deadline(call):
                 answered = await self._ask(call, request, receive)
+            response = Answer(200, await to_json(method.response, answered))
         except CallFailed as failure:
-            await respond(send, failed(failure))
-        else:
-            await respond(send, Answer(200, await to_json(method.response, answered)))
+            response = failed(failure)
+        finally:
+            call.release()
+        await respond(send, response)
 
     async def stream(self, method: Method, scope: Scope, receive: Receive, send: Send) -> None:
         """The same for one that has many."""

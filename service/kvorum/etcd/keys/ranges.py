@@ -5,20 +5,22 @@ Repeated fields of a message may stand in several pieces, so each slice is encod
 
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from heapq import merge
-from itertools import islice
+from io import BytesIO
 from types import MappingProxyType
 from typing import Any, Final
 
 from kvorum.etcd.errors import Refusal
 from kvorum.etcd.keys.known_counts import KnownCounts
 from kvorum.etcd.keys.local_state import SLICE_KEYS, Item, LocalState, Part
-from kvorum.etcd.pairs import pair, pair_without_value
+from kvorum.etcd.keys.turns import Building, Reservation
+from kvorum.etcd.pairs import pair, pair_without_value, size_of_pairs
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.mvcc.key_range import KeyRange
+from kvorum.node.reads.read_service import RANGE_BYTES_MAX
 
 _Request = pb.RangeRequest
-_Found = Generator[None, None, tuple[list[bytes], bool]]
-"""Encoded slices, and whether the limit cut something off."""
+_Found = Building[bool]
+"""Returns whether the limit cut something off."""
 
 _SORT_KEYS: Final = MappingProxyType[int, Callable[[Item], Any]](
     {
@@ -32,6 +34,8 @@ _SORT_KEYS: Final = MappingProxyType[int, Callable[[Item], Any]](
 _ORDERS: Final = frozenset[int](_Request.SortOrder.values())
 _TARGETS: Final = frozenset[int](_Request.SortTarget.values())
 _UNLIMITED: Final = 1 << 63
+_ITEM_BYTES: Final = 64
+"""The memory that an item takes while it waits to be sorted."""
 
 
 def check_range(request: pb.RangeRequest) -> None:
@@ -53,46 +57,74 @@ def is_of_one_pair(request: pb.RangeRequest) -> bool:
     )
 
 
+class _Body:
+    """An encoded response that grows in place, so that it is never held twice."""
+
+    __slots__ = ("_keys_only", "buffer", "reservation")
+
+    def __init__(self, request: pb.RangeRequest, reservation: Reservation) -> None:
+        self._keys_only = request.keys_only
+        self.reservation = reservation
+        self.buffer = BytesIO()
+
+    def add(self, items: Sequence[Item]) -> Building[None]:
+        yield from self.reservation.add(size_of_pairs(items, keys_only=self._keys_only))
+        form = pair_without_value if self._keys_only else pair
+        self.buffer.write(pb.RangeResponse(kvs=[form(*item) for item in items]).SerializeToString())
+
+
 class Ranges:
     def __init__(self, state: LocalState, known: KnownCounts) -> None:
         self._state = state
         self._known = known
 
     def answer(
-        self, request: pb.RangeRequest, parts: Sequence[Part], header: pb.ResponseHeader
-    ) -> Generator[None, None, bytes]:
+        self,
+        request: pb.RangeRequest,
+        parts: Sequence[Part],
+        header: pb.ResponseHeader,
+        reservation: Reservation,
+    ) -> Building[bytes]:
         """``parts`` make up what was asked for, in order.
 
         Raises ``Compacted`` if they are forgotten before they are read, ``FutureRevision``.
         """
         if not request.range_end:
-            return self.one(request, parts[0][1], header).SerializeToString()
-        response = pb.RangeResponse(header=header, count=(yield from self._count(parts)))
-        slices: list[bytes] = []
+            return (yield from self._one(request, parts[0][1], header, reservation))
+        count = yield from self._count(parts)
+        body = _Body(request, reservation)
+        body.buffer.write(pb.RangeResponse(header=header, count=count).SerializeToString())
         if not request.count_only:
             by_key = request.sort_target == _Request.KEY
             if by_key and not _has_filters(request):
-                found = self._plain(request, parts, response.count)
+                found = self._plain(request, parts, body, count)
             elif by_key:
-                found = self._filtered(request, parts)
+                found = self._filtered(request, parts, body)
             else:
-                found = self._sorted(request, parts)
-            slices, response.more = yield from found
-        return b"".join((response.SerializeToString(), *slices))
+                found = self._sorted(request, parts, body)
+            if (yield from found):
+                body.buffer.write(pb.RangeResponse(more=True).SerializeToString())
+        return body.buffer.getvalue()
 
-    def one(
-        self, request: pb.RangeRequest, revision: int, header: pb.ResponseHeader
-    ) -> pb.RangeResponse:
+    def _one(
+        self,
+        request: pb.RangeRequest,
+        revision: int,
+        header: pb.ResponseHeader,
+        reservation: Reservation,
+    ) -> Building[bytes]:
         """The answer to a request for one key."""
         record = self._state.get(request.key, revision)
         if record is None:
-            return pb.RangeResponse(header=header)
+            return pb.RangeResponse(header=header).SerializeToString()
         is_wanted = not request.count_only
         if _has_filters(request):
             is_wanted = is_wanted and any(_matching(request, ((request.key, record),)))
+        if is_wanted and not request.keys_only:
+            yield from reservation.add(len(record.value))
         form = pair_without_value if request.keys_only else pair
         kvs = (form(request.key, record),) if is_wanted else ()
-        return pb.RangeResponse(header=header, kvs=kvs, count=1)
+        return pb.RangeResponse(header=header, kvs=kvs, count=1).SerializeToString()
 
     def _count(self, parts: Sequence[Part]) -> Generator[None, None, int]:
         if len(parts) == 1:
@@ -101,57 +133,59 @@ class Ranges:
                 return known
         return (yield from self._state.count(parts))
 
-    def _plain(self, request: pb.RangeRequest, parts: Sequence[Part], count: int) -> _Found:
+    def _plain(
+        self, request: pb.RangeRequest, parts: Sequence[Part], body: _Body, count: int
+    ) -> _Found:
         """As the store has them."""
-        slices: list[bytes] = []
         left = limit = _limit(request)
         reverse = request.sort_order == _Request.DESCEND
         last = b""
         for page, more in self._state.pages(parts, reverse=reverse, limit=min(limit, SLICE_KEYS)):
             items = page[:left]
-            slices.append(_encoded(request, items))
+            yield from body.add(items)
             left -= len(items)
             last = items[-1][0] if items else last
             if not left:
                 break
             if more:
-                yield
+                yield None
         if count > limit and len(parts) == 1 and not reverse:
             keys, revision = parts[0]
             self._known.add((KeyRange(last + b"\0", keys.end), revision), count - limit)
-        return slices, count > limit
+        return count > limit
 
-    def _filtered(self, request: pb.RangeRequest, parts: Sequence[Part]) -> _Found:
-        slices: list[bytes] = []
+    def _filtered(self, request: pb.RangeRequest, parts: Sequence[Part], body: _Body) -> _Found:
         left = _limit(request)
         reverse = request.sort_order == _Request.DESCEND
         for items, more in self._state.pages(parts, reverse=reverse):
             matching = list(_matching(request, items))
-            slices.append(_encoded(request, matching[:left]))
+            yield from body.add(matching[:left])
             if len(matching) > left:
-                return slices, True
+                return True
             left -= len(matching)
             if more:
-                yield
-        return slices, False
+                yield None
+        return False
 
-    def _sorted(self, request: pb.RangeRequest, parts: Sequence[Part]) -> _Found:
+    def _sorted(self, request: pb.RangeRequest, parts: Sequence[Part], body: _Body) -> _Found:
         """Every slice by itself, then all together."""
         order, reverse = _SORT_KEYS[request.sort_target], request.sort_order == _Request.DESCEND
         runs: list[list[Item]] = []
         for items, more in self._state.pages(parts):
+            yield from body.reservation.add(len(items) * _ITEM_BYTES)
             runs.append(sorted(_matching(request, items), key=order, reverse=reverse))
             if more:
-                yield
+                yield None
         left, total = _limit(request), sum(map(len, runs))
         merged: Iterator[Item] = iter(merge(*runs, key=order, reverse=reverse))
-        slices: list[bytes] = []
-        while items := tuple(islice(merged, min(left, SLICE_KEYS))):
-            slices.append(_encoded(request, items))
+        left = min(left, total)
+        while left:
+            items = _next_slice(merged, min(left, SLICE_KEYS))
+            yield from body.add(items)
             left -= len(items)
-            if len(items) == SLICE_KEYS:
-                yield
-        return slices, total > _limit(request)
+            if left:
+                yield None
+        return total > _limit(request)
 
 
 def _limit(request: pb.RangeRequest) -> int:
@@ -180,6 +214,13 @@ def _matching(request: pb.RangeRequest, items: Iterable[Item]) -> Iterator[Item]
             yield item
 
 
-def _encoded(request: pb.RangeRequest, items: Iterable[Item]) -> bytes:
-    form = pair_without_value if request.keys_only else pair
-    return pb.RangeResponse(kvs=[form(*item) for item in items]).SerializeToString()
+def _next_slice(items: Iterator[Item], count_max: int) -> list[Item]:
+    """Take up to ``count_max`` items, or fewer if their values fill a page."""
+    taken: list[Item] = []
+    size_bytes = 0
+    for item in items:
+        taken.append(item)
+        size_bytes += len(item[1].value)
+        if len(taken) == count_max or size_bytes >= RANGE_BYTES_MAX:
+            break
+    return taken

@@ -1,6 +1,7 @@
 """Requests for keys, carried out for somebody who may make them."""
 
 from functools import partial
+from io import BytesIO
 from typing import Final
 
 from kvorum.errors import Compacted
@@ -11,11 +12,11 @@ from kvorum.etcd.keys.guarded_txns import GuardedTxns
 from kvorum.etcd.keys.local_state import LocalState
 from kvorum.etcd.keys.plain_txns import PlainTxn
 from kvorum.etcd.keys.ranges import Ranges
-from kvorum.etcd.keys.turns import Steps, Then
+from kvorum.etcd.keys.turns import Reservation, Steps, Then
 from kvorum.etcd.keys.txn_answers import TxnAnswer, applied
 from kvorum.etcd.keys.write_ops import delete_op, put_op
 from kvorum.etcd.methods import Reply
-from kvorum.etcd.pairs import pair
+from kvorum.etcd.pairs import pair, size_of_pairs
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import UnaryCall
 from kvorum.mvcc.outcome import Outcome, Status
@@ -48,14 +49,20 @@ class KeyRequests:
         if request.revision > 0:
             self._state.check(request.revision)
             parts = ((keys, request.revision),)
-            return (yield from self._ranges.answer(request, parts, self._headers.now()))
+            return (
+                yield from self._ranges.answer(request, parts, self._headers.now(), Reservation())
+            )
         for _ in range(_ATTEMPTS):
             revision = self._state.revision
             header = self._headers.at(revision)  # whoever watches on from there misses nothing
             try:
-                return (yield from self._ranges.answer(request, ((keys, revision),), header))
+                return (
+                    yield from self._ranges.answer(
+                        request, ((keys, revision),), header, Reservation()
+                    )
+                )
             except Compacted:
-                yield
+                yield None
         raise Refusal.TIMED_OUT.error()
 
     def put(self, call: UnaryCall, request: pb.PutRequest) -> None:
@@ -113,15 +120,17 @@ class KeyRequests:
     def _were_deleted(self, request: pb.DeleteRangeRequest, outcome: Outcome) -> Steps:
         header = self._headers.at(check(outcome).revision)
         response = pb.DeleteRangeResponse(header=header, deleted=outcome.changed)
-        slices = [response.SerializeToString()]
+        body, reservation = BytesIO(), Reservation()
+        body.write(response.SerializeToString())
         if request.prev_kv and outcome.changed:
             parts = ((key_range(request.key, request.range_end), revision_before(outcome)),)
             for items, more in self._state.pages(parts):
+                yield from reservation.add(size_of_pairs(items))
                 deleted = pb.DeleteRangeResponse(prev_kvs=[pair(*item) for item in items])
-                slices.append(deleted.SerializeToString())
+                body.write(deleted.SerializeToString())
                 if more:
-                    yield
-        return b"".join(slices)
+                    yield None
+        return body.getvalue()
 
     def _previous(self, outcome: Outcome, key: bytes) -> Record | None:
         try:

@@ -4,15 +4,15 @@ Operations see what those before them did. Each key is written once at most, so 
 found at the transaction's own revision if it was written by then, and else at the one before.
 """
 
-from collections.abc import Generator, Iterable
+from collections.abc import Iterable
 
 from kvorum.errors import KvorumError
 from kvorum.etcd.errors import Refusal
 from kvorum.etcd.key_ranges import key_range, split, union
 from kvorum.etcd.keys.local_state import SLICE_KEYS, LocalState, Part
 from kvorum.etcd.keys.ranges import Ranges
-from kvorum.etcd.keys.turns import Steps
-from kvorum.etcd.pairs import fill_pair
+from kvorum.etcd.keys.turns import Building, Reservation, Steps
+from kvorum.etcd.pairs import fill_pair, size_of_pairs
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.mvcc.key_range import KeyRange, single_key
 from kvorum.node.writes.txn_results import RESULTS_BYTES_MAX
@@ -30,6 +30,7 @@ class TxnAnswer:
         "_branches",
         "_is_sorted",
         "_ranges",
+        "_reservation",
         "_seen",
         "_size_bytes",
         "_state",
@@ -48,6 +49,7 @@ class TxnAnswer:
     ) -> None:
         self._state = state
         self._ranges = ranges
+        self._reservation = Reservation()
         self._branches = iter(branches)
         self._before = self._seen = before
         self._after = after
@@ -55,15 +57,13 @@ class TxnAnswer:
         self._is_sorted = True  # a union of ranges, that is
         self._size_bytes = self._work = 0
 
-    def steps(
-        self, request: pb.TxnRequest, header: pb.ResponseHeader
-    ) -> Generator[None, None, pb.TxnResponse]:
+    def steps(self, request: pb.TxnRequest, header: pb.ResponseHeader) -> Building[pb.TxnResponse]:
         """Raises ``Compacted`` if what it read is forgotten by now, and ``CallFailed``."""
         response = pb.TxnResponse(header=header)
         yield from self._txn(request, response)
         return response
 
-    def _txn(self, request: pb.TxnRequest, told: pb.TxnResponse) -> Generator[None, None, None]:
+    def _txn(self, request: pb.TxnRequest, told: pb.TxnResponse) -> Building[None]:
         """Messages are filled where they are: to copy them takes several times as long."""
         told.succeeded = next(self._branches)
         for op in request.success if told.succeeded else request.failure:
@@ -71,53 +71,53 @@ class TxnAnswer:
             self._work += 1
             if self._work >= SLICE_KEYS:
                 self._work = 0
-                yield
+                yield None
 
-    def _op(self, op: pb.RequestOp, told: pb.ResponseOp) -> Generator[None, None, None]:
+    def _op(self, op: pb.RequestOp, told: pb.ResponseOp) -> Building[None]:
         match op.WhichOneof("request"):
             case "request_range":
                 yield from self._range(op.request_range, told.response_range)
             case "request_put":
-                self._put(op.request_put, told.response_put)
+                yield from self._put(op.request_put, told.response_put)
             case "request_delete_range":
                 yield from self._delete(op.request_delete_range, told.response_delete_range)
             case _:
                 told.response_txn.header.SetInParent()  # there, but empty
                 yield from self._txn(op.request_txn, told.response_txn)
 
-    def _range(
-        self, request: pb.RangeRequest, told: pb.RangeResponse
-    ) -> Generator[None, None, None]:
+    def _range(self, request: pb.RangeRequest, told: pb.RangeResponse) -> Building[None]:
         keys = key_range(request.key, request.range_end)
         parts = ((keys, request.revision),) if request.revision > 0 else self._parts(keys)
         header = pb.ResponseHeader(revision=self._seen)
-        data = yield from self._ranges.answer(request, parts, header)
+        data = yield from self._ranges.answer(request, parts, header, self._reservation)
         self._take(len(data))
         told.MergeFromString(data)
         self._work += len(told.kvs)
 
-    def _put(self, request: pb.PutRequest, told: pb.PutResponse) -> None:
+    def _put(self, request: pb.PutRequest, told: pb.PutResponse) -> Building[None]:
         self._seen = told.header.revision = self._after
         self._write(single_key(request.key))
         if request.prev_kv:
             former = self._state.get(request.key, self._before)
             if former is not None:
                 self._take(len(former.value))
+                yield from self._reservation.add(len(former.value))
                 fill_pair(told.prev_kv, request.key, former)
 
     def _delete(
         self, request: pb.DeleteRangeRequest, told: pb.DeleteRangeResponse
-    ) -> Generator[None, None, None]:
+    ) -> Building[None]:
         keys = key_range(request.key, request.range_end)
         parts = tuple(part for part in self._parts(keys) if part[1] == self._before)
         self._write(keys)
         if request.prev_kv:
             for items, more in self._state.pages(parts):
                 self._take(sum(len(record.value) for _, record in items))
+                yield from self._reservation.add(size_of_pairs(items))
                 for item in items:
                     fill_pair(told.prev_kvs.add(), *item)
                 if more:
-                    yield
+                    yield None
             told.deleted = len(told.prev_kvs)
         else:
             told.deleted = yield from self._state.count(parts)
