@@ -19,7 +19,8 @@ from kvorum.etcd.promotions import Promotions
 from kvorum.etcd.services import services
 from kvorum.http2.calls import Handlers
 from kvorum.http2.refusing import Refusing
-from kvorum.http2.server import Server
+from kvorum.http2.server import Handshakes, Server
+from kvorum.node.health.availability import Serving
 from kvorum.rest.http.asgi import ASGIApp, HTTPScope
 from kvorum.settings import Settings
 from kvorum.storage.directory.data_directory import Identity
@@ -33,6 +34,7 @@ _ENDLESS = STREAMS | {"Lock", "Campaign"}
 _ANSWERED_SOON = frozenset(each.path for name, each in METHODS.items() if name not in _ENDLESS)
 """Some of these are streams to the server, but not to clients."""
 _DRAIN_LOOK_S = 1.0
+_KEEP_ALIVE = METHODS["LeaseKeepAlive"].path
 
 
 def ttl_s_min(election_timeout_ms: int) -> int:
@@ -91,6 +93,27 @@ class EtcdServer:
         self._refused = 0
         self.gate: Gate | None = None  # with one this port speaks TLS
 
+    def set_serving(self, state: Serving) -> None:
+        """Accept gRPC connections only while the node serves. HTTP/1.1 is always accepted.
+
+        Connected clients are told to send new calls elsewhere. Lease renewals move at once, because
+        they would be late here; other streams continue until the node cuts them off.
+        """
+        if state is Serving.YES:
+            self._server.set_handshakes(Handshakes.COMPLETE)
+        elif state is Serving.FENCED:
+            self._server.set_handshakes(Handshakes.REJECT)
+            self.send_away()
+        else:
+            self._server.set_handshakes(Handshakes.HOLD)
+            self._go_away(spared=self._server.handlers.stream.keys() - {_KEEP_ALIVE})
+
+    def _go_away(self, spared: Collection[str]) -> None:
+        """Send GOAWAY on established gRPC connections, and end the streams that are not spared."""
+        for each in tuple(self._server.connections):
+            if each.connection is not None:  # else its first call may be on its way
+                each.stop(_STOPPED, spared)
+
     async def start(self) -> None:
         loop = asyncio.get_running_loop()
         for bound in self._sockets:
@@ -135,15 +158,12 @@ class EtcdServer:
         """
         while True:
             if self._is_draining():
-                for each in tuple(self._server.connections):
-                    if each.connection is not None:  # else its first call may be on its way
-                        each.stop(_STOPPED, self._server.handlers.stream)
+                self._go_away(spared=self._server.handlers.stream)
             await asyncio.sleep(_DRAIN_LOOK_S)  # a poll: a drain also ends by itself
 
     def send_away(self, spared: Collection[str] = _ANSWERED_SOON) -> None:
-        """Clients go elsewhere; new ones are taken, and told why this node serves nobody."""
-        for connection in tuple(self._server.connections):
-            connection.stop(_STOPPED, spared)
+        """Tell all connected clients to reconnect, and end the streams that are not spared."""
+        self._go_away(spared)
         self._web.send_away()
 
     def send_to_leader(self) -> None:

@@ -328,7 +328,8 @@ class _Process:
             sockets=self._sockets.etcd,
             connections_max=self._connections_max,
         )
-        node.member.fence.when_raised(etcd.send_away)
+        node.member.availability.on_change = etcd.set_serving
+        etcd.set_serving(node.member.availability.state)
         node.member.periodic.cut_off.send_away = partial(_send_to_leader, web, etcd)
         self._metrics.clients.sample_from("rest", web.sample)
         if self._sockets.etcd:

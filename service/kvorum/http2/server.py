@@ -9,11 +9,12 @@ await server.stop("the server stops", grace_s=5)
 
 import asyncio
 from collections.abc import Callable, Collection
+from enum import Enum, auto
 from math import inf
 from typing import Final
 
 from kvorum.http2.calls import Handlers
-from kvorum.http2.first_call import GREETING, FirstCall
+from kvorum.http2.first_call import GREETING, KEPT_BYTES_MAX, FirstCall
 from kvorum.http2.frames import PREFACE, ConnectionFailed, go_away
 from kvorum.http2.keepalive import Patience
 from kvorum.http2.limits import CUT_OFF_FACTOR, TAKEN_BYTES_MIN, Limits
@@ -23,6 +24,20 @@ from kvorum.tls.peer_certificate import certificate_of
 
 PREFACE_S: Final = 30.0
 """Within which a client has to say what it speaks."""
+HOLD_S: Final = 10.0
+"""How long a handshake is held before the connection is closed, so the client tries elsewhere."""
+
+
+class Handshakes(Enum):
+    """What the server does with new HTTP/2 connections. HTTP/1.1 is not affected.
+
+    gRPC clients send no calls until they have received the server's SETTINGS frame, so withholding
+    it keeps this server out of their load balancing.
+    """
+
+    COMPLETE = auto()
+    HOLD = auto()
+    REJECT = auto()
 
 
 class Server:
@@ -50,10 +65,17 @@ class Server:
         self.others = others
         self.connections: set[ServerProtocol] = set()
         self.is_stopped = False
+        self.handshakes = Handshakes.COMPLETE
         self._is_empty = asyncio.Event()
 
     def __call__(self) -> "ServerProtocol":
         return ServerProtocol(self)
+
+    def set_handshakes(self, handshakes: Handshakes) -> None:
+        """Apply ``handshakes`` to new and held connections. Established ones are not affected."""
+        self.handshakes = handshakes
+        for protocol in list(self.connections):
+            protocol.retry_handshake()
 
     def forget(self, protocol: "ServerProtocol") -> None:
         self.connections.discard(protocol)
@@ -89,6 +111,7 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
         super().__init__(server.patience)
         self._server = server
         self._begun = b""  # of the preface
+        self._is_held = False
         self._first: FirstCall | None = None  # while it decides who takes over
         self._timer: asyncio.TimerHandle | None = None
         self._timer_s = inf
@@ -123,7 +146,7 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
         begun = self._begun = self._begun + data
         if not begun.startswith(PREFACE[: len(begun)]):
             self._hand_over(self._server.http1, begun)
-        elif len(begun) >= len(PREFACE):
+        elif len(begun) >= len(PREFACE) and self._admit():
             self._forget_timer()
             self._begun = b""
             if self._server.others is None:
@@ -132,6 +155,25 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
                 self._first = FirstCall(self.loop.time)
                 self.transport.write(GREETING)
                 self._wait_for_call(self._first, begun[len(PREFACE) :])
+
+    def _admit(self) -> bool:
+        """Return whether to complete the handshake now. If not, hold or close the connection."""
+        handshakes = self._server.handshakes
+        if handshakes is Handshakes.COMPLETE:
+            self._is_held = False
+            return True
+        if handshakes is Handshakes.REJECT or len(self._begun) > KEPT_BYTES_MAX:
+            self.transport.close()
+        elif not self._is_held:
+            self._is_held = True
+            self._forget_timer()
+            self._timer = self.loop.call_later(HOLD_S, self.transport.abort)
+        return False
+
+    def retry_handshake(self) -> None:
+        """Continue a held handshake according to the server's current setting."""
+        if self._is_held and not self.transport.is_closing():
+            self._begin(b"")
 
     def _wait_for_call(self, first: FirstCall, data: bytes) -> None:
         """Find out what the client wants."""

@@ -22,6 +22,7 @@ from kvorum.node.cluster.leader_handover import LeaderHandover
 from kvorum.node.cluster.membership_changes import MembershipChanges
 from kvorum.node.cluster.self_introduction import SelfIntroduction
 from kvorum.node.guard import Guard
+from kvorum.node.health.availability import Availability
 from kvorum.node.health.drain import Drain
 from kvorum.node.health.fence import Fence
 from kvorum.node.health.fitness import Fitness
@@ -118,6 +119,7 @@ class Member:
         self.fitness = Fitness(self.core, self.fence)
         self.stall = StallDetector(options, clock, metrics.state, self.fitness.set_steady)
         self.leadership = KnownLeader(options, clock, self._is_connected, ports.lasting_clock)
+        self.availability = Availability(options, self.core, self.leadership, self.fence, clock)
         tracing = ports.tracing
         self.proposals = self._proposals()
         self.reads = either(tracing, LinearizableReads, TracedReads)(
@@ -306,6 +308,7 @@ class Member:
                 leadership=self.leadership,
                 clock=clock,
             ),
+            availability=self.availability,
             cut_off=CutOff(core, self.leadership, self.stall, self.hub),
             token_uses=TokenUses(options, self.machine, self.proposals, self.hub, clock),
             format_level=FormatLevel(
@@ -388,6 +391,7 @@ class Member:
             handover=self.handover,
             fence=self.fence,
             stall=self.stall,
+            availability=self.availability,
             hub=self.hub,
             narrowing=self._narrowing,
             backups=self._backups,

@@ -9,6 +9,7 @@ from kvorum.node.apply.log_time import LogTime
 from kvorum.node.cluster.first_revision import FirstRevision
 from kvorum.node.cluster.leader_handover import LeaderHandover
 from kvorum.node.cluster.membership_changes import MembershipChanges
+from kvorum.node.health.availability import Availability
 from kvorum.node.health.drain import Drain
 from kvorum.node.health.fence import Fence
 from kvorum.node.health.known_leader import KnownLeader
@@ -36,6 +37,7 @@ class ServiceParts(Struct, frozen=True, kw_only=True):
     handover: LeaderHandover
     fence: Fence
     stall: StallDetector
+    availability: Availability
     hub: WatchHub
     narrowing: Narrowing
     backups: Backups

@@ -38,6 +38,7 @@ class Services:
             fence=parts.fence,
             stall=parts.stall,
             drain=parts.drain,
+            availability=parts.availability,
         )
         self._recent = AnsweredReads()
         self._awaited = AnsweredReads()

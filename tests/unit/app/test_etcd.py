@@ -6,13 +6,17 @@ from types import SimpleNamespace
 from typing import Any, cast
 
 import pytest
+from google.protobuf.message import Message
 from prometheus_client import CollectorRegistry
 
 from kvorum.app.etcd import EtcdServer, ttl_s_min
 from kvorum.etcd.api import METHODS
+from kvorum.etcd.keys import turns
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed
 from kvorum.http2.client import connect
+from kvorum.http2.frames import PREFACE
+from kvorum.node.health.availability import Serving
 from kvorum.settings.load import load_settings
 from kvorum.telemetry.metrics.requests import GrpcMetrics
 from tests.support.wait import soon
@@ -144,4 +148,80 @@ async def test_during_a_drain_each_answer_in_json_is_the_last_on_its_connection(
     writer.write(REQUEST)
     assert b"connection: close" in await reader.readuntil(b"\r\n\r\n")
     writer.close()
+    await etcd.stop(grace_s=5)
+
+
+async def status_over_http(listening: socket.socket) -> bytes:
+    reader, writer = await asyncio.open_connection(*listening.getsockname())
+    writer.write(b"POST /v3/maintenance/status HTTP/1.1\r\nhost: localhost\r\n\r\n")
+    line = await reader.readline()
+    writer.close()
+    return line
+
+
+async def test_grpc_handshakes_wait_until_the_node_has_caught_up() -> None:
+    listening = socket.create_server(("127.0.0.1", 0))
+    etcd = server(listening, 10)
+    await etcd.start()
+    put = pb.PutRequest(key=b"k").SerializeToString()
+    async with connect(*listening.getsockname()) as connected:
+        await connected.unary(METHODS["Put"].path, put)
+        etcd.set_serving(Serving.BEHIND)
+        await soon(lambda: not connected.connection.takes_calls)
+    async with connect(*listening.getsockname()) as held:
+        putting = asyncio.create_task(held.unary(METHODS["Put"].path, put))
+        assert b"200 OK" in await status_over_http(listening)
+        assert not putting.done()
+        etcd.set_serving(Serving.YES)
+        assert pb.PutResponse.FromString(await putting).header.revision
+    await etcd.stop(grace_s=5)
+
+
+@pytest.mark.parametrize("state", [Serving.FENCED, Serving.STARTING])
+async def test_a_node_that_does_not_serve_never_completes_a_grpc_handshake(
+    state: Serving, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("kvorum.http2.server.HOLD_S", 0.01)
+    listening = socket.create_server(("127.0.0.1", 0))
+    etcd = server(listening, 10)
+    etcd.set_serving(state)
+    await etcd.start()
+    reader, writer = await asyncio.open_connection(*listening.getsockname())
+    writer.write(PREFACE)
+    assert await reader.read(1) == b"", "closed without SETTINGS"
+    writer.close()
+    assert b"200 OK" in await status_over_http(listening)
+    await etcd.stop(grace_s=5)
+
+
+@pytest.mark.parametrize(
+    ("method", "message"),
+    [
+        ("Range", pb.RangeRequest(key=b"k", range_end=b"l")),
+        ("Range", pb.RangeRequest(key=b"k", range_end=b"l", min_mod_revision=1)),
+        ("Range", pb.RangeRequest(key=b"k", range_end=b"l", sort_target=pb.RangeRequest.MOD)),
+        ("DeleteRange", pb.DeleteRangeRequest(key=b"k", range_end=b"l", prev_kv=True)),
+        ("Txn", pb.TxnRequest(success=[{"request_range": {"key": b"k"}}])),
+        ("Txn", pb.TxnRequest(success=[{"request_put": {"key": b"k", "prev_kv": True}}])),
+        ("Txn", pb.TxnRequest(success=[{"request_delete_range": {"key": b"k", "prev_kv": True}}])),
+    ],
+)
+async def test_large_responses_count_against_the_budget_of_their_connection(
+    method: str, message: Message, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    listening = socket.create_server(("127.0.0.1", 0))
+    etcd = server(listening, 10)
+    await etcd.start()
+    async with connect(*listening.getsockname()) as client:
+        put = pb.PutRequest(key=b"k", value=bytes(100_000))
+        await client.unary(METHODS["Put"].path, put.SerializeToString())
+        [memory] = (each.outgoing for each in etcd._server.connections)
+        await client.unary(METHODS[method].path, message.SerializeToString())
+        assert memory.building_bytes == 0
+        await client.unary(METHODS["Put"].path, put.SerializeToString())
+        memory.waiting_bytes += 1
+        monkeypatch.setattr(turns, "SMALL_BUDGET_BYTES", 0)
+        monkeypatch.setattr(turns, "STALLED_S", 0)
+        with pytest.raises(CallFailed, match="UNAVAILABLE: too many bytes"):
+            await client.unary(METHODS[method].path, message.SerializeToString())
     await etcd.stop(grace_s=5)

@@ -4,6 +4,7 @@ from collections.abc import Callable
 
 from kvorum.health_issues import LAG_MAX
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.node.health.availability import Availability, Serving
 from kvorum.node.health.drain import Drain
 from kvorum.node.health.fence import Fence
 from kvorum.node.health.first_users import FirstUsers
@@ -29,6 +30,7 @@ class Readiness:
         fence: Fence,
         stall: StallDetector,
         drain: Drain,
+        availability: Availability,
     ) -> None:
         self._core = core
         self._machine = machine
@@ -38,6 +40,7 @@ class Readiness:
         self._fence = fence
         self._stall = stall
         self._drain = drain
+        self._availability = availability
         self._was_level = False  # has been level with a leader since the start
         self.is_stopping = False
 
@@ -63,7 +66,8 @@ class Readiness:
         self._was_level = self._was_level or lag == 0
         if not self._was_level:
             return False, f"catching up since the start: {lag} entries behind the leader"
-        if lag > LAG_MAX:
+        # A few large entries can take longer to arrive than requests wait.
+        if lag > LAG_MAX or (lag and self._availability.state is Serving.BEHIND):
             return False, f"{lag} entries behind the leader"
         awaited = self._awaited()
         return not awaited, awaited or _READY

@@ -8,6 +8,7 @@ from kvorum.node.cluster.format_level import FormatLevel
 from kvorum.node.cluster.leader_handover import LeaderHandover
 from kvorum.node.cluster.membership_changes import MembershipChanges
 from kvorum.node.cluster.self_introduction import SelfIntroduction
+from kvorum.node.health.availability import Availability
 from kvorum.node.health.full_store import FullStore
 from kvorum.node.health.stall_detector import StallDetector
 from kvorum.node.overview.reports import Reports
@@ -33,6 +34,7 @@ class PeriodicWork(Struct, eq=False, kw_only=True):
     format_level: FormatLevel
     full_store: FullStore
     first_revision: FirstRevision
+    availability: Availability
     cut_off: CutOff
     token_uses: TokenUses
     sender: SnapshotSender
@@ -51,6 +53,7 @@ class PeriodicWork(Struct, eq=False, kw_only=True):
         self.format_level.look()
         self.full_store.look()
         self.first_revision.look()
+        self.availability.look()
         self.cut_off.look()
         self.token_uses.look()
 
