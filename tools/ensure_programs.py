@@ -27,6 +27,7 @@ SYSTEM_DIRECTORIES = ("/usr/sbin", "/sbin")  # not on everybody's PATH, but `ip`
 PROGRAMS = {
     "chromedriver": "chromium-driver",
     "chromium": "chromium",
+    "curl": "curl",
     "ip": "iproute2",
     "node": "nodejs",
     "npm": "npm",

@@ -68,7 +68,14 @@ def is_given(command: str) -> bool:
     return command.startswith("cat ") and not Path(command.removeprefix("cat ")).exists()
 
 
-@pytest.mark.parametrize("page", ["guide.md", "cli.md", "client.md"])
+@pytest.mark.parametrize(
+    "page",
+    [
+        pytest.param("guide.md", marks=pytest.mark.deploy),  # Its examples run curl.
+        "cli.md",
+        "client.md",
+    ],
+)
 def test_the_page_is_true(page: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     node = NodeProcess(tmp_path)
