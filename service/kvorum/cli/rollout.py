@@ -106,6 +106,12 @@ class LeaderView:
                 told[member.id] = "waits for its disk, which does not answer"
         return told
 
+    def format_level(self) -> int:
+        """Return the cluster's format version, or 0 if its release does not report one."""
+        _, status = self._cluster.ask(status_call())
+        level = status.store.get("formatLevel") if status else None
+        return level if isinstance(level, int) else 0
+
     def drain(self, address: str, member: str, seconds: float) -> None:
         """Let the node at ``address`` send clients elsewhere."""
         if "socket_file" in self._access:
@@ -277,7 +283,8 @@ class Rollout:
         while True:
             try:
                 answer, troubles = self._cluster.look(), self._cluster.troubles()
-                return View(self._ordinals, self._replicas, answer, self._beside, troubles)
+                level = self._cluster.format_level()
+                return View(self._ordinals, self._replicas, answer, self._beside, troubles, level)
             except CommandFailed as error:
                 if error.code != Exit.UNAVAILABLE:
                     raise

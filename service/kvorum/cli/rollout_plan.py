@@ -12,6 +12,7 @@ from msgspec import Struct
 from kvorum.addresses import canonical_address, is_wildcard, split_address
 from kvorum.cli.members import voters_of
 from kvorum.client.model import Member, Members
+from kvorum.mvcc.format_level import NEWEST_LEVEL
 
 # --- ordinals:
 # The nodes of a StatefulSet by their numbers: from a pattern of addresses, and back.
@@ -128,6 +129,7 @@ class View(Struct, frozen=True):
     answer: Members
     beside: Ordinals | None = None
     troubles: Mapping[str, str] = {}
+    format_level: int = 0
 
     @property
     def seats(self) -> Sequence[Seat]:
@@ -229,7 +231,8 @@ _SAFE_VOTERS = 3
 def next_before(view: View, *, may_move_lead: bool, force: bool) -> Step:
     """Before pods change: all well, the right one leads, members leave and come."""
     return (
-        _untouchable(view)
+        _unreadable_format(view)
+        or _untouchable(view)
         or _unwell(view, force=force)
         or _unfinished(view)
         or _leading(view, may_move_lead=may_move_lead)
@@ -259,6 +262,17 @@ def next_of_readers(view: View) -> Step:
     if view.leaving:
         return RemoveMember(view.leaving[0])
     return Finished(f"read replicas: {', '.join(seat.name for seat in view.wanted) or 'none'}")
+
+
+def _unreadable_format(view: View) -> Refuse | None:
+    """Helm hooks run the image that the pods are about to get, so check this program's formats."""
+    if view.format_level <= NEWEST_LEVEL:
+        return None
+    return Refuse(
+        f"the cluster uses format version {view.format_level}, but this release only reads "
+        f"versions up to {NEWEST_LEVEL}, so its nodes would not start. Do not skip the hooks. Use "
+        "a release that reads this format, or restore a backup from before the upgrade"
+    )
 
 
 def _untouchable(view: View) -> Step | None:

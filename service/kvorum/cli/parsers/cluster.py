@@ -312,7 +312,8 @@ What has to be true before pods are restarted, or there are more or fewer of the
      are not ready for a while, and serve those who have not heard of it yet (--drain)
   4. nodes 0 to N-1 that are no members yet are added as learners, before their pods start
 
-A dead member may be removed as long as the others are a majority.
+A dead member may be removed as long as the others are a majority. The command fails, even with
+--force, if its own release cannot read the cluster's data format.
 
 exit codes: 0 the pods may be changed, 1 refused, 5 nobody could be asked, or nobody leads.
 

@@ -5,6 +5,7 @@ import json
 import re
 from collections.abc import Callable, Mapping, Sequence
 from datetime import UTC, datetime
+from functools import partial
 from typing import TypeVar, cast
 
 import msgspec
@@ -17,6 +18,7 @@ from kvorum.cli.rollout import LeaderView, Limits, Plan, ProgressLines, Rollout
 from kvorum.cli.rollout_plan import Step, View, next_after, next_before
 from kvorum.client.model import Members
 from kvorum.client.request import Call, Response
+from kvorum.mvcc.format_level import NEWEST_LEVEL
 from tests.unit.cli.rollout.clusters import (
     ORDINALS,
     a_learner,
@@ -57,6 +59,7 @@ class FakeCluster:
         self.drained: list[str] = []
         self.undrainable: set[str] = set()
         self.told: Mapping[str, str] = {}
+        self.level = NEWEST_LEVEL
 
     def look(self) -> Members:
         look = self.at_first.pop(0) if self.at_first else self.states[0]
@@ -66,6 +69,9 @@ class FakeCluster:
 
     def troubles(self) -> Mapping[str, str]:
         return self.told
+
+    def format_level(self) -> int:
+        return self.level
 
     def drain(self, address: str, member: str, seconds: float) -> None:
         assert address == member, "members of this test have their first ids"
@@ -313,3 +319,14 @@ def test_as_json_each_step_is_an_object() -> None:
         "text": "kv-2 votes now: 3 voters, of which 1 may fail",
         "member": ORDINALS.address(2),
     }
+
+
+@pytest.mark.parametrize("force", [False, True])
+def test_a_release_that_cannot_read_the_format_is_rejected(*, force: bool) -> None:
+    run = Run(THREE, replicas=5)
+    run.cluster.level = NEWEST_LEVEL + 1
+    plan = partial(next_before, may_move_lead=True, force=force)
+    failure = run.fails(lambda: run._carry_out(plan, LIMITS, removes=True))
+    assert failure.code == Exit.FAILED
+    assert f"uses format version {NEWEST_LEVEL + 1}" in str(failure)
+    assert not run.cluster.asked

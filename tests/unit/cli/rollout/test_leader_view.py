@@ -68,8 +68,10 @@ def test_members_say_themselves_what_is_wrong(
         return Client(endpoints, transport=httpx.MockTransport(handler), **options)  # type: ignore[arg-type]
 
     monkeypatch.setattr(members, "Client", client)
-    told = LeaderView(["http://localhost:8081"], 8081, Access()).troubles()
-    assert told == (
+    status["store"]["formatLevel"] = 99
+    view = LeaderView(["http://localhost:8081"], 8081, Access())
+    assert view.format_level() == (99 if knows_status else 0)
+    assert view.troubles() == (
         {
             refuses["id"]: "refuses requests: its state differs",
             stalled["id"]: "waits for its disk, which does not answer",
