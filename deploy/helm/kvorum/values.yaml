@@ -43,6 +43,10 @@ readReplicas: 0
 foundingReplicas: null
 # -- Allow an even number of nodes. It costs more and survives no more failures.
 allowEvenReplicas: false
+# -- Generate the Secrets of tls.mode=generated and auth.enabled even if the chart is rendered without access
+# to the cluster (`helm template`, Argo CD). Every rendering then has new ones, and applying them to a running
+# release locks out its clients.
+allowOfflineSecrets: false
 
 # -- Settings of the nodes, by the names that `kvorum variables` lists. The chart itself sets SELF_ID,
 # SELF_ADDRESS, OTHER_NODES, REST_ADDRESS, LISTEN_ADDRESS, DATA_DIR and READ_REPLICA. A change restarts the pods one at

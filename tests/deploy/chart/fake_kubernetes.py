@@ -74,7 +74,8 @@ def _path(manifest: Manifest) -> str:
 
 def _lists(objects: Sequence[Manifest]) -> dict[str, Any]:
     """All of one kind and namespace."""
-    lists: dict[str, Any] = {}
+    empty = {"kind": "StatefulSetList", "apiVersion": "apps/v1", "items": []}
+    lists: dict[str, Any] = {f"/apis/apps/v1/namespaces/{NAMESPACE}/statefulsets": empty}
     for each in objects:
         listed = {"kind": f"{each['kind']}List", "apiVersion": each["apiVersion"], "items": []}
         path = _path(each).rpartition("/")[0]

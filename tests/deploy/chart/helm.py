@@ -40,9 +40,10 @@ def helm(*arguments: str) -> str:
 
 
 def options(values: Mapping[str, object] | None, files: Sequence[Path] = ()) -> list[str]:
-    """As `helm template` takes values: files, and on top of them these."""
+    """Return Helm's arguments for value files and overrides. Secrets may be generated offline."""
     told = [f"--values={file}" for file in files]
-    told += [f"--set-json={key}={json.dumps(value)}" for key, value in (values or {}).items()]
+    values = {"allowOfflineSecrets": True, **(values or {})}
+    told += [f"--set-json={key}={json.dumps(value)}" for key, value in values.items()]
     return told
 
 

@@ -5,7 +5,7 @@ from base64 import b64decode, b64encode
 
 import pytest
 
-from tests.deploy.chart.helm import CHART, Manifest, Refused, one, render
+from tests.deploy.chart.helm import CHART, Manifest, Refused, helm, one, render
 from tests.deploy.chart.test_scaling import live, stateful_set
 
 WITH_CLASS: dict[str, object] = {
@@ -212,3 +212,27 @@ def test_production_can_be_upgraded() -> None:
     settings = one(found, "ConfigMap", "prod-kvorum")
     secrets = [each for each in found if each["kind"] == "Secret"]
     assert live({}, stateful_set(found), settings, *secrets, files=files)
+
+
+DEFAULT_GUARD: dict[str, object] = {"allowOfflineSecrets": None}
+
+
+@pytest.mark.parametrize(
+    ("values", "secret"),
+    [({"tls.mode": "generated"}, "prod-kvorum-tls"), ({"auth.enabled": True}, "prod-kvorum-users")],
+)
+def test_secrets_are_only_generated_with_a_cluster(values: dict[str, object], secret: str) -> None:
+    with pytest.raises(Refused, match=f"creates the Secret {secret}.*allowOfflineSecrets=true"):
+        render(values | DEFAULT_GUARD)
+    assert one(live(values | DEFAULT_GUARD), "Secret", secret)
+
+
+def test_existing_secrets_need_no_cluster() -> None:
+    own = {"certificates.existingSecret": "tls", "auth.existingSecret": "users"}
+    files = [CHART / "values-production.yaml"]
+    assert render(DEFAULT_GUARD | own | {"tls.mode": "existing"}, files=files)
+
+
+def test_production_values_pass_lint_without_a_cluster() -> None:
+    values = f"--values={CHART / 'values-production.yaml'}"
+    assert "0 chart(s) failed" in helm("lint", "--strict", str(CHART), values)

@@ -316,7 +316,8 @@ def test_commands_in_a_pod_use_files_of_the_users_machine() -> None:
 
 def test_commands_name_the_namespace() -> None:
     commands = re.findall(
-        r"(?:kubectl|helm) (?!install|upgrade|test|create namespace).*", "".join(blocks(PAGE))
+        r"(?:kubectl|helm) (?!install|upgrade|template|test|create namespace).*",
+        "".join(blocks(PAGE)),
     )
 
     assert len(commands) > 20
@@ -345,3 +346,11 @@ def test_nothing_is_left_after_an_uninstall_but_backups() -> None:
     ]
     assert {kind for kind, component in kept if component == "node"} <= set(kinds)
     assert "component in (node, selftest)" in command
+
+
+def test_the_retention_policy_is_reset_after_a_recovery(stateful_sets: dict[str, Manifest]) -> None:
+    """Helm 4 fails with a conflict on a patched field that differs from the chart."""
+    (block,) = blocks(chapter("Quorum loss").partition("\n7. ")[2].partition("**If the surv")[0])
+    *_, patch = told(block.replace("--patch '\n", "--patch '"))
+    field = "persistentVolumeClaimRetentionPolicy"
+    assert json.loads(patch[-1])["spec"][field] == stateful_sets[patch[4]]["spec"][field]

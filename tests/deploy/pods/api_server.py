@@ -117,6 +117,8 @@ class ApiServer:
         match path.strip("/").split("/"):
             case ["apis", "apps", "v1", "namespaces", namespace, "statefulsets", name]:
                 return self._find("StatefulSet", namespace, name)
+            case ["apis", "apps", "v1", "namespaces", _, "statefulsets"]:
+                return {"kind": "StatefulSetList", "apiVersion": "apps/v1", "items": []}
             case ["api", "v1", "namespaces", namespace, "secrets", name]:
                 return self._find("Secret", namespace, name)
             case _:

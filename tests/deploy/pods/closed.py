@@ -38,6 +38,7 @@ def commands() -> list[str]:
     told = helm(
         *("install", "kvorum", str(CHART), "--namespace=shop", "--dry-run=client"),
         *(f"--values={path}", "--set=image.repository=registry.example/kvorum"),
+        "--set=allowOfflineSecrets=true",
     )
     return _COMMAND.findall(told.partition("NOTES:\n")[2])
 

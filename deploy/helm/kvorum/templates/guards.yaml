@@ -193,6 +193,19 @@ What the schema cannot see: values that do not fit together. All of it is told a
 {{- end }}
 {{- end }}
 
+{{- /* Generated Secrets are kept by looking them up. A cluster returns a list even if it is empty or the namespace
+does not exist yet; without a cluster, lookup returns nothing. */}}
+{{- if not (or $values.allowOfflineSecrets $live (lookup "apps/v1" "StatefulSet" .Release.Namespace "")) }}
+{{- $risk := "but the chart is rendered without a cluster to look up the existing one, so each apply would replace it and lock out clients" }}
+{{- $otherwise := "render with --dry-run=server, or set allowOfflineSecrets=true if this output is applied at most once" }}
+{{- if eq $values.tls.mode "generated" }}
+{{- $problems = append $problems (printf "tls.mode=generated creates the Secret %s, %s. Set tls.mode to existing or cert-manager, %s" (include "kvorum.certificateSecret" .) $risk $otherwise) }}
+{{- end }}
+{{- if and $values.auth.enabled (not $values.auth.existingSecret) }}
+{{- $problems = append $problems (printf "auth.enabled creates the Secret %s, %s. Set auth.existingSecret, %s" (include "kvorum.usersSecret" .) $risk $otherwise) }}
+{{- end }}
+{{- end }}
+
 {{- /* Monitoring */}}
 {{- with $values.monitoring.serviceMonitor }}
 {{- if and .enabled .interval (gt (include "kvorum.milliseconds" (include "kvorum.scrapeTimeout" $) | int) (include "kvorum.milliseconds" .interval | int)) }}
