@@ -1,7 +1,7 @@
-"""Derive the synchronous client from the asynchronous one, where they differ in words only.
+"""Generate the synchronous client's modules from the asynchronous ones by text replacement.
 
-What differs in kind (connections, background work) is written by hand in both packages.
-`--check` changes nothing and fails if a file is not what it would become.
+Modules that differ in more than syntax (connections, pool, httpx_adapter) are maintained
+separately in both packages. `--check` writes nothing, and fails if a file is out of date.
 """
 
 import re
@@ -17,7 +17,7 @@ MODULES = (
     "users",
 )
 
-_WORDS = (
+_REPLACEMENTS = (
     (r"\basync (def|with|for)\b", r"\1"),
     (r"\bawait ", ""),
     (r"\b__a(enter|exit|iter|next)__\b", r"__\1__"),
@@ -27,7 +27,8 @@ _WORDS = (
     (r"\bStopAsyncIteration\b", "StopIteration"),
     (r"\ba(close|iter_raw|next)\b", r"\1"),
     (r"\bThe asynchronous client\b", "The synchronous client"),
-    (r"for the event loops of asyncio", "which threads may share"),
+    (r"which several asyncio event loops can share", "which several threads can share"),
+    (r" The asynchronous variant\s+awaits[^.]*\.", ""),
     (r"\bAnother event loop\b", "A forked process"),
     (r"\bevent loop\b", "process"),
     (r"\basyncio\b", "threading"),
@@ -36,9 +37,9 @@ _WORDS = (
 
 
 def derived(module: str) -> str:
-    """What the synchronous module has to be."""
+    """Return the source of the synchronous version of a module."""
     text = (CLIENT / "aio" / f"{module}.py").read_text(encoding="utf-8")
-    for pattern, replacement in _WORDS:
+    for pattern, replacement in _REPLACEMENTS:
         text = re.sub(pattern, replacement, text)
     text = f"# Generated from ../aio/{module}.py by tools/generate_client.py.\n{text}"
     for command in (["check", "--select=I", "--fix-only", "--quiet"], ["format", "--quiet"]):

@@ -1,4 +1,4 @@
-"""Client for kvorum: :class:`Client` for threads, :class:`AsyncClient` for asyncio.
+"""Python client for kvorum: :class:`Client` for threads, :class:`AsyncClient` for asyncio.
 
 ::
 
@@ -8,12 +8,12 @@
         client.put("colour", "green")
         print(client.value("colour"))
 
-What calls raise is in :mod:`kvorum.client.errors`, the words of transactions in
-:mod:`kvorum.client.txn`. docs/client.md shows all of it at work.
+Exceptions are in :mod:`kvorum.client.errors`, result types in :mod:`kvorum.client.model`, and
+transaction builders in :mod:`kvorum.client.txn`.
 
-Inside there is one core without I/O, which decides what to send, how to read an answer and what
-to do next (``calls``, ``exchange``, ``steps``), and two thin shells around it: ``aio``, and
-``sync``, most of which tools/generate_client.py derives from that.
+Internally, a core without I/O builds requests (``request``, ``calls``), decides on retries
+(``retry``) and tracks streams and leases (``feeds``, ``leasing``). The packages ``aio`` and
+``sync`` perform the I/O. tools/generate_client.py generates most of ``sync`` from ``aio``.
 """
 
 from typing import TYPE_CHECKING, Any
@@ -26,7 +26,7 @@ __all__ = ["AsyncClient", "Client"]
 
 
 def __getattr__(name: str) -> Any:
-    """Each client is imported when it is used: a command needs only one, and that quickly."""
+    """Import a client class on first use, so that the CLI does not pay for both at start-up."""
     if name == "Client":
         from kvorum.client.sync.client import Client  # noqa: PLC0415  # see above
 

@@ -1,4 +1,8 @@
-"""Calls that change something, and may be sent again."""
+"""One function per REST operation, which builds its :class:`~kvorum.client.request.Call`.
+
+The private Structs describe the response bodies. The public methods in ``aio`` document the
+semantics of each operation. Nothing here performs I/O.
+"""
 
 from collections.abc import Callable, Iterable, Mapping
 from enum import Enum
@@ -57,8 +61,6 @@ from kvorum.client.request import (
 )
 from kvorum.client.txn import Comparison, Operation, Write, many_of, wire_operation
 
-# --- writing
-
 T = TypeVar("T")
 
 
@@ -75,7 +77,11 @@ def write_call(
     long_poll_s: float = 0.0,
     on_error: Callable[[ClientError], T] | None = None,
 ) -> Call[T]:
-    """Under a request id, so that it happens once; None: programs cannot choose it."""
+    """Build a write with a request ID, so that it is applied at most once despite retries.
+
+    An empty ``request_id`` is generated. None does the same, and also means that the public method
+    does not accept an ID.
+    """
     return Call(
         operation,
         method,
@@ -91,8 +97,7 @@ def write_call(
     )
 
 
-# --- keys:
-# Calls about single keys, and what became of a request.
+# --- Keys ------------------------------------------------------------------------------------
 
 
 class _Written(Struct, rename="camel"):
@@ -102,12 +107,12 @@ class _Written(Struct, rename="camel"):
 
 
 class _WrittenWithoutPrevious(Written, frozen=True):
-    """In place of a result whose ``previous`` no node knows any more: whoever looks is told."""
+    """A replayed result whose previous value was compacted. Accessing ``previous`` raises."""
 
-    @property  # type: ignore[misc]  # in place of a field
+    @property  # type: ignore[misc]  # overrides a field
     def previous(self) -> NoReturn:
         raise ClientError(
-            "the write was carried out, but what the key held before is forgotten by now"
+            "the write was applied, but the key's previous value is no longer available"
         )
 
 
@@ -120,7 +125,7 @@ def key_path(key: str) -> str:
 
 
 def get(key: str, *, revision: int = 0, stale: bool = False) -> Call[KeyValue]:
-    """``revision`` 0: now."""
+    """Build a read of one key. Revision 0 means the current revision."""
 
     def read(response: Response) -> KeyValue:
         return decoded(response, WireKeyValue).item(key)
@@ -137,7 +142,7 @@ def read_call(
     revision: int = 0,
     stale: bool = False,
 ) -> Call[T]:
-    """Linearizable is the default of the nodes."""
+    """Build a read, which is linearizable unless ``stale`` is set."""
     if revision:
         query += (("revision", str(revision)),)
     if stale:
@@ -157,7 +162,7 @@ def put(
     previous: bool = False,
     request_id: str = "",
 ) -> Call[Written]:
-    """Set ``key``, by POST: proxies repeat a PUT by themselves, and then tell of its end only."""
+    """Build a put. It uses POST because proxies retry a PUT, and report only the last attempt."""
     return write_call(
         "put",
         "POST",
@@ -178,7 +183,6 @@ def delete(
     previous: bool = False,
     request_id: str = "",
 ) -> Call[Written]:
-    """Remove ``key``."""
     return write_call(
         "delete",
         "DELETE",
@@ -192,23 +196,23 @@ def delete(
 
 
 def cas(key: str, old: Json, new: Json, *, request_id: str = "") -> Call[Written]:
-    """Set ``key`` to ``new`` if it holds ``old``."""
+    """Build a compare-and-swap that sets ``key`` to ``new`` if its value is ``old``."""
     body = {"oldValue": Raw(json_text(old)), "newValue": Raw(json_text(new))}
     read = _read_written(key)
     return write_call("cas", "PATCH", key_path(key), read, body, request_id=request_id)
 
 
 def _conditions(if_revision: int | None, if_absent: bool) -> Query:
-    """If-Match and If-None-Match (RFC 9110 §13.1)."""
+    """Return the If-Match or If-None-Match header of a conditional write (RFC 9110 §13.1)."""
     if if_revision is not None and if_absent:
-        raise InvalidRequest("if_revision and if_absent contradict each other")
-    if if_absent or if_revision == 0:  # a key that does not exist has revision 0
+        raise InvalidRequest("if_revision and if_absent cannot be combined")
+    if if_absent or if_revision == 0:  # A missing key has revision 0.
         return (("if-none-match", "*"),)
     return () if if_revision is None else (("if-match", f'"{if_revision}"'),)
 
 
 def _read_written(key: str, *, previous: bool = False) -> Callable[[Response], Written]:
-    """``previous``: whether that was asked for."""
+    """Return the parser for a single-key write. ``previous`` is whether that was requested."""
 
     def read(response: Response) -> Written:
         parsed = decoded(response, _Written)
@@ -234,7 +238,7 @@ def _ignore_missing(error: ClientError) -> Written:
 
 
 def outcome(request_id: str) -> Call[Outcome]:
-    """What became of a write under this id."""
+    """Build a lookup of the result of the write with this request ID."""
 
     def read(response: Response) -> Outcome:
         return decoded(response, _Command).info
@@ -242,12 +246,11 @@ def outcome(request_id: str) -> Call[Outcome]:
     return Call("outcome", "GET", f"/command/{quoted(request_id, 'request id')}", read)
 
 
-# --- ranges:
-# Calls about ranges of keys, and transactions.
+# --- Ranges and transactions -----------------------------------------------------------------
 
 
 class Range(Struct, frozen=True, kw_only=True):
-    """What a range read asks for; see :meth:`kvorum.client.Client.range`."""
+    """The parameters of a range read. See :meth:`kvorum.client.Client.range`."""
 
     prefix: str | None = None
     start: str | None = None
@@ -262,7 +265,7 @@ class Range(Struct, frozen=True, kw_only=True):
         return tuple(selector(prefix=self.prefix, start=self.start, end=self.end).items())
 
     def page(self, cursor: str, limit: int) -> Call[Page[KeyValue]]:
-        """The cursor of the page before it stands for range, direction and revision."""
+        """Build the read of one page. A cursor encodes the range, direction and revision."""
         query = (("limit", str(limit)), *flag("keysOnly", self.keys_only))
         if cursor:
             query += (("cursor", cursor),)
@@ -319,7 +322,6 @@ class _Batch(Struct, rename="camel"):
 
 
 def count(query_range: Range) -> Call[int]:
-    """How many keys there are."""
 
     def read(response: Response) -> int:
         return decoded(response, _Count).count
@@ -339,14 +341,14 @@ def delete_range(
     everything: bool,
     request_id: str = "",
 ) -> Call[RangeDeleted]:
-    """Remove the keys of a range; the whole store only with ``everything``."""
+    """Build a range delete. Deleting all keys requires ``everything``."""
     chosen = tuple(selector(prefix=prefix, start=start, end=end).items())
     is_whole = chosen == (("prefix", ""),)
     if is_whole is not everything:
         raise InvalidRequest(
-            "this would delete every key: say everything=True if that is meant"
+            "this would delete every key: pass everything=True to confirm"
             if is_whole
-            else "everything=True allows no choice of keys beside it"
+            else "everything=True cannot be combined with prefix, start or end"
         )
     query = flag("all", True) if everything else chosen
     if limit is not None:
@@ -362,14 +364,14 @@ def delete_range(
 
 
 class _UnavailableResults(tuple[OpResult, ...]):
-    """In place of results that the nodes did not send: whoever looks at them is told."""
+    """A placeholder for transaction results that the node did not send. Any access raises."""
 
     __slots__ = ()
 
     def _raise(self, *_: object) -> NoReturn:
         raise ClientError(
-            "the transaction was carried out, but what it read is forgotten by now, or too large "
-            "for one answer: read again what you need"
+            "the transaction was applied, but its results were compacted or are too large for "
+            "one response: read the keys again"
         )
 
     __getitem__ = __iter__ = __len__ = _raise
@@ -382,7 +384,6 @@ def txn(
     *,
     request_id: str = "",
 ) -> Call[TxnResult]:
-    """Compare, then one branch or the other."""
     body = {
         "compare": [condition.fields for condition in many_of(Comparison, when)],
         "then": [wire_operation(operation) for operation in many_of(Operation, then)],
@@ -409,7 +410,6 @@ def _op_result(result: dict[str, _OpResult]) -> OpResult:
 
 
 def batch(operations: Write | Iterable[Write], *, request_id: str = "") -> Call[BatchResult]:
-    """Writes that are done together or not at all."""
     body = {"operations": [wire_operation(operation) for operation in many_of(Write, operations)]}
 
     def read(response: Response) -> BatchResult:
@@ -419,8 +419,7 @@ def batch(operations: Write | Iterable[Write], *, request_id: str = "") -> Call[
     return write_call("batch", "POST", "/batch", read, body, request_id=request_id)
 
 
-# --- leases:
-# Calls about leases.
+# --- Leases ----------------------------------------------------------------------------------
 
 
 class _Lease(Struct, rename="camel"):
@@ -450,7 +449,7 @@ def _read_lease(response: Response) -> LeaseInfo:
 
 
 def grant_lease(ttl_s: float, lease: str = "", *, request_id: str | None = None) -> Call[LeaseInfo]:
-    """``lease`` "": the node makes an id. ``request_id`` None: programs cannot choose it."""
+    """Build a lease grant. If ``lease`` is empty, the node generates the ID."""
     body: dict[str, object] = {"ttlSeconds": ttl_s}
     if lease:
         body["id"] = lease
@@ -463,7 +462,7 @@ def grant_lease(ttl_s: float, lease: str = "", *, request_id: str | None = None)
 
 
 def keep_alive(lease: str) -> Call[LeaseInfo]:
-    """Its time begins anew; doing it twice does no harm."""
+    """Build a keep-alive, which restarts the lease's TTL."""
     path = f"/leases/{quoted(lease, 'lease')}/keepalive"
     return write_call("lease_keepalive", "POST", path, _read_lease, {})
 
@@ -479,7 +478,7 @@ def show_lease(lease: str, *, keys: bool = False) -> Call[LeaseInfo]:
 
 
 def list_leases(after: str, limit: int) -> Call[Page[LeaseInfo]]:
-    """Leases whose ids come after ``after``."""
+    """Build the read of one page of leases whose IDs sort after ``after``."""
 
     def read(response: Response) -> Page[LeaseInfo]:
         parsed = decoded(response, _Leases)
@@ -491,7 +490,7 @@ def list_leases(after: str, limit: int) -> Call[Page[LeaseInfo]]:
 
 
 def revoke_lease(lease: str, *, request_id: str | None = None) -> Call[int]:
-    """End it now; how many keys went with it at once. ``request_id`` as for :func:`grant`."""
+    """Build a lease revocation. Its result is the number of keys deleted immediately."""
 
     def read(response: Response) -> int:
         return decoded(response, _Revoked).deleted
@@ -500,12 +499,11 @@ def revoke_lease(lease: str, *, request_id: str | None = None) -> Call[int]:
     return write_call("lease_revoke", "DELETE", path, read, request_id=request_id)
 
 
-# --- claims:
-# Calls about locks and elections: queues for something that one lease holds at a time.
+# --- Locks and elections ---------------------------------------------------------------------
 
 
 class Kind(Enum):
-    """What is claimed; the value begins its path."""
+    """Whether a queue belongs to a lock or an election. The value is the first path segment."""
 
     LOCK = "locks"
     ELECTION = "elections"
@@ -539,10 +537,10 @@ def claim_path(kind: Kind, name: str) -> str:
 def acquire(
     kind: Kind, name: str, lease: str, *, value: Json = None, wait_s: float, queue: bool
 ) -> Call[Claim]:
-    """Queue up with ``lease``, and wait for at most ``wait_s`` (≤ 60) to hold it.
+    """Build a request that joins the queue and waits up to ``wait_s`` (at most 60) to be first.
 
-    Again with the same lease: the same place in the queue. Not ``queue``: hold it now or raise
-    :class:`Taken`.
+    Repeating it with the same lease keeps the position. If ``queue`` is false, the call acquires
+    immediately or raises ``Taken``.
     """
     body = {
         "lease": lease,
@@ -572,7 +570,7 @@ def _taken(error: ClientError) -> Claim:
 
 
 def show_queue(kind: Kind, name: str) -> Call[ClaimQueue]:
-    """Who holds it, and who waits."""
+    """Build a read of the holder and the first waiters."""
 
     def read(response: Response) -> ClaimQueue:
         parsed = decoded(response, _Queue)
@@ -586,7 +584,7 @@ def show_queue(kind: Kind, name: str) -> Call[ClaimQueue]:
 
 
 def list_queues(kind: Kind, after: str, limit: int) -> Call[Page[str]]:
-    """Names that somebody holds or waits for, behind ``after``."""
+    """Build the read of one page of lock or election names that sort after ``after``."""
 
     def read(response: Response) -> Page[str]:
         parsed = decoded(response, _Names)
@@ -603,7 +601,7 @@ def list_queues(kind: Kind, after: str, limit: int) -> Call[Page[str]]:
 
 
 def release(kind: Kind, name: str, lease: str) -> Call[bool]:
-    """Give it up, or leave the queue; whether there was a claim."""
+    """Build a release, which also leaves the queue. Its result is whether there was an entry."""
 
     def read(response: Response) -> bool:
         return decoded(response, _Released).released
@@ -613,23 +611,22 @@ def release(kind: Kind, name: str, lease: str) -> Call[bool]:
 
 
 def proclaim(name: str, lease: str, value: Json) -> Call[None]:
-    """Change what the leader says; :class:`Conflict` unless ``lease`` leads."""
+    """Build an update of the leader's value. It raises ``Conflict`` unless ``lease`` leads."""
     body = {"lease": lease, "value": Raw(json_text(value))}
     path = claim_path(Kind.ELECTION, name)
     return write_call("election_proclaim", "PUT", path, _proclaimed, body)
 
 
 def _proclaimed(response: Response) -> None:
-    decoded(response, Claim)  # a proxy may have answered
+    decoded(response, Claim)  # Checks that the response is from a node, not a proxy.
 
 
-# --- cluster:
-# Calls about the cluster itself: its state, its members, its history, its backup.
+# --- Cluster ---------------------------------------------------------------------------------
 
 _MEMBERS = "/cluster/members"
 
 _BACKUP_READ_TIMEOUT_S = 60.0
-"""Without a byte for so long a backup has broken off."""
+"""A backup download fails after this long without data."""
 
 
 class _Info(Struct, rename="camel"):
@@ -648,7 +645,7 @@ class _Compacted(Struct, rename="camel"):
 
 
 def node_status() -> Call[NodeStatus]:
-    """Where the node that answers stands."""
+    """Build a read of the responding node's own status."""
 
     def read(response: Response) -> NodeStatus:
         parsed = decoded(response, _Info)
@@ -664,7 +661,7 @@ def node_status() -> Call[NodeStatus]:
 
 
 def members() -> Call[Members]:
-    """Preferably as the leader sees them: it knows how far the others are."""
+    """Build a read of the membership. It prefers the leader, which knows each member's progress."""
     return Call("members", "GET", _MEMBERS, _read_members)
 
 
@@ -672,27 +669,25 @@ def _read_members(response: Response) -> Members:
     return decoded(response, Members)
 
 
-# Changes of members and leadership have no request id, so none is sent again.
+# Membership and leadership changes have no request ID, so an unknown outcome is not retried.
 
 
 def add_member(address: str) -> Call[Members]:
-    """A new learner at this peer address."""
+    """Build a request that adds a learner with this peer address."""
     content = encode({"address": address})
     return Call("member_add", "POST", _MEMBERS, _read_members, content=content)
 
 
 def promote_member(member: str) -> Call[Members]:
-    """A learner that has caught up becomes a voter."""
     return Call("member_promote", "POST", f"{_member_path(member)}/promote", _read_members)
 
 
 def remove_member(member: str) -> Call[Members]:
-    """For good."""
     return Call("member_remove", "DELETE", _member_path(member), _read_members)
 
 
 def drain_member(member: str, seconds: float) -> Call[Members]:
-    """To be sent to that member itself, which is not ready for so long."""
+    """Build a request that marks a member as not ready. It must be sent to that member."""
     content = encode({"seconds": seconds})
     return Call(
         "member_drain", "POST", f"{_member_path(member)}/drain", _read_members, content=content
@@ -700,7 +695,7 @@ def drain_member(member: str, seconds: float) -> Call[Members]:
 
 
 def transfer_leadership(member: str | None) -> Call[str]:
-    """Another node leads, None: whichever has the most of the log; the name of the new leader."""
+    """Build a leadership transfer to ``member``, or to the most up-to-date voter if it is None."""
 
     def read(response: Response) -> str:
         return decoded(response, _Leadership).leader_id
@@ -715,9 +710,11 @@ def _member_path(member: str) -> str:
 def compact(
     revision: int | None = None, *, keep_revisions: int | None = None, request_id: str = ""
 ) -> Call[int]:
-    """Forget what came before ``revision``; the oldest that is left."""
+    """Build a compaction. Its result is the oldest revision that remains."""
     if (revision is None) is (keep_revisions is None):
-        raise InvalidRequest("say either which revision to compact to, or how many to keep")
+        raise InvalidRequest(
+            "specify either the revision to compact to or the number of revisions to keep"
+        )
     body = {"keepRevisions": keep_revisions} if revision is None else {"revision": revision}
 
     def read(response: Response) -> int:
@@ -727,12 +724,12 @@ def compact(
 
 
 def snapshot(first_byte_s: float, *, stale: bool = False) -> Call[Response]:
-    """A backup, as a stream; the answer is its head, for which a node may work so long."""
+    """Build a backup download. Its result is the response headers; the body is streamed."""
     return Call(
         "snapshot",
         "GET",
         "/snapshot",
-        _itself,
+        lambda response: response,
         query=(("consistency", "stale"),) if stale else (),
         headers=(("accept-encoding", "identity"),),
         is_stream=True,
@@ -742,12 +739,7 @@ def snapshot(first_byte_s: float, *, stale: bool = False) -> Call[Response]:
     )
 
 
-def _itself(response: Response) -> Response:
-    return response
-
-
-# --- users:
-# Calls about users, roles and tokens, and whether they count.
+# --- Authentication --------------------------------------------------------------------------
 
 
 class _Users(Struct):
@@ -762,152 +754,153 @@ class _Tokens(Struct):
     tokens: tuple[Token, ...]
 
 
-# --- whether users count -------------------------------------------------------------------
-
-
 def me() -> Call[Me]:
-    return _view("/auth/me", _as(Me))
+    return _auth_read("/auth/me", _as(Me))
 
 
 def mode() -> Call[UsersMode]:
-    return _view("/auth/mode", _as(UsersMode))
+    return _auth_read("/auth/mode", _as(UsersMode))
 
 
 def set_mode(wanted: UsersModeName, root_password: str | None) -> Call[UserChange]:
     body = {"mode": wanted} | _given(password=root_password)
-    return _change("PUT", "/auth/mode", _as(UserChange), body)
+    return _auth_write("PUT", "/auth/mode", _as(UserChange), body)
 
 
-# --- users ---------------------------------------------------------------------------------
+# --- Users -----------------------------------------------------------------------------------
 
 
 def users() -> Call[tuple[User, ...]]:
-    return _view("/auth/users", lambda response: decoded(response, _Users).users)
+    return _auth_read("/auth/users", lambda response: decoded(response, _Users).users)
 
 
 def user(name: str) -> Call[User]:
-    return _view(_user(name), _as(User))
+    return _auth_read(_user_path(name), _as(User))
 
 
 def add_user(name: str, password: str | None, roles: Iterable[str]) -> Call[User]:
     body = {"roles": list(roles)} | _given(password=password)
-    return _change("PUT", _user(name), _as(User), body)
+    return _auth_write("PUT", _user_path(name), _as(User), body)
 
 
 def delete_user(name: str) -> Call[UserChange]:
-    return _change("DELETE", _user(name), _as(UserChange))
+    return _auth_write("DELETE", _user_path(name), _as(UserChange))
 
 
 def set_password(name: str, password: str, current: str | None) -> Call[UserChange]:
     body = {"password": password} | _given(currentPassword=current)
-    return _change("PATCH", _user(name), _as(UserChange), body)
+    return _auth_write("PATCH", _user_path(name), _as(UserChange), body)
 
 
 def grant_role(name: str, role: str) -> Call[UserChange]:
-    return _change("PUT", _role_of(name, role), _as(UserChange))
+    return _auth_write("PUT", _user_role_path(name, role), _as(UserChange))
 
 
 def revoke_role(name: str, role: str) -> Call[UserChange]:
-    return _change("DELETE", _role_of(name, role), _as(UserChange))
+    return _auth_write("DELETE", _user_role_path(name, role), _as(UserChange))
 
 
-# --- roles ---------------------------------------------------------------------------------
+# --- Roles -----------------------------------------------------------------------------------
 
 
 def roles() -> Call[tuple[Role, ...]]:
-    return _view("/auth/roles", lambda response: decoded(response, _Roles).roles)
+    return _auth_read("/auth/roles", lambda response: decoded(response, _Roles).roles)
 
 
 def role(name: str) -> Call[Role]:
-    return _view(_role(name), _as(Role))
+    return _auth_read(_role_path(name), _as(Role))
 
 
 def add_role(name: str) -> Call[Role]:
-    return _change("PUT", _role(name), _as(Role))
+    return _auth_write("PUT", _role_path(name), _as(Role))
 
 
 def delete_role(name: str) -> Call[UserChange]:
-    return _change("DELETE", _role(name), _as(UserChange))
+    return _auth_write("DELETE", _role_path(name), _as(UserChange))
 
 
 def grant_permission(name: str, access: Access, keys: Mapping[str, str]) -> Call[Role]:
-    return _change("POST", f"{_role(name)}/permissions", _as(Role), {"access": access, **keys})
+    return _auth_write(
+        "POST", f"{_role_path(name)}/permissions", _as(Role), {"access": access, **keys}
+    )
 
 
 def revoke_permission(name: str, keys: Mapping[str, str]) -> Call[Role]:
-    return _change("DELETE", f"{_role(name)}/permissions", _as(Role), query=tuple(keys.items()))
+    return _auth_write(
+        "DELETE", f"{_role_path(name)}/permissions", _as(Role), query=tuple(keys.items())
+    )
 
 
 def named_keys(
     key: str | None, prefix: str | None, start: str | None, end: str | None
 ) -> Mapping[str, str]:
-    """Those of a permission: all of them only if somebody says so."""
+    """Return the key selector of a permission. All keys must be selected explicitly."""
     if key is prefix is start is end is None:
-        raise InvalidRequest('say which keys: key, prefix, or start and end; prefix="" means all')
+        raise InvalidRequest('specify key, prefix, or start and end; prefix="" selects all keys')
     return selector(key=key, prefix=prefix, start=start, end=end)
 
 
-# --- tokens --------------------------------------------------------------------------------
+# --- Tokens ----------------------------------------------------------------------------------
 
-# A secret is told only once, so a call that makes one is not sent again.
+# A secret is returned only once, so calls that create one have no request ID.
 
 
 def login(name: str, password: str, purpose: str) -> Call[NewToken]:
-    return _secret("/auth/login", {"user": name, "password": password, "name": purpose})
+    return _token_call("/auth/login", {"user": name, "password": password, "name": purpose})
 
 
 def logout() -> Call[UserChange]:
-    return _change("POST", "/auth/logout", _as(UserChange))
+    return _auth_write("POST", "/auth/logout", _as(UserChange))
 
 
 def tokens(owner: str) -> Call[tuple[Token, ...]]:
     query = (("user", owner),) if owner else ()
-    return _view("/auth/tokens", lambda response: decoded(response, _Tokens).tokens, query)
+    return _auth_read("/auth/tokens", lambda response: decoded(response, _Tokens).tokens, query)
 
 
 def create_token(name: str, owner: str, lasts_s: int | None) -> Call[NewToken]:
-    return _secret(
+    return _token_call(
         "/auth/tokens", {"name": name} | _given(user=owner or None, lastsSeconds=lasts_s)
     )
 
 
 def rotate_token(token_id: str, overlap_s: int, lasts_s: int) -> Call[NewToken]:
     body = {"overlapSeconds": overlap_s, "lastsSeconds": lasts_s}
-    return _secret(f"{_token(token_id)}/rotate", body)
+    return _token_call(f"{_token_path(token_id)}/rotate", body)
 
 
 def revoke_token(token_id: str) -> Call[UserChange]:
-    return _change("DELETE", _token(token_id), _as(UserChange))
+    return _auth_write("DELETE", _token_path(token_id), _as(UserChange))
 
 
 def revoke_tokens(owner: str, *, everybody: bool) -> Call[UserChange]:
     if bool(owner) is everybody:
-        raise InvalidRequest("say whose tokens end: those of a user, or everybody's")
+        raise InvalidRequest("specify whose tokens to revoke: either one user or all users")
     query = (("user", owner),) if owner else (("all", "true"),)
-    return _change("DELETE", "/auth/tokens", _as(UserChange), query=query)
+    return _auth_write("DELETE", "/auth/tokens", _as(UserChange), query=query)
 
 
-# --- parts ---------------------------------------------------------------------------------
+# --- Helpers for the /auth routes ------------------------------------------------------------
 
 
-def _user(name: str) -> str:
-    return f"/auth/users/{quoted(name, 'name of the user')}"
+def _user_path(name: str) -> str:
+    return f"/auth/users/{quoted(name, 'user name')}"
 
 
-def _role(name: str) -> str:
-    return f"/auth/roles/{quoted(name, 'name of the role')}"
+def _role_path(name: str) -> str:
+    return f"/auth/roles/{quoted(name, 'role name')}"
 
 
-def _role_of(name: str, role: str) -> str:
-    return f"{_user(name)}/roles/{quoted(role, 'name of the role')}"
+def _user_role_path(name: str, role: str) -> str:
+    return f"{_user_path(name)}/roles/{quoted(role, 'role name')}"
 
 
-def _token(token_id: str) -> str:
-    return f"/auth/tokens/{quoted(token_id, 'id of the token')}"
+def _token_path(token_id: str) -> str:
+    return f"/auth/tokens/{quoted(token_id, 'token ID')}"
 
 
 def _given(**fields: object) -> dict[str, object]:
-    """Those that are not None."""
+    """Return the fields that are not None."""
     return {name: value for name, value in fields.items() if value is not None}
 
 
@@ -915,11 +908,11 @@ def _as(shape: type[T]) -> Callable[[Response], T]:
     return lambda response: decoded(response, shape)
 
 
-def _view(path: str, read: Callable[[Response], T], query: Query = ()) -> Call[T]:
+def _auth_read(path: str, read: Callable[[Response], T], query: Query = ()) -> Call[T]:
     return Call("auth_view", "GET", path, read, query=query)
 
 
-def _change(
+def _auth_write(
     method: str,
     path: str,
     read: Callable[[Response], T],
@@ -929,5 +922,5 @@ def _change(
     return write_call("auth_change", method, path, read, body, query=query)
 
 
-def _secret(path: str, body: Mapping[str, object]) -> Call[NewToken]:
+def _token_call(path: str, body: Mapping[str, object]) -> Call[NewToken]:
     return Call("auth_secret", "POST", path, _as(NewToken), content=encode(body))

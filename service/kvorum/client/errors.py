@@ -1,31 +1,31 @@
-"""What a call of the client can end in, sorted by what the caller may do about it.
+"""Exceptions raised by the client, grouped by what the caller can do about them.
 
 ::
 
     ClientError
-      Refused              certainly not applied; the same again is refused again
-        InvalidRequest       the request itself is wrong
+      Refused              not applied; an identical request fails the same way
+        InvalidRequest       the request is malformed
           TooLarge  Forbidden  FutureRevision
-        NotSignedIn          it says of no valid user who sent it
-        PermissionDenied     the user may not do that
+        NotSignedIn          credentials are missing or invalid
+        PermissionDenied     the user lacks a permission
         NotFound             the key does not exist
-        LeaseNotFound        the lease never existed, or has ended
-        PreconditionFailed   if_revision / if_absent does not hold; see mod_revision
-        Conflict             it contradicts what the cluster is now
-          ValueMismatch        cas: the key holds something else
-          Taken                a lock or an election that somebody else has
-        Compacted            that revision is forgotten; see oldest_revision
-        Full                 the store is at its quota; deleting makes room
-      OutcomeUnknown       may yet be applied: repeat it only with request_id
-      DeadlineExceeded     the call's time is over
-        Unavailable          … and nothing was applied
-        WriteUnconfirmed     … and it may yet be applied: an OutcomeUnknown as well
-      ServerFault          a node failed at a read
-      UnexpectedAnswer     this is no answer of a kvorum node
+        LeaseNotFound        the lease never existed, expired or was revoked
+        PreconditionFailed   if_revision or if_absent did not match
+        Conflict             the request conflicts with the current state
+          ValueMismatch        cas found a different value
+          Taken                another lease holds the lock or leadership
+        Compacted            the revision has been compacted
+        Full                 the store has reached its quota
+      OutcomeUnknown       the write may be applied; retry only with its request_id
+      DeadlineExceeded     the call timed out
+        Unavailable          nothing was applied
+        WriteUnconfirmed     the write may be applied (also an OutcomeUnknown)
+      ServerFault          a read failed with an internal server error
+      UnexpectedAnswer     the response is not from a compatible kvorum node
       ClientClosed         the client was closed
-        WriteCutOff          … during a write that may yet be applied: an OutcomeUnknown as well
+        WriteCutOff          closed during a write (also an OutcomeUnknown)
 
-They can be pickled, as pools of processes do.
+All of them can be pickled, so they propagate out of process pools.
 """
 
 from collections.abc import Mapping
@@ -39,7 +39,18 @@ _NOTHING: Mapping[str, object] = MappingProxyType({})
 
 
 class Problem(Struct, frozen=True):
-    """What the node said (RFC 9457): ``kind`` ends its type URI, ``fields`` are all of it."""
+    """An error response from a node (an RFC 9457 problem document).
+
+    Attributes:
+        status: The HTTP status code.
+        kind: The last part of the problem's type URI, such as ``"key-not-found"``. Empty if the
+            response did not come from kvorum, for example from a proxy.
+        detail: The error message.
+        endpoint: The URL of the node that responded.
+        request_id: The ID of the request, if the node reported it.
+        fields: The whole document.
+        is_replay: Whether this is the stored result of an earlier request with the same ID.
+    """
 
     status: int
     kind: str
@@ -50,96 +61,99 @@ class Problem(Struct, frozen=True):
     is_replay: bool = False
 
     def __reduce__(self) -> tuple[type["Problem"], tuple[object, ...]]:
-        """The default of ``fields`` cannot be pickled."""
-        reported = (self.status, self.kind, self.detail, self.endpoint, self.request_id)
-        return type(self), (*reported, dict(self.fields), self.is_replay)
+        """Pickle ``fields`` as a dict, because its default, a mapping proxy, cannot be pickled."""
+        head = (self.status, self.kind, self.detail, self.endpoint, self.request_id)
+        return type(self), (*head, dict(self.fields), self.is_replay)
 
     def number(self, name: str) -> int:
-        """An integer among the fields; 0 if it is missing."""
+        """Return the integer field ``name``, or 0 if it is missing."""
         value = self.fields.get(name)
         return value if isinstance(value, int) else 0
 
 
 class ClientError(KvorumError):
-    """Base of all; ``problem`` is what a node answered, None if none did."""
+    """Base class of all client errors.
+
+    ``detail`` is the message. ``problem`` is the node's error response, or None if there was none.
+    """
 
     def __init__(self, detail: str, *, problem: Problem | None = None) -> None:
         super().__init__(detail)
         self.detail = detail
         self.problem = problem
         self.reasons: Mapping[str, str] = {}
-        """Of a call that was given up: what came of the last attempt at each endpoint."""
+        """After a timeout, the last failure at each endpoint, keyed by endpoint URL."""
 
     @property
     def status(self) -> int | None:
-        """The HTTP status behind it, if there was an answer."""
+        """The HTTP status code, or None if there was no response."""
         return self.problem.status if self.problem else None
 
     @property
     def replayed(self) -> bool:
-        """Whether it is the outcome of an earlier request under the same ``request_id``."""
+        """Whether this is the stored result of an earlier request with the same ``request_id``."""
         return self.problem is not None and self.problem.is_replay
 
 
 class Refused(ClientError):
-    """Certainly not applied; the same request is refused again until something changes."""
+    """The request was not applied, and will fail the same way until something changes."""
 
 
 class InvalidRequest(Refused):
-    """The request itself is wrong; sending it again cannot help."""
+    """The request is malformed. Retrying it cannot succeed."""
 
 
 class TooLarge(InvalidRequest):
-    """A key, a value or a body is over its limit."""
+    """A key, value or request body exceeds its size limit."""
 
 
 class Forbidden(InvalidRequest):
-    """It names something that no client may touch."""
+    """The request is not allowed for any client, regardless of permissions."""
 
 
 class NotSignedIn(Refused):
-    """Users count there: the client needs a user and the password, or a token, that are valid."""
+    """Authentication is enabled, and the credentials are missing or invalid."""
 
 
 class PermissionDenied(Refused):
-    """The user lacks a right that this takes."""
+    """The user lacks a permission that the request requires."""
 
 
 class FutureRevision(InvalidRequest):
-    """The store has not reached the revision asked for."""
+    """The requested revision is newer than the store's current revision."""
 
 
 class NotFound(Refused):
-    """The key does not exist (at the revision asked for)."""
+    """The key does not exist, or did not exist at the requested revision."""
 
 
 class LeaseNotFound(Refused):
-    """There is no lease of this id: it never was, or it has ended."""
+    """The lease never existed, has expired or was revoked."""
 
 
 class PreconditionFailed(Refused):
-    """``if_revision`` or ``if_absent`` does not hold."""
+    """The ``if_revision`` or ``if_absent`` condition of a write was not met."""
 
     @property
     def mod_revision(self) -> int:
-        """At which the key was last changed in truth; 0: it does not exist, or nobody knows."""
+        """The key's actual mod revision; 0 if the key does not exist or the node did not say."""
         return self.problem.number("modRevision") if self.problem else 0
 
 
 class Conflict(Refused):
-    """It contradicts what the cluster is now; it may make sense later."""
+    """The request conflicts with the current state of the cluster. It may succeed later."""
 
 
 class ValueMismatch(Conflict):
-    """The key holds another value than the one that was expected."""
+    """A compare-and-swap found a value other than the expected one."""
 
 
 class Taken(Conflict):
-    """Somebody else holds the lock, or leads."""
+    """Another lease holds the lock or leads the election."""
 
 
 class Compacted(Refused):
-    """The revision asked for is forgotten."""
+    """The requested revision has been compacted."""
 
     def __init__(
         self, detail: str, *, oldest_revision: int = 0, problem: Problem | None = None
@@ -147,17 +161,19 @@ class Compacted(Refused):
         super().__init__(detail, problem=problem)
         reported = problem.number("oldestRevision") if problem else 0
         self.oldest_revision = oldest_revision or reported
-        """The oldest that can be read, or from which can be watched; 0 if the node did not say."""
+        """The oldest revision that can be read or watched; 0 if the node did not report it."""
 
 
 class Full(Refused):
-    """The store is at its quota; deleting is always allowed, and makes room."""
+    """The store has reached its quota. Deletes are still allowed, and free space."""
 
 
 class OutcomeUnknown(ClientError):
-    """May yet be applied: repeat it only under the same ``request_id`` (thesis §6.3).
+    """The write may have been applied, or may still be.
 
-    ``request_id`` "" says that the operation has none: look at what it was to change.
+    Retry it only with ``request_id=error.request_id``, so that it is applied at most once (Raft
+    thesis §6.3). If ``request_id`` is empty, the operation does not support request IDs: read the
+    current state to find out whether it took effect.
     """
 
     def __init__(
@@ -168,31 +184,31 @@ class OutcomeUnknown(ClientError):
 
 
 class DeadlineExceeded(ClientError):
-    """The call's time is over; itself it is raised for reads, which change nothing."""
+    """The call timed out. Reads raise this class itself; writes raise one of its subclasses."""
 
 
 class Unavailable(DeadlineExceeded):
-    """No endpoint could serve the call in time; nothing was applied.
+    """No endpoint could serve the call in time. Nothing was applied.
 
-    Proxies that repeat deletions by themselves, as nginx does, may still deliver one.
+    A proxy that retries DELETE requests on its own, such as nginx, may still deliver one.
     """
 
 
 class WriteUnconfirmed(OutcomeUnknown, DeadlineExceeded):
-    """The time is over, and an attempt at the write may yet be applied."""
+    """A write timed out, and one of its attempts may still be applied."""
 
 
 class ServerFault(ClientError):
-    """A node failed at a read, again and again; its log says why."""
+    """A read repeatedly failed with an internal server error. See the node's log."""
 
 
 class UnexpectedAnswer(ClientError):
-    """Something answered that is no kvorum node, or one of an incompatible release."""
+    """The response did not come from a kvorum node, or came from an incompatible release."""
 
 
 class ClientClosed(ClientError):
-    """The client was closed."""
+    """The client was closed before or during the call."""
 
 
 class WriteCutOff(OutcomeUnknown, ClientClosed):
-    """The client was closed while a write was under way, which may yet be applied."""
+    """The client was closed during a write, which may still be applied."""

@@ -1,7 +1,8 @@
-"""Streams that go on after a cut: what to open next, and what an event means. No I/O.
+"""The state of reads that span several requests: watches, paged listings and backups. No I/O.
 
-A feed knows how far its reader has come. Whatever ends a connection, :meth:`Feed.call` asks any
-endpoint for exactly what follows, so the reader sees neither gap nor duplicate.
+A feed tracks how far its reader has come. After a connection is lost, :meth:`Feed.call` builds a
+request that resumes at exactly that point on any endpoint, so the reader sees no gaps and no
+duplicates.
 """
 
 import re
@@ -24,7 +25,7 @@ from kvorum.client.errors import (
 from kvorum.client.model import Change, Claim, Event, Observation, Page
 from kvorum.client.request import Call, Query, Response, WireKeyValue, flag, from_json, selector
 
-# --- feeds
+# --- Resumable streams -----------------------------------------------------------------------
 
 I_co = TypeVar("I_co", covariant=True)
 S = TypeVar("S")
@@ -33,24 +34,24 @@ HEARTBEAT_S = 15
 
 
 class StreamInterrupted(Exception):
-    """The node ended the stream; go on at another one."""
+    """The connection broke or the node closed the stream. A feed can resume on another node."""
 
 
 class Feed(Protocol[I_co]):
     """A resumable stream of items."""
 
     def call(self) -> Call[Response]:
-        """Opens it where the reader stands."""
+        """Build the call that opens the stream at the reader's position."""
         ...
 
-    def begin(self, head: Response) -> None:
-        """What the stream said when it was opened."""
+    def opened(self, head: Response) -> None:
+        """Process the response headers of a newly opened stream."""
         ...
 
     def accept(self, event: str, data: str) -> I_co | None:
-        """The item that the event brings, if any.
+        """Process a server-sent event, and return the item that it carries, if any.
 
-        Raises :class:`StreamInterrupted` if the stream is over and can go on elsewhere, and
+        Raises :class:`StreamInterrupted` if the stream has ended but can be resumed, and
         ``ClientError`` if it cannot.
         """
         ...
@@ -83,7 +84,7 @@ class _Cancelled(Struct, rename="camel"):
 
 
 class WatchOptions(Struct, frozen=True, kw_only=True):
-    """What a watch asks for; see :meth:`kvorum.client.Client.watch`."""
+    """The parameters of a watch. See :meth:`kvorum.client.Client.watch`."""
 
     key: str | None = None
     prefix: str | None = None
@@ -97,35 +98,35 @@ class WatchOptions(Struct, frozen=True, kw_only=True):
 
 
 class WatchFeed:
-    """Changes of keys. Bookmarks keep ``progress`` fresh while nothing that is watched changes."""
+    """The feed of a watch. Bookmarks advance ``progress`` while no watched key changes."""
 
-    def __init__(self, watched: WatchOptions) -> None:
-        self._watched = watched
+    def __init__(self, options: WatchOptions) -> None:
+        self._options = options
         self._selected = selector(
-            key=watched.key, prefix=watched.prefix, start=watched.start, end=watched.end
+            key=options.key, prefix=options.prefix, start=options.start, end=options.end
         )
-        if not (watched.puts or watched.deletes):
-            raise InvalidRequest("watch puts, deletes or both: without either nothing ever comes")
-        begin = watched.from_revision
-        if begin is not None and begin < 1:
+        if not (options.puts or options.deletes):
+            raise InvalidRequest("a watch must include puts, deletes or both")
+        first = options.from_revision
+        if first is not None and first < 1:
             raise InvalidRequest(
-                f"from_revision {begin}: the first one is 1, and None watches from now on"
+                f"from_revision must be at least 1, not {first}; omit it to watch from now on"
             )
-        self.progress: int | None = None if begin is None else begin - 1
-        """All changes up to this revision were handed out; None: it has not begun."""
+        self.progress: int | None = None if first is None else first - 1
+        """The revision up to which all changes were delivered; None before the watch starts."""
 
     def call(self) -> Call[Response]:
-        watched = self._watched
+        options = self._options
         query: Query = (
             *self._selected.items(),
             ("bookmarks", "true"),
-            ("heartbeatSeconds", str(watched.heartbeat_s)),
-            *flag("previous", watched.previous),
+            ("heartbeatSeconds", str(options.heartbeat_s)),
+            *flag("previous", options.previous),
         )
-        if not (watched.puts and watched.deletes):
-            query += (("types", "put" if watched.puts else "delete"),)
-        begin = () if self.progress is None else (("last-event-id", str(self.progress)),)
-        return _stream("watch", "/watch", query, begin, watched.heartbeat_s)
+        if not (options.puts and options.deletes):
+            query += (("types", "put" if options.puts else "delete"),)
+        headers = () if self.progress is None else (("last-event-id", str(self.progress)),)
+        return _stream("watch", "/watch", query, headers, options.heartbeat_s)
 
     def accept(self, event: str, data: str) -> Change | None:
         if event == "change":
@@ -134,10 +135,13 @@ class WatchFeed:
             self._advance(_parsed(data, _Opened).revision, is_start=event == "opened")
         elif event == "cancelled":
             self._cancelled(_parsed(data, _Cancelled))
-        return None  # an event of a later release
+        return None  # Unknown events, from newer nodes, are ignored.
 
-    def begin(self, head: Response) -> None:
-        """From now on no change is missed, although none has come; older nodes do not say it."""
+    def opened(self, head: Response) -> None:
+        """Record the start revision, so that a reconnect before the first event misses nothing.
+
+        Older nodes do not send this header.
+        """
         revision = head.headers.get("kvorum-revision", "")
         if self.progress is None and revision.isdecimal():
             self.progress = int(revision)
@@ -151,7 +155,7 @@ class WatchFeed:
     def _advance(self, revision: int, *, is_start: bool) -> None:
         if self.progress is None:
             self.progress = revision
-        elif not is_start:  # at its start the stream has yet to bring what happened meanwhile
+        elif not is_start:  # A resumed stream has not yet delivered the missed changes.
             self.progress = max(self.progress, revision)
 
     def _cancelled(self, parsed: _Cancelled) -> None:
@@ -159,11 +163,11 @@ class WatchFeed:
             oldest = parsed.oldest_revision or parsed.resume_revision
             raise Compacted(
                 parsed.detail
-                or f"the changes after revision {self.progress} are forgotten: "
-                "read the keys anew, and watch from there on",
+                or f"the changes after revision {self.progress} have been compacted: "
+                "read the keys again, and watch from the revision of that read",
                 oldest_revision=oldest,
             )
-        is_whole = parsed.reason in ("stopping", "lagging")  # everything before it was sent
+        is_whole = parsed.reason in ("stopping", "lagging")  # All earlier changes were sent.
         if is_whole and parsed.resume_revision > (self.progress or 0):
             self.progress = parsed.resume_revision - 1
         raise StreamInterrupted(parsed.detail or parsed.reason)
@@ -174,7 +178,7 @@ class _Observed(Struct):
 
 
 class LeaderFeed:
-    """Who leads. A new connection tells it again, so only what differs is handed out."""
+    """The feed of an election's leader. It drops the duplicate that each reconnect delivers."""
 
     def __init__(self, name: str) -> None:
         self._path = f"{claim_path(Kind.ELECTION, name)}/observe"
@@ -183,8 +187,8 @@ class LeaderFeed:
     def call(self) -> Call[Response]:
         return _stream("election_observe", self._path)
 
-    def begin(self, head: Response) -> None:
-        """It begins with the present leader in any case."""
+    def opened(self, head: Response) -> None:
+        """Do nothing: the first event always reports the current leader."""
 
     def accept(self, event: str, data: str) -> Observation | None:
         if event == "cancelled":
@@ -222,12 +226,14 @@ def _stream(
 def _head(response: Response) -> Response:
     kind = response.headers.get("content-type", "").partition(";")[0].strip()
     if kind != "text/event-stream":
-        raise UnexpectedAnswer(f"{response.endpoint} answered a watch with {kind or 'no type'}")
+        raise UnexpectedAnswer(
+            f"{response.endpoint} returned {kind or 'no content type'} instead of an event stream"
+        )
     return response
 
 
 def _read_timeout_s(heartbeat_s: float) -> float:
-    """A connection without a byte for so long is dead: two heartbeats were missed."""
+    """Return the time after which an idle stream counts as dead: two missed heartbeats."""
     return 2 * heartbeat_s + 3
 
 
@@ -235,22 +241,21 @@ def _parsed(data: str, shape: type[S]) -> S:
     try:
         return from_json(data, shape)
     except msgspec.DecodeError as error:
-        raise UnexpectedAnswer(f"an event of a watch is not as expected: {error}") from error
+        raise UnexpectedAnswer(f"cannot parse a watch event: {error}") from error
 
 
-# --- paging:
-# Long listings page by page: which page to ask for, and what is left of the last one. No I/O.
+# --- Paged listings --------------------------------------------------------------------------
 
 T = TypeVar("T")
 
 PAGE_SIZE = 500
 
 PageCall = Callable[[str, int], Call[Page[T]]]
-"""Makes the call for the page behind a cursor ("" is the first one), of so many items."""
+"""A function that builds the call for a page from a cursor ("" for the first) and a page size."""
 
 
 class Pager(Generic[T]):
-    """At most ``limit`` items (None: all), at most ``page_size`` at a time."""
+    """The state of a listing of up to ``limit`` items (None for all), ``page_size`` at a time."""
 
     def __init__(
         self, page_call: PageCall[T], *, limit: int | None = None, page_size: int = PAGE_SIZE
@@ -263,8 +268,8 @@ class Pager(Generic[T]):
         self.items: deque[T] = deque()
         self.revision: int | None = None
 
-    def wanted(self) -> Call[Page[T]] | None:
-        """The call for the next page; None if there is none."""
+    def next_call(self) -> Call[Page[T]] | None:
+        """Return the call for the next page, or None after the last page."""
         if self._is_over:
             return None
         size = self._page_size if self._left is None else min(self._left, self._page_size)
@@ -279,17 +284,19 @@ class Pager(Generic[T]):
         self._is_over = not page.cursor or self._left == 0
 
 
-# --- backup_head:
-# What the head of a backup says, and what a broken one means.
+# --- Backups ---------------------------------------------------------------------------------
 
 BACKUP_START_TIMEOUT_S = 600.0
-"""A node makes and reads a new snapshot before its first byte: the larger the store, the longer."""
+"""The time allowed for the first byte, before which the node writes and reads a whole snapshot."""
 
 _FILE_NAME = re.compile(r'filename="?([^";]+)"?')
 
 
 class BackupHead(Struct, frozen=True):
-    """``size_bytes`` None: the node did not say; ``name`` is a proposal for the file."""
+    """The metadata of a backup.
+
+    ``name`` is a suggested file name. ``size_bytes`` is None if the node did not report it.
+    """
 
     endpoint: str
     name: str
@@ -311,6 +318,6 @@ def parse_backup_head(response: Response) -> BackupHead:
 
 def truncated_backup_error(head: BackupHead, size_bytes: int, why: str) -> ClientError:
     return DeadlineExceeded(
-        f"the backup from {head.endpoint} broke off after {size_bytes} bytes ({why}): "
-        "what came is of no use, take another one"
+        f"the backup from {head.endpoint} was interrupted after {size_bytes} bytes ({why}): "
+        "discard the partial data and try again"
     )

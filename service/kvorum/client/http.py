@@ -1,4 +1,10 @@
-"""What every connection needs: whose certificates count, and what its errors mean."""
+"""HTTP building blocks that the sync and async clients share.
+
+This module covers TLS contexts, descriptions of connection errors, credentials, tracing, and
+HTTP/1.1 encoding and parsing. Ordinary calls use this HTTP/1.1 code instead of httpx, whose
+overhead per call exceeds a node's response time. httpx carries only watches, backups, and calls
+through a transport that the user supplied.
+"""
 
 import logging
 import os
@@ -33,60 +39,61 @@ if TYPE_CHECKING:
     from opentelemetry.trace import Tracer, TracerProvider
 
 
-# --- http
+# --- Connection errors and TLS ---------------------------------------------------------------
 
 RESPONSE_BYTES_MAX = 256 << 20
-"""More than any page or value can have: what is longer does not come from a node."""
+"""Larger than any page or value, so a longer response cannot be from a node."""
 
 USER_AGENT = "kvorum-client"
 
-NO_REST_PORT = "this is no REST port (REST_ADDRESS of a node), it speaks no plain HTTP"
+NO_REST_PORT = "this port does not speak plain HTTP: use the node's REST_ADDRESS"
 
-UNKNOWN_CA = "cannot be reached: its certificate is of an authority that is not known here"
+UNKNOWN_CA = "cannot be reached: its certificate is signed by an unknown CA"
 
-_REJECTED = "the node refuses the client's certificate"
+_REJECTED = "the node rejected the client certificate"
 _CERTIFICATE_ERRORS = (
-    ("unsupported certificate", f"{_REJECTED}: it was not made for client use"),
-    ("alert unknown ca", f"{_REJECTED}: it is of an authority that is not known there"),
-    ("alert certificate expired", f"{_REJECTED}: it has ended"),
-    ("unsuitable certificate purpose", "the certificate there was not made for server use"),
+    ("unsupported certificate", f"{_REJECTED}: it is not valid for client authentication"),
+    ("alert unknown ca", f"{_REJECTED}: it is signed by a CA that the node does not trust"),
+    ("alert certificate expired", f"{_REJECTED}: it has expired"),
+    ("unsuitable certificate purpose", "its certificate is not valid for server authentication"),
     ("unable to get local issuer certificate", UNKNOWN_CA),
     ("self-signed certificate", UNKNOWN_CA),
     ("self signed certificate", UNKNOWN_CA),  # OpenSSL 1.1
 )
-"""What OpenSSL says if one side refuses the other's certificate, and what that means."""
+"""Fragments of OpenSSL's certificate errors, each with the message to report instead."""
 _VERIFY_FAILED = "certificate verify failed"
 
-_NO_TLS = re.compile("WRONG_VERSION_NUMBER|RECORD_LAYER_FAILURE")  # the latter since OpenSSL 3.2
+_NO_TLS = re.compile("WRONG_VERSION_NUMBER|RECORD_LAYER_FAILURE")  # The second is OpenSSL 3.2+.
 
 _log = logging.getLogger("kvorum.client")
 
 
 def connection_failure(error: Exception, *, was_sent: bool, no_server: bool = False) -> NoResponse:
-    """A connection that did not come about, or ended before the answer."""
-    words = re.sub(r"^\[Errno -?\d+\] ", "", str(error)) or type(error).__name__
+    """Describe a connection that could not be established, or broke before the response."""
+    message = re.sub(r"^\[Errno -?\d+\] ", "", str(error)) or type(error).__name__
     if isinstance(error, TimeoutError):
-        words = "timed out"
-    for sign, reason in _CERTIFICATE_ERRORS:  # no request is looked at before hands are shaken
-        if sign in words:
+        message = "timed out"
+    for fragment, reason in _CERTIFICATE_ERRORS:  # No request is read before the handshake.
+        if fragment in message:
             return NoResponse(reason, was_sent=False, no_server=True, is_permanent=True)
     if was_sent:
-        return NoResponse(words, was_sent=True)
-    if _NO_TLS.search(words):
-        reason = "this port speaks no TLS: use http://"
+        return NoResponse(message, was_sent=True)
+    if _NO_TLS.search(message):
+        reason = "this port does not use TLS: use http://"
         return NoResponse(reason, was_sent=False, no_server=True, is_permanent=True)
     return NoResponse(
-        f"cannot be reached: {words}",
+        f"cannot be reached: {message}",
         was_sent=False,
         no_server=no_server,
-        is_permanent=_VERIFY_FAILED in words,
+        is_permanent=_VERIFY_FAILED in message,
     )
 
 
-def timeout_failure(step: Send, *, has_begun: bool = False) -> NoResponse:
-    if has_begun:
-        return NoResponse("the answer did not come to its end in time", was_sent=True)
-    return NoResponse(f"no answer within {step.read_timeout_s:.3g} s", was_sent=True)
+def timeout_failure(step: Send, *, has_started: bool = False) -> NoResponse:
+    """Describe an attempt that timed out after the request was sent."""
+    if has_started:
+        return NoResponse("timed out while reading the response", was_sent=True)
+    return NoResponse(f"no response within {step.read_timeout_s:.3g} s", was_sent=True)
 
 
 FileName = str | Path | None
@@ -95,10 +102,10 @@ FileName = str | Path | None
 def tls_context(
     endpoints: Sequence[str], ca_file: FileName, cert_file: FileName, key_file: FileName
 ) -> "FileContext | None":
-    """Whose certificates count: ``ca_file``'s, else what OpenSSL's variables name, else certifi's.
+    """Return the TLS context, or None if no endpoint uses https, since loading CAs is slow.
 
-    ``cert_file`` is what this side shows of itself; the key may be in the same file. Without an
-    https endpoint nothing is loaded, which takes longer than most commands.
+    Servers are verified against ``ca_file``, else ``SSL_CERT_FILE`` and ``SSL_CERT_DIR``, else
+    certifi. ``cert_file`` is the client certificate, and may also contain the key.
     """
     if not any(endpoint.startswith("https:") for endpoint in endpoints):
         return None
@@ -106,9 +113,10 @@ def tls_context(
 
 
 class FileContext(ssl.SSLContext):
-    """Each connection that begins gets what the files hold by then.
+    """A TLS context that reloads its certificate files for each new connection if they changed.
 
-    While they do not fit together, because they are being written, say, it gets what they held.
+    If the files cannot be loaded, for example in the middle of a rotation, the previous ones stay
+    in use.
     """
 
     def __new__(cls, *_files: FileName) -> Self:
@@ -117,13 +125,13 @@ class FileContext(ssl.SSLContext):
     def __init__(self, *files: FileName) -> None:
         self._files = files
         self._protocols: list[str] = []
-        self._loaded = self._versions(), _loaded(*files)
+        self._loaded = self._versions(), _load_context(*files)
         self._last_warning = ""
         self._uses_ssl_cert_file = _can_load_ssl_cert_file(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
 
     @property
     def latest(self) -> ssl.SSLContext:
-        """As the files are now."""
+        """The context for the current contents of the files."""
         if (present := self._versions()) != self._loaded[0]:
             try:
                 self._loaded = present, self._reload()
@@ -131,18 +139,18 @@ class FileContext(ssl.SSLContext):
             except InvalidRequest as error:
                 if self._last_warning != str(error):
                     self._last_warning = str(error)
-                    _log.warning("%s. Going on with what was there before", error)
+                    _log.warning("%s. Continuing with the previous certificates", error)
         context = self._loaded[1]
         if self._protocols:
             context.set_alpn_protocols(self._protocols)
         return context
 
     def _reload(self) -> ssl.SSLContext:
-        context = _loaded(*self._files)
+        context = _load_context(*self._files)
         named = os.environ.get("SSL_CERT_FILE")
         if named and not self._files[0] and self._uses_ssl_cert_file:
             try:
-                context.load_verify_locations(named)  # OpenSSL has not said whether it could
+                context.load_verify_locations(named)  # The default load ignores errors.
             except OSError as error:
                 raise InvalidRequest(f"SSL_CERT_FILE {named} cannot be read: {error}") from error
         return context
@@ -151,7 +159,7 @@ class FileContext(ssl.SSLContext):
         ca_file, *own = self._files
         return [_version(name) for name in (ca_file or os.environ.get("SSL_CERT_FILE"), *own)]
 
-    # --- called for connections ----------------------------------------------------------
+    # --- SSLContext overrides ----------------------------------------------------------------
 
     def set_alpn_protocols(self, alpn_protocols: Iterable[str]) -> None:
         self._protocols = list(alpn_protocols)
@@ -164,7 +172,7 @@ class FileContext(ssl.SSLContext):
 
 
 def _can_load_ssl_cert_file(context: ssl.SSLContext) -> bool:
-    """Whether ``SSL_CERT_FILE`` has authorities: those of ``SSL_CERT_DIR`` may be all."""
+    """Return whether ``SSL_CERT_FILE`` contains CAs. They may all be in ``SSL_CERT_DIR``."""
     try:
         context.load_verify_locations(os.environ.get("SSL_CERT_FILE") or "")
     except OSError:
@@ -173,7 +181,7 @@ def _can_load_ssl_cert_file(context: ssl.SSLContext) -> bool:
 
 
 def _version(name: FileName) -> tuple[int, int, int] | None:
-    """Another one after each change; None: there is no such file."""
+    """Return a value that changes whenever the file does, or None if there is no such file."""
     if not name:
         return None
     try:
@@ -183,46 +191,44 @@ def _version(name: FileName) -> tuple[int, int, int] | None:
     return found.st_ino, found.st_size, found.st_mtime_ns
 
 
-def _loaded(ca_file: FileName, cert_file: FileName, key_file: FileName) -> ssl.SSLContext:
-    """Raises ``InvalidRequest`` for files that cannot be used."""
-    reason = (os.environ.get(name, "") for name in ("SSL_CERT_FILE", "SSL_CERT_DIR"))
-    named = any(map(os.path.exists, reason))  # OpenSSL would trust nobody, and not say why
+def _load_context(ca_file: FileName, cert_file: FileName, key_file: FileName) -> ssl.SSLContext:
+    """Build a TLS context from the files. Raise ``InvalidRequest`` if one cannot be used."""
+    paths = (os.environ.get(name, "") for name in ("SSL_CERT_FILE", "SSL_CERT_DIR"))
+    named = any(map(os.path.exists, paths))  # With missing paths, OpenSSL silently trusts no CA.
     try:
         context = ssl.create_default_context(cafile=ca_file or (None if named else certifi.where()))
     except ssl.SSLError as error:
-        raise InvalidRequest(f"{ca_file} holds no certificates in PEM format: {error}") from error
+        raise InvalidRequest(f"{ca_file} contains no PEM certificates: {error}") from error
     except OSError as error:
         raise InvalidRequest(f"{ca_file} cannot be read: {error.strerror}") from error
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # Python 3.13 refuses what others take
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # Python 3.13 rejects common certificates.
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # An intermediate CA is enough.
     if cert_file:
         try:
             context.load_cert_chain(cert_file, key_file or None)
         except OSError as error:
-            pair = f"{cert_file} and its key {key_file or 'there'}"
+            pair = f"{cert_file} and its key {key_file or 'in the same file'}"
             raise InvalidRequest(f"{pair} cannot be used: {error}") from error
     elif key_file:
-        raise InvalidRequest(f"the key {key_file} needs its certificate, too")
+        raise InvalidRequest(f"the key {key_file} was given without a certificate")
     return context
 
 
-# --- tracing:
-# A database client span per call (OpenTelemetry semantic conventions), if it is wanted.
-#
-# Neither keys nor values are ever recorded. Whatever span is current when a request is sent, the
-# node is told of it (W3C Trace Context), so that its own spans join the caller's trace. Without a
-# tracer provider, and in a program that does not use OpenTelemetry, its API is not even imported.
+# --- Tracing ---------------------------------------------------------------------------------
 
 OnSend = Callable[[str], None]
-"""Is told every endpoint that is asked."""
+"""A callback that receives the endpoint of each attempt."""
 
 
 MakeSpan = Callable[[Call[Any]], AbstractContextManager[OnSend]]
-"""Around one call with all its attempts."""
+"""A factory for the context manager that wraps one call and all its attempts."""
 
 
 def span_maker(provider: "TracerProvider | None") -> MakeSpan:
-    """Without a provider it makes none."""
+    """Return a factory of OpenTelemetry database client spans, or a no-op without a provider.
+
+    Spans never contain keys or values. OpenTelemetry is imported only if it is used.
+    """
     if provider is None:
         no_span = nullcontext[OnSend](lambda _endpoint: None)
         return lambda _call: no_span
@@ -231,14 +237,14 @@ def span_maker(provider: "TracerProvider | None") -> MakeSpan:
 
 @contextmanager
 def _span(tracer: "Tracer", call: Call[Any]) -> Iterator[OnSend]:
-    from opentelemetry.trace import SpanKind, Status, StatusCode  # noqa: PLC0415  # if wanted
+    from opentelemetry.trace import SpanKind, Status, StatusCode  # noqa: PLC0415  # optional
 
     attributes = {"db.system.name": "kvorum", "db.operation.name": call.operation}
     with tracer.start_as_current_span(
         call.operation,
         kind=SpanKind.CLIENT,
         attributes=attributes,
-        record_exception=False,  # its text may name a key
+        record_exception=False,  # The message may contain a key.
         set_status_on_exception=False,
     ) as span:
 
@@ -256,17 +262,17 @@ def _span(tracer: "Tracer", call: Call[Any]) -> Iterator[OnSend]:
 
 
 def _error_type(error: BaseException) -> str:
-    """The kind of problem that a node named, else the exception's class."""
+    """Return the problem kind that the node reported, or else the exception's class name."""
     if isinstance(error, ClientError) and error.problem and error.problem.kind:
         return error.problem.kind
     return type(error).__qualname__
 
 
 def context_headers() -> tuple[tuple[str, str], ...]:
-    """``traceparent`` and ``tracestate`` of the current span; nothing without one."""
-    if "opentelemetry.trace" not in sys.modules:  # then no span can exist
+    """Return the W3C Trace Context headers of the current span, if there is one."""
+    if "opentelemetry.trace" not in sys.modules:  # No span can exist.
         return ()
-    from opentelemetry.trace.propagation.tracecontext import (  # noqa: PLC0415  # as above
+    from opentelemetry.trace.propagation.tracecontext import (  # noqa: PLC0415  # optional
         TraceContextTextMapPropagator,
     )
 
@@ -275,26 +281,25 @@ def context_headers() -> tuple[tuple[str, str], ...]:
     return tuple(carrier.items())
 
 
-# --- plain_http:
-# HTTP/1.1 for calls that are no streams: a request in one piece, an answer as it comes in.
-#
-# A node answers in less time than httpx needs for the call. So httpx carries only watches, backups,
-# and what goes over a transport that the client was given.
+# --- HTTP/1.1 --------------------------------------------------------------------------------
 
 IDLE_MAX = 20
-"""Connections to an endpoint that are kept for the next call."""
+"""The maximum number of idle connections per endpoint."""
 CONNECTING_MAX = 16
-"""Connections to an endpoint that are made at a time. Whoever comes then waits for one of these, or
-for one that another call gives back: a thousand calls at once need no thousand TLS handshakes."""
+"""The maximum number of concurrent connection attempts per endpoint.
+
+Further calls wait for a new or released connection, so a burst of 1,000 calls does not cause 1,000
+TLS handshakes.
+"""
 IDLE_S = 4.0
-"""For so long: nodes of 0.1 close those that had no request for five seconds."""
+"""How long an idle connection is reused. Nodes of release 0.1 close it after five seconds."""
 _WITH_BODY = ("PATCH", "POST", "PUT")
 _RECONNECT_STATUSES = (503, 504)
-"""The node may be cut off. Behind a load balancer only a new connection leads to another one."""
+"""The node may be partitioned. Behind a load balancer, only a new connection reaches another."""
 
 
 AddrInfo = tuple[int, int, int, str, Any]
-"""What ``socket.getaddrinfo`` says of an address; its kind is the first."""
+"""One result of ``socket.getaddrinfo``. The first item is the address family."""
 
 NUMERIC_NAMEINFO = socket.NI_NUMERICHOST | socket.NI_NUMERICSERV
 
@@ -302,11 +307,11 @@ _random = SystemRandom().random
 
 
 class NotHttpError(ConnectionError):
-    """What came is no answer of HTTP/1.1."""
+    """The server responded with something other than HTTP/1.1."""
 
 
 class Origin(NamedTuple):
-    """Where an endpoint is; ``name`` is what it is called in a request."""
+    """The host and port of an endpoint. ``name`` is the value of the Host header."""
 
     host: str
     port: int
@@ -316,37 +321,35 @@ class Origin(NamedTuple):
 
 @lru_cache(1000)
 def parse_origin(endpoint: str) -> Origin:
-    """Raises ``InvalidRequest`` for what is no name of a host."""
+    """Parse an endpoint URL. Raise ``InvalidRequest`` if the host name is not valid IDNA."""
     url = urlsplit(endpoint)
     host = url.hostname or ""
     if not host.isascii():
-        import idna  # noqa: PLC0415  # httpx brings it along, and hardly anybody needs it
+        import idna  # noqa: PLC0415  # rarely needed; a dependency of httpx
 
         try:
             host = idna.encode(host).decode()
         except idna.IDNAError as error:
-            raise InvalidRequest(f"{host} is no name of a host: {error}") from error
-    usual = 443 if url.scheme == "https" else 80
-    port = url.port or usual
+            raise InvalidRequest(f"{host} is not a valid host name: {error}") from error
+    default_port = 443 if url.scheme == "https" else 80
+    port = url.port or default_port
     name = f"[{host}]" if ":" in host else host
-    name = name if port == usual else f"{name}:{port}"
+    name = name if port == default_port else f"{name}:{port}"
     return Origin(host, port, url.scheme == "https", name)
 
 
 def order_addresses(found: Sequence[AddrInfo], last: int | None) -> list[AddrInfo]:
-    """Addresses of a host, of the kind that answered ``last`` first, else as the system prefers.
+    """Order a host's addresses: the family ``last`` first, then as the system prefers.
 
-    Those of one kind are mixed: a node that takes connections and cannot serve hides no other.
+    Addresses of one family are shuffled, so that a node that accepts connections but cannot serve
+    does not hide the others.
     """
-    kinds = [one[0] for one in found]
-    return sorted(found, key=lambda one: (one[0] != last, kinds.index(one[0]), _random()))
+    families = [one[0] for one in found]
+    return sorted(found, key=lambda one: (one[0] != last, families.index(one[0]), _random()))
 
 
 def build_request(step: Send, default_headers: Query) -> bytes:
-    """``standing`` headers are those of all requests.
-
-    Raises ``InvalidRequest`` for what no header can hold.
-    """
+    """Serialise an attempt as an HTTP/1.1 request. Raise ``InvalidRequest`` for a bad header."""
     call = step.call
     headers = (*default_headers, *call.header_list(), *context_headers())
     content = call.content or b""
@@ -361,16 +364,16 @@ def build_request(step: Send, default_headers: Query) -> bytes:
         raise InvalidRequest(f"a header is not ASCII text: {error}") from error
     breaks = len(lines) + 1
     if (head.count("\r"), head.count("\n"), "\0" in head) != (breaks, breaks, False):
-        raise InvalidRequest("a header cannot hold line breaks")
+        raise InvalidRequest("a header must not contain line breaks")
     return encoded + content
 
 
 class ResponseReader:
-    """One answer. Whatever follows it makes the connection unusable."""
+    """An incremental parser for one response. Trailing data makes the connection unusable."""
 
     __slots__ = (
         *("_body", "_has_head", "_headers", "_parser", "_size_bytes", "_status"),
-        *("is_reusable", "has_begun", "is_complete"),
+        *("is_reusable", "has_started", "is_complete"),
     )
 
     def __init__(self) -> None:
@@ -380,44 +383,48 @@ class ResponseReader:
         self._body: list[bytes] = []
         self._size_bytes = 0
         self._has_head = False
-        self.has_begun = False
+        self.has_started = False
         self.is_complete = False
         self.is_reusable = False
-        """Whether another request may follow on the connection."""
+        """Whether another request can be sent on the connection."""
 
     def take(self, data: bytes) -> None:
-        """What came. Raises :class:`NotHttpError`, and ``UnexpectedAnswer`` if it is too long."""
-        if not self.has_begun and data[:1] < b" ":
+        """Parse received bytes.
+
+        Raises ``ConnectionError`` for invalid HTTP, and ``UnexpectedAnswer`` if the response is too
+        large.
+        """
+        if not self.has_started and data[:1] < b" ":
             raise NotHttpError
-        self.has_begun = True
+        self.has_started = True
         try:
             self._parser.feed_data(data)
-        except HttpParserCallbackError as error:  # around what a signal handler raised: Ctrl-C
+        except HttpParserCallbackError as error:  # Wraps, for example, KeyboardInterrupt.
             self.is_reusable = False
             raise (error.__context__ or error) from None
         except (HttpParserError, HttpParserUpgrade) as error:
             if not self.is_complete:
-                raise ConnectionError(f"the answer is no valid HTTP: {error}") from error
+                raise ConnectionError(f"the response is not valid HTTP: {error}") from error
             self.is_reusable = False
         self._size_bytes += len(data)
         if self._size_bytes > RESPONSE_BYTES_MAX:
-            raise UnexpectedAnswer(f"the answer is longer than {RESPONSE_BYTES_MAX} bytes")
+            raise UnexpectedAnswer(f"the response is larger than {RESPONSE_BYTES_MAX} bytes")
 
     def end(self) -> None:
-        """The connection ended. Raises ``ConnectionError`` if that is too early."""
-        if not self.has_begun:
+        """Handle end of file. Raise ``ConnectionError`` if the response is incomplete."""
+        if not self.has_started:
             raise ConnectionError("Server disconnected without sending a response.")
         has_length = "content-length" in self._headers or "transfer-encoding" in self._headers
         if has_length or not self._has_head:
-            raise ConnectionError("the connection ended inside the answer")
+            raise ConnectionError("the connection closed in the middle of the response")
         self._status = self._parser.get_status_code()
         self.is_complete = True
 
     def response(self, endpoint: str) -> Response:
-        """Once it is complete."""
+        """Return the response. Call this only once ``is_complete`` is true."""
         return Response(self._status, self._headers, b"".join(self._body), endpoint)
 
-    # --- called by the parser ------------------------------------------------------------
+    # --- httptools callbacks -----------------------------------------------------------------
 
     def on_message_begin(self) -> None:
         if self.is_complete:
@@ -441,7 +448,7 @@ class ResponseReader:
         if self.is_complete:
             return
         status = self._parser.get_status_code()
-        if status < 200:  # the answer is still to come
+        if status < 200:  # An interim response; the final one follows.
             self._headers.clear()
             self._has_head = False
             return
@@ -451,7 +458,7 @@ class ResponseReader:
 
 
 def is_readable(fd: int) -> bool:
-    """Of a connection, by its file descriptor, over which nobody asked anything: it was closed."""
+    """Return whether a socket is readable. If it is idle, that means it was closed."""
     if not hasattr(select, "poll"):  # on Windows
         return bool(select.select([fd], [], [], 0)[0])
     waiting = select.poll()
@@ -460,50 +467,49 @@ def is_readable(fd: int) -> bool:
 
 
 def read_failure(error: OSError) -> NoResponse:
-    """A request was sent, and the connection broke or made no sense."""
+    """Describe a connection error or protocol error that occurred after the request was sent."""
     if isinstance(error, NotHttpError):
         return NoResponse(NO_REST_PORT, was_sent=False, no_server=True)
     return connection_failure(error, was_sent=True)
 
 
-# --- credentials:
-# Who a client is, as each of its requests says.
+# --- Credentials -----------------------------------------------------------------------------
 
 RenewToken = Callable[[], str]
-"""The token to go on with; "" or an ``OSError`` if there is no other now."""
+"""A callback that returns a new token. It returns "" or raises ``OSError`` if there is none yet."""
 
 
 def authorization(user: str = "", password: str = "", token: str = "") -> Query:
-    """The header ``Authorization``; nothing if nothing is given."""
+    """Return the ``Authorization`` header for the credentials, or no header if there are none."""
     if token and user:
-        raise InvalidRequest("give either a token, or a user and the password")
+        raise InvalidRequest("specify either a token or a user and password, not both")
     if token:
         if not token.isascii() or not token.isprintable() or " " in token:
-            raise InvalidRequest("the token holds characters that no token has")
+            raise InvalidRequest("the token contains invalid characters")
         return (("authorization", f"Bearer {token}"),)
     if not user:
         if password:
-            raise InvalidRequest("a password is of no use without its user")
+            raise InvalidRequest("a password was given without a user")
         return ()
     if ":" in user:
-        raise InvalidRequest("the name of a user has no colon")
+        raise InvalidRequest("a user name must not contain a colon")
     pair = f"{user}:{password}".encode("utf-8", "surrogateescape")
     return (("authorization", f"Basic {b64encode(pair).decode()}"),)
 
 
 class Identity:
-    """The headers by which a client introduces itself; threads may share it."""
+    """The User-Agent and Authorization headers of a client. Thread-safe."""
 
     def __init__(self, credentials: Query = (), renew_token: RenewToken | None = None) -> None:
         self._renew_token = renew_token
         self.headers = _default_headers(credentials)
 
     def is_renewed(self, headers: Query, reply: Response | NoResponse) -> bool:
-        """Whether a node refused ``headers``, and there are others by now."""
+        """After a 401, try to renew the token. Return whether ``headers`` are now outdated."""
         if self._renew_token is None or not isinstance(reply, Response) or reply.status != 401:
             return False
         if self.headers == headers:
-            with suppress(InvalidRequest, OSError):  # a file is being written: ask again next time
+            with suppress(InvalidRequest, OSError):  # The token file may be mid-write.
                 if token := self._renew_token():
                     self.headers = _default_headers(authorization(token=token))
         return self.headers != headers
@@ -513,17 +519,14 @@ def _default_headers(credentials: Query) -> Query:
     return (("user-agent", USER_AGENT), *credentials)
 
 
-# --- transports:
-# Transports that users give a client, and whether a forked process may use them.
-#
-# Whoever has one has imported httpx; nobody else waits for that here.
+# --- User-supplied transports ----------------------------------------------------------------
 
 
 def is_fork_unsafe(transport: "httpx.BaseTransport | httpx.AsyncBaseTransport | None") -> bool:
-    """Whether it may have connections: processes that share one read each other's answers."""
+    """Return whether the transport may hold connections, which processes must not share."""
     if transport is None:
         return False
-    import httpx  # noqa: PLC0415  # see above
+    import httpx  # noqa: PLC0415  # slow, but already imported by the owner of the transport
 
     harmless = (httpx.MockTransport, httpx.WSGITransport, httpx.ASGITransport)
     return not isinstance(transport, harmless)

@@ -1,6 +1,7 @@
-"""Calls over httpx: streams, and all over a transport that the client was given.
+"""Conversions between calls and httpx requests, responses and errors.
 
-Threads import it when there is one: httpx takes as long to import as most commands take to run.
+The sync client imports this module lazily, because importing httpx takes as long as most CLI
+commands take to run.
 """
 
 import httpx
@@ -11,11 +12,12 @@ from kvorum.client.request import Query, Response
 from kvorum.client.retry import NoResponse, Send
 
 POOL = httpx.Limits(max_connections=1000, max_keepalive_connections=0)
-"""Each stream has a connection of its own, which does not outlast it: the next one may lead to
-another node, and nobody would close those of a former client."""
+"""No keep-alive: each stream has its own connection. The next stream may go to another node, and
+idle connections of a replaced httpx client would never be closed.
+"""
 
 _NO_HTTP = "illegal request line"
-"""What h11 says of an answer that begins with a control character (h11/_readers.py)."""
+"""The error of h11 for a response that starts with a control character (h11/_readers.py)."""
 
 _NEVER_SENT = (httpx.ConnectError, httpx.ConnectTimeout, httpx.PoolTimeout)
 
@@ -23,10 +25,7 @@ _NEVER_SENT = (httpx.ConnectError, httpx.ConnectTimeout, httpx.PoolTimeout)
 def build_request(
     client: httpx.Client | httpx.AsyncClient, step: Send, default_headers: Query
 ) -> httpx.Request:
-    """As httpx will send it, with the ``standing`` headers of all requests.
-
-    Raises ``InvalidRequest`` for what no URL or header can hold.
-    """
+    """Build the httpx request for an attempt. Raise ``InvalidRequest`` for a bad URL or header."""
     call = step.call
     try:
         request = client.build_request(
@@ -38,15 +37,16 @@ def build_request(
         )
     except (httpx.InvalidURL, UnicodeEncodeError) as error:
         raise InvalidRequest(str(error)) from error
-    # The name that the certificate is for: a dot at the end says that the host's is whole.
+    # Certificates do not include the trailing dot of a fully qualified host name.
     request.extensions["sni_hostname"] = request.url.raw_host.decode("ascii").removesuffix(".")
     return request
 
 
 def httpx_failure(error: httpx.RequestError) -> NoResponse:
-    """Only what failed before a connection stood was certainly not sent.
+    """Describe an httpx error, and decide whether a node may have received the request.
 
-    Nor can it be taken by what speaks no HTTP/1.1: another node's gRPC port, or TLS.
+    It was not received if connecting failed, or if the port does not speak plain HTTP/1.1 (a gRPC
+    or TLS port).
     """
     if isinstance(error, httpx.RemoteProtocolError) and str(error) == _NO_HTTP:
         return NoResponse(NO_REST_PORT, was_sent=False, no_server=True)
@@ -61,5 +61,5 @@ def to_response(response: httpx.Response, endpoint: str, body: bytes = b"") -> R
 
 
 def set_read_timeout(request: httpx.Request, seconds: float) -> None:
-    """From now on each read of the stream may take so long; the head had a limit of its own."""
+    """Change the read timeout of an open stream, after its headers have arrived."""
     request.extensions["timeout"]["read"] = seconds

@@ -1,7 +1,15 @@
-"""Keeping leases alive, and waiting for locks: when to do what. No I/O.
+"""The logic of keeping leases alive and of acquiring locks and leaderships. No I/O.
 
-The lease's own time runs in the cluster. Here it counts from when a request for it was *sent*,
-so that this side always gives a lease up before the cluster does.
+The cluster decides when a lease expires. The client measures the TTL from the moment it *sent* the
+grant or keep-alive, on a clock that keeps running during suspend. It therefore always considers a
+lease lost before the cluster expires it.
+
+Locks and elections are queues with one entry (a claim) per lease. :class:`ClaimPlan` acquires one
+by repeated long polls, renewing its lease between them. Like ``retry.attempts``, it is a generator:
+it yields steps, and the I/O shell performs them.
+
+The cluster cannot distinguish two holders that share a lease, so :class:`Places` makes them exclude
+each other within one client.
 """
 
 import logging
@@ -34,33 +42,33 @@ from kvorum.client.model import Claim, Json, LeaseInfo
 from kvorum.client.request import Call
 from kvorum.client.retry import Pause
 
-# --- lease_keeping
+# --- Keep-alives and acquisition -------------------------------------------------------------
 
 T = TypeVar("T")
 
 _WAIT_S = 10.0
-"""That a node is asked to wait at a time: one that dies meanwhile is waited for as long."""
+"""The longest single long poll. It bounds the time lost if the node dies during the poll."""
 
 _CALL_S_MIN = 1.0
-"""For a keepalive or a claim, on top of what the node may wait by agreement."""
+"""The minimum timeout of a keep-alive or acquire request, in addition to its long poll."""
 
 _OVERTIME_S = 5.0
-"""For all of it, on top of what the caller wants to wait, with taking the claim back."""
+"""How far an acquisition, including its withdrawal, may overrun the caller's ``wait_s``."""
 
 _SPARE_S = 1.0
-"""What each step leaves of that for the next one. The first still has longer than an election."""
+"""The overtime reserved for each later step. The first step still outlasts a leader election."""
 
 _WITHDRAW_S = 5.0
-"""For taking a claim back that was not granted in time; else its lease's end does it."""
+"""The timeout for leaving the queue. If that fails, the entry goes when its lease expires."""
 
 _TOO_SOON_S = 0.2
-"""Before asking again when a node (one that stops, say) did not wait as it was asked to."""
+"""The delay before the next poll if a node returned early, for example because it is stopping."""
 
 
 class CallStep(Struct, frozen=True):
-    """A call to make, for a lease's or a claim's sake; how long it may take, None: as any.
+    """A step of a flow: make ``call`` and reply with its result.
 
-    ``timeout_cap_s`` bounds that, whatever it is.
+    ``timeout_s`` defaults to the client's timeout. ``timeout_cap_s`` is an upper bound on either.
     """
 
     call: Call[Any]
@@ -69,11 +77,11 @@ class CallStep(Struct, frozen=True):
 
 
 Flow = Generator[CallStep | Pause, LeaseInfo | Claim | None, T]
-"""Several calls that belong together. The shell sends in results, and throws in errors."""
+"""A sequence of calls as a generator. The shell sends in results and throws in errors."""
 
 
 class Keeper:
-    """One lease's time, as far as this side may rely on it."""
+    """The client's conservative estimate of a lease's expiry, and its keep-alive schedule."""
 
     def __init__(self, lease: str, ttl_s: float, sent_s: float) -> None:
         self.lease = lease
@@ -81,7 +89,7 @@ class Keeper:
         self.ends_s = sent_s + ttl_s
 
     def renewed(self, sent_s: float, ttl_s: float) -> None:
-        """The cluster answered a keepalive that was sent at ``sent_s``."""
+        """Record a successful keep-alive that was sent at ``sent_s``."""
         self.ttl_s = ttl_s
         self.ends_s = max(self.ends_s, sent_s + ttl_s)
 
@@ -89,18 +97,23 @@ class Keeper:
         return max(0.0, self.ends_s - now_s)
 
     def pause_s(self, now_s: float) -> float:
-        """Until the next keepalive: at a third of the time, sooner when that was missed."""
+        """Return the delay until the next keep-alive.
+
+        It is due a third of the TTL after the last success. After that it is retried every
+        twentieth of the TTL.
+        """
         since_s = self.ttl_s - self.remaining_s(now_s)
         return max(self.ttl_s / 3 - since_s, min(self.ttl_s / 20, self.remaining_s(now_s)))
 
     def is_due(self, now_s: float) -> bool:
-        """Whether its next keepalive should have been sent by now."""
+        """Return whether it is time to send a keep-alive."""
         return self.pause_s(now_s) <= self.ttl_s / 20
 
     def keepalive_s(self, now_s: float, endpoints: int) -> float:
-        """For a keepalive. One that gets no answer leaves time for another connection.
+        """Return the timeout for a keep-alive.
 
-        Where there are several endpoints, the call itself sees to that.
+        With one endpoint, it leaves time to retry on a new connection. With several, the retry loop
+        already does that.
         """
         remaining_s = self.remaining_s(now_s)
         return remaining_s if endpoints > 1 else min(remaining_s, max(self.ttl_s / 3, _CALL_S_MIN))
@@ -110,19 +123,20 @@ class Keeper:
 
 
 def is_transient(error: BaseException) -> bool:
-    """Whether the same request may succeed soon: also after a refused token, if it is renewed."""
+    """Return whether a retry may succeed. That includes a 401, since the token may be renewed."""
     return isinstance(error, NotSignedIn) or not isinstance(error, Refused)
 
 
 def new_lease_id() -> str:
-    """Chosen here, so that granting can be repeated and undone whatever becomes of the answer."""
+    """Generate a lease ID locally, so that a grant with no response can still be revoked."""
     return uuid4().hex
 
 
 class ClaimPlan:
-    """How to come to hold a lock or to lead, and under which lease.
+    """The steps for acquiring a lock or leadership, and for withdrawing from its queue.
 
-    ``lease`` "" makes one of ``ttl_s``, kept alive while it waits; otherwise the caller keeps it.
+    If ``lease`` is empty, the plan grants a lease of ``ttl_s`` and renews it while waiting.
+    Otherwise the caller keeps the lease alive.
     """
 
     def __init__(
@@ -134,20 +148,21 @@ class ClaimPlan:
         self.owns_lease = not lease
         self.lease = lease or new_lease_id()
         self.release = calls.release(kind, name, self.lease)
-        """Of a lease that the caller keeps; again under the same id, as the first may come late."""
+        """The release for a caller's lease. Retries share its ID, as one may arrive late."""
         self.keeper: Keeper | None = None
         self._clock = clock
         self._over_s = math.inf
-        self._failing_s = -math.inf  # since when, but for outages; inf: the last claim was answered
-        self._unsettled: list[str] = []  # request ids of claims that may yet be carried out
+        # Since when errors other than timeouts have occurred; inf after a successful poll.
+        self._failing_s = -math.inf
+        self._unsettled: list[str] = []  # IDs of acquire requests that may still be applied.
 
     def acquire(self, value: Json, wait_s: float | None) -> Flow[Claim]:
-        """Until the claim is held; ``wait_s`` None: for as long as it takes, 0: only if it is free.
+        """Poll until the claim is held. ``wait_s`` None waits indefinitely, and 0 does not queue.
 
-        Raises :class:`Taken` after ``wait_s``, with the claim withdrawn. A lease that ended
-        meanwhile (its cluster was out of reach for longer than its time) is replaced, which
-        costs its place in the queue. While waiting without an end, outages are sat out. Refused
-        tokens and faults are, too, for as long as a lease lasts, if it went well before.
+        Raises ``Taken`` after ``wait_s``; the caller must then run :meth:`withdrawal`. If the
+        plan's own lease expires during an outage, it is replaced and the queue position is lost.
+        Outages are waited out until ``wait_s``. After a successful poll, 401s and server errors are
+        too, for up to one TTL.
         """
         give_up_s = None if wait_s is None else self._clock() + wait_s
         self._over_s = math.inf if give_up_s is None else give_up_s + _OVERTIME_S
@@ -168,27 +183,27 @@ class ClaimPlan:
                     raise self._taken(claim)
 
     def withdrawal(self) -> Flow[None]:
-        """Leaves nothing behind, whatever came of it; a refusal means that there is nothing."""
+        """Remove whatever the acquisition created. A rejection means that nothing is left."""
         over_s = min(self._left_s(), _WITHDRAW_S) + self._clock()
         for call in self.undo_calls():
             yield CallStep(call, max(over_s - self._clock(), _SPARE_S))
 
     def undo_calls(self) -> Iterator[Call[Any]]:
-        """The calls that withdraw it, in turn; they may be repeated."""
+        """Yield the calls that remove the queue entry, in order. They are safe to repeat."""
         if self.owns_lease:
             yield calls.revoke_lease(self.lease)
             return
-        for request_id in self._unsettled:  # a claim that comes later is taken for a repetition
+        for request_id in self._unsettled:  # Using up the ID makes a late acquire a no-op.
             yield replace(self.release, request_id=request_id)
         yield self.release
 
     def left_no_trace(self, error: BaseException) -> bool:
-        """Whether acquiring ended in ``error`` before anything was made that could stay behind."""
+        """Return whether the acquisition failed with ``error`` before it created anything."""
         return self.owns_lease and self.keeper is None and isinstance(error, Unavailable)
 
     def _wait_out(self, error: ClientError, give_up_s: float) -> Flow[None]:
-        """Raises it if there is no use, or no time, to ask again."""
-        is_outage = isinstance(error, DeadlineExceeded)  # and has taken its time
+        """Pause before a retry, or raise ``error`` if it is permanent or time is up."""
+        is_outage = isinstance(error, DeadlineExceeded)  # It has already waited.
         if not is_outage:
             self._failing_s = min(self._failing_s, self._clock())
             give_up_s = min(give_up_s, self._failing_s + self.ttl_s)
@@ -199,7 +214,7 @@ class ClaimPlan:
             yield Pause(min(self.ttl_s / 20, left_s))
 
     def _left_s(self) -> float:
-        """Of the time that the caller allows for all of it."""
+        """Return the time left for the whole acquisition, including overtime."""
         return self._over_s - self._clock()
 
     def _ready_lease(self) -> Flow[None]:
@@ -207,7 +222,7 @@ class ClaimPlan:
             return
         sent_s, timeout_cap_s = self._clock(), self._left_s() - 2 * _SPARE_S
         if self.keeper is None:
-            self.lease = new_lease_id()  # a grant that was not answered may have taken the last one
+            self.lease = new_lease_id()  # A grant with a lost response may have used the last ID.
             info = yield CallStep(
                 calls.grant_lease(self.ttl_s, self.lease), timeout_cap_s=timeout_cap_s
             )
@@ -215,12 +230,12 @@ class ClaimPlan:
             return
         else:
             info = yield CallStep(calls.keep_alive(self.lease), timeout_cap_s=timeout_cap_s)
-        assert isinstance(info, LeaseInfo), "the answer to a call about a lease"
+        assert isinstance(info, LeaseInfo), "lease calls return LeaseInfo"
         self.keeper = Keeper(self.lease, info.ttl_s, sent_s)
 
     def _claim(self, value: Json, give_up_s: float | None, *, queue: bool) -> Flow[Claim]:
         wait_s, timeout_s = _WAIT_S, None
-        if self.keeper is not None:  # leave time for the next keepalive, whatever becomes of this
+        if self.keeper is not None:  # Leave time for the next keep-alive even if this call fails.
             wait_s = min(wait_s, self.keeper.pause_s(self._clock()))
             timeout_s = max(self.ttl_s / 3, _CALL_S_MIN)
         if give_up_s is not None:
@@ -235,44 +250,43 @@ class ClaimPlan:
         except (Refused, Unavailable) as error:
             self._unsettled.pop()
             if queue and self.owns_lease and isinstance(error, Taken):
-                # The claim went with its lease, which this raises, or somebody released it. The
-                # clock cannot tell: that of a virtual machine stands still while it is suspended.
+                # Either the lease expired, and the keep-alive raises, or the entry was released.
+                # The local clock cannot decide this: it stops while a virtual machine is paused.
                 yield CallStep(
                     calls.keep_alive(self.lease), timeout_cap_s=self._left_s() - _SPARE_S
                 )
             raise
         self._unsettled.pop()
-        assert isinstance(claim, Claim), "the answer to a claim"
+        assert isinstance(claim, Claim), "acquire returns a Claim"
         self._failing_s = math.inf
         if claim.held and self._is_late():
             yield CallStep(calls.revoke_lease(self.lease), timeout_cap_s=self._left_s() - _SPARE_S)
-            raise LeaseNotFound(f"the lease {self.lease} has ended")
+            raise LeaseNotFound(f"the lease {self.lease} has expired")
         if not claim.held and self._clock() - asked_s < wait_s / 2:
             yield Pause(min(_TOO_SOON_S, wait_s / 2))
         return claim
 
     def _is_late(self) -> bool:
-        """Whether its own lease may have ended, and with it the place in the queue."""
+        """Return whether the plan's own lease, and so its queue entry, may have expired."""
         return self.keeper is not None and self.keeper.has_ended(self._clock())
 
     def _taken(self, claim: Claim) -> ClientError:
         return Taken(
             f"the {self.kind.noun} {self.name!r} is still held by another lease; "
-            f"{claim.position} stood before this one"
+            f"this client was at position {claim.position} in the queue"
         )
 
 
-# --- lease_reliance:
-# For how long, and in which process, a lease may be relied on. No I/O.
+# --- Local validity of a lease ---------------------------------------------------------------
 
 
 def lease_clock() -> float:
-    """Seconds that go on while the machine is suspended, as they do in the cluster."""
+    """Return monotonic seconds that, like the cluster's time, include time spent suspended."""
     return _CLOCK()
 
 
 def _clock() -> Callable[[], float]:
-    """Linux has a clock of its own for that; the monotonic one of macOS does it, by its manual."""
+    """Choose the clock. Linux has CLOCK_BOOTTIME; on macOS, CLOCK_MONOTONIC includes suspend."""
     if not hasattr(time, "clock_gettime"):
         return time.monotonic
     number = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
@@ -283,13 +297,13 @@ _CLOCK = _clock()
 
 
 _CLOCK_POLL_S = 1.0
-"""Between looks at the clock: what waits for an event stands still while the machine does."""
+"""How often waiters check the lease clock. Timers of events stop while the machine is suspended."""
 
 
 def sleep_intervals(seconds: float) -> Iterator[float]:
-    """How long to sleep, again and again, until that time is over by the clock of leases.
+    """Yield sleep durations until ``seconds`` have passed on the lease clock.
 
-    At most about ten times, as thousands of leases may be kept alive.
+    It yields about ten at most, because a process may keep thousands of leases alive.
     """
     over_s, interval_s = lease_clock() + seconds, max(_CLOCK_POLL_S, seconds / 10)
     while (left_s := over_s - lease_clock()) > 0:
@@ -301,19 +315,19 @@ def _forever() -> float:
 
 
 class LeaseValidity:
-    """What the event ``lost`` knows by itself, before anybody has asked the cluster.
+    """The local knowledge of whether a lease is still valid, without asking the cluster.
 
-    A fork copies it to a process that does not keep the lease alive: there it is over at once.
+    In a forked child the lease is invalid at once, because only the parent keeps it alive.
     """
 
     def __init__(self) -> None:
         self._pid: int | None = None
         self._remaining_s = _forever
         self.is_released = False
-        """Its user ended it: that is no loss to be told."""
+        """Whether the owner revoked the lease, which does not count as losing it."""
 
-    def begin(self, remaining_s: Callable[[], float] = _forever) -> None:
-        """From now on, by this process, for so long."""
+    def start(self, remaining_s: Callable[[], float] = _forever) -> None:
+        """Mark the lease as valid in this process while ``remaining_s()`` is positive."""
         self._pid, self._remaining_s = os.getpid(), remaining_s
         self.is_released = False
 
@@ -331,24 +345,23 @@ class LeaseValidity:
 
     @property
     def poll_s(self) -> float:
-        """After which whoever waits for the loss looks again."""
+        """The time after which a waiter should check for loss again."""
         return _CLOCK_POLL_S if self.is_released else min(self._remaining_s(), _CLOCK_POLL_S)
 
 
-# --- held_claim:
-# What a lock or a leadership knows of itself, whichever shell acquires it.
+# --- Held locks and leaderships --------------------------------------------------------------
 
 QUEUE_POLL_S = 0.05
-"""Between looks at whether another holder of the same lease has left a queue."""
+"""How often to check whether another local holder with the same lease has released."""
 
 _POLLS_BEFORE_WARNING = 100
-"""After which the log says that somebody waits: it may be for itself."""
+"""A warning is logged after this many polls, since the caller may be waiting for itself."""
 
 _log = logging.getLogger("kvorum.client")
 
 
 class Flag(Protocol):
-    """An event of threads or of asyncio."""
+    """The part of the ``lost`` event that the sync and async clients share."""
 
     validity: LeaseValidity
 
@@ -356,7 +369,7 @@ class Flag(Protocol):
 
 
 class Holding:
-    """A claim that is held, or not yet, or not any more."""
+    """The local state of a lock or leadership, whether or not it is currently held."""
 
     lost: Flag
 
@@ -370,9 +383,9 @@ class Holding:
         value: Json = None,
         wait_s: float | None = None,
     ) -> None:
-        calls.claim_path(kind, name)  # refuses an impossible name at once
+        calls.claim_path(kind, name)  # Rejects an invalid name early.
         if wait_s is not None and wait_s < 0:
-            raise InvalidRequest("wait_s must not be negative; None waits for as long as it takes")
+            raise InvalidRequest("wait_s must not be negative; use None to wait indefinitely")
         self.name = name
         self.wait_s = wait_s
         self.value = value
@@ -384,37 +397,43 @@ class Holding:
 
     @property
     def token(self) -> int:
-        """The fencing token; RuntimeError unless it was acquired."""
+        """The fencing token, which increases with each holder.
+
+        Raises ``RuntimeError`` if it is not held.
+        """
         return self._held().token
 
     @property
     def lease_id(self) -> str:
-        """The lease under which it is held, for keys that are to go with it."""
+        """The ID of the lease that holds it. Raises ``RuntimeError`` if not held.
+
+        Attach keys to this lease to have them deleted when it expires or is revoked.
+        """
         self._held()
         return self._lease_id
 
     @property
     def is_held(self) -> bool:
-        """As far as this side knows, by its own clock too; False in a forked process."""
+        """Whether it was acquired and its lease is still valid. False in a forked child."""
         return self._claim is not None and not self.lost.is_set()
 
     @property
     def has_lost_lease(self) -> bool:
-        """A forked process may acquire it anew, under the lease of its parent."""
+        """Whether the lease was lost. False in a fork, which may reuse the parent's lease."""
         return self.lost.is_set() and not self.lost.validity.is_inherited
 
     @property
     def is_over(self) -> bool:
-        """It was held until the lease was lost or revoked, and is not being given back."""
+        """Whether the lease was lost or revoked while it was held, before any release."""
         is_revoked = self.lost.validity.is_released
         return self._claim is not None and (is_revoked or self.has_lost_lease)
 
     def _place(self, lease_id: str) -> tuple[Kind, str, str]:
-        """In the queue: a lease has one."""
+        """Return the key that identifies this lease's entry in the queue."""
         return self._kind, self.name, lease_id
 
     def waits(self, glances: int) -> None:
-        """For another holder of the same lease, since so many looks."""
+        """Log a warning once a wait for another holder with the same lease has lasted too long."""
         if glances == _POLLS_BEFORE_WARNING:
             _log.warning(
                 "waiting for the %s %r, which this client holds under the same lease: "
@@ -429,7 +448,7 @@ class Holding:
         return self._claim
 
     def _plan(self) -> ClaimPlan:
-        """For acquiring it; RuntimeError if it is held."""
+        """Return a new acquisition plan. Raise ``RuntimeError`` if it is already held."""
         if self._claim is not None and not self.lost.validity.is_inherited:
             raise RuntimeError(f"the {self._kind.noun} {self.name!r} is held: release it first")
         return ClaimPlan(
@@ -438,30 +457,30 @@ class Holding:
 
 
 class Places:
-    """Who has the place of a lease in a queue: the cluster tells no two holders of a lease apart.
+    """The local owner of each queue entry, so that holders that share a lease exclude each other.
 
-    Threads may share it. An object that nobody refers to any more has left.
+    Thread-safe. A holder that is garbage-collected gives up its entry.
     """
 
     def __init__(self) -> None:
         self._holders: WeakValueDictionary[Hashable, Holding] = WeakValueDictionary()
-        self._lock = RLock()  # a signal handler may give something back
+        self._lock = RLock()  # Reentrant, because a signal handler may release a lock.
 
     def take(self, place: Hashable, holder: Holding) -> bool:
-        """Whether it may go on: who lost the lease need not wait."""
+        """Try to take the entry. Return True on success, or if the holder's lease is lost."""
         with self._lock:
-            there = self._holders.setdefault(place, holder)
-            if there.is_over:  # this lease has the same id
-                there = self._holders[place] = holder
-        return there is holder or holder.has_lost_lease
+            owner = self._holders.setdefault(place, holder)
+            if owner.is_over:  # Its lease is gone, and a new one reuses the ID.
+                owner = self._holders[place] = holder
+        return owner is holder or holder.has_lost_lease
 
     def is_displaced(self, place: Hashable, holder: Holding) -> bool:
-        """Whether the place is another one's by now, who would lose it if this one gave it back."""
+        """Return whether another holder owns the entry, so that ``holder`` must not release it."""
         with self._lock:
             return self._holders.get(place, holder) is not holder
 
     def leave(self, place: Hashable, holder: Holding, heir: Holding | None = None) -> None:
-        """The next one may have it, if there is no ``heir``."""
+        """Give up the entry, and hand it to ``heir`` if there is one."""
         with self._lock:
             if self._holders.get(place, holder) is holder:
                 self._holders.pop(place, None)

@@ -1,4 +1,4 @@
-"""What the client's operations give back: plain, immutable values."""
+"""Immutable result types of the client's operations."""
 
 import json
 from collections.abc import Mapping, Sequence
@@ -12,35 +12,40 @@ JSON_TYPE = "application/json"
 
 
 class TypedDictionary(Protocol):
-    """Any ``TypedDict``: to type checkers none is a mapping of JSON, whatever it holds."""
+    """A protocol that matches any ``TypedDict``, which type checkers do not treat as a mapping."""
 
     __required_keys__: ClassVar[frozenset[str]]
     __optional_keys__: ClassVar[frozenset[str]]
 
 
 Json = None | bool | int | float | str | Sequence["Json"] | Mapping[str, "Json"] | TypedDictionary
-"""What ``put`` takes as a JSON value; ``bytes`` are stored as they are instead."""
+"""A value that ``put`` stores as JSON. ``bytes`` are stored unchanged instead."""
 
 
 MISSING: Any = object()
-"""As a default: none was given."""
+"""Sentinel for an argument that was not given."""
 
 
 class Leased(Protocol):
-    """A lease that is kept alive, such as :meth:`kvorum.client.Client.lease` gives."""
+    """An object with a lease ID, such as the result of :meth:`kvorum.client.Client.lease`."""
 
     id: str
 
 
 class KeyValue(Struct, frozen=True):
-    """A key and what it holds.
+    """A key with its value and metadata.
 
-    ``raw`` are the bytes exactly as they are stored: JSON text, or anything under another
-    ``content_type``. ``version`` counts the writes since the key was created, from 1. Without
-    its value (``keys_only``) ``raw`` is empty and the content type is not known.
-
-    ``key_bytes`` is the key itself if it is not UTF-8, as only clients of etcd make them; ``key``
-    then merely shows it, and no request can name it.
+    Attributes:
+        key: The key.
+        raw: The stored bytes: JSON text, or data of another ``content_type``. Empty after a
+            ``keys_only`` read.
+        create_revision: The revision at which the key was created.
+        mod_revision: The revision of the last write to the key.
+        version: The number of writes since the key was created, starting at 1.
+        lease: The ID of the lease that the key is attached to, or "".
+        content_type: The media type of the value. Not meaningful after a ``keys_only`` read.
+        key_bytes: The exact key if it is not valid UTF-8, otherwise None. Only etcd clients can
+            create or address such a key; ``key`` is then for display only.
     """
 
     key: str
@@ -54,25 +59,33 @@ class KeyValue(Struct, frozen=True):
 
     @property
     def is_json(self) -> bool:
+        """Whether the value is stored as JSON."""
         return self.content_type == JSON_TYPE
 
     @property
     def value(self) -> Any:
-        """The JSON value, or the bytes if they are not JSON; ValueError for ``keys_only``."""
+        """The decoded JSON value, or the raw bytes for any other content type.
+
+        Raises ``ValueError`` after a ``keys_only`` read.
+        """
         if not self.is_json:
             return self.raw
         if not self.raw:
-            raise ValueError(f"the value of {self.key!r} was not asked for (keys_only)")
+            raise ValueError(f"the value of {self.key!r} was not fetched (keys_only=True)")
         return json.loads(self.raw)
 
 
 class Written(Struct, frozen=True):
-    """A write that is done: committed on a majority, and durable there.
+    """The result of a write that is committed and durable on a majority of voters.
 
-    ``revision`` is the one it made, or saw if it changed nothing. ``previous`` is what the key
-    held before, if that was asked for and there was something. ``replayed``: this is the outcome
-    of an earlier request under the same ``request_id``, and nothing was written now. By then
-    ``previous`` may be forgotten: it raises ``ClientError`` when it is looked at.
+    Attributes:
+        revision: The revision that the write created, or the current one if it changed nothing.
+        request_id: The ID under which the write was applied.
+        changed: False if a delete with ``missing_ok=True`` found no key.
+        previous: The key before the write, if it was requested and the key existed. After a replay
+            it may have been compacted; accessing it then raises ``ClientError``.
+        replayed: Whether this is the stored result of an earlier request with the same
+            ``request_id``. If so, nothing was written this time.
     """
 
     revision: int
@@ -83,9 +96,9 @@ class Written(Struct, frozen=True):
 
 
 class BatchResult(Struct, frozen=True):
-    """A batch that is done: how many keys it put and deleted.
+    """The result of a batch. ``changed`` is the number of keys that were put or deleted.
 
-    ``replayed``: see :class:`Written`.
+    The other fields are described in :class:`Written`.
     """
 
     revision: int
@@ -95,9 +108,10 @@ class BatchResult(Struct, frozen=True):
 
 
 class RangeDeleted(Struct, frozen=True):
-    """``more``: the range still had keys behind the ones that ``limit`` allowed to delete.
+    """The result of a range delete.
 
-    ``replayed``: see :class:`Written`.
+    ``deleted`` is the number of deleted keys. ``more`` is true if ``limit`` left keys in the range.
+    The other fields are described in :class:`Written`.
     """
 
     revision: int
@@ -108,7 +122,10 @@ class RangeDeleted(Struct, frozen=True):
 
 
 class Page(Struct, Generic[T], frozen=True):
-    """One page of a listing; ``cursor`` "" on the last one. ``revision`` of a range's keys."""
+    """One page of a listing. ``cursor`` is empty on the last page.
+
+    ``revision`` is set for key ranges, and is the revision at which the keys were read.
+    """
 
     items: tuple[T, ...]
     cursor: str = ""
@@ -116,7 +133,10 @@ class Page(Struct, Generic[T], frozen=True):
 
 
 class OpResult(Struct, frozen=True):
-    """What one operation of a transaction did: ``items`` of a get, ``deleted`` of a delete."""
+    """The result of one operation in a transaction.
+
+    A get sets ``items``, and ``more`` if its limit cut them short. A delete sets ``deleted``.
+    """
 
     items: tuple[KeyValue, ...] = ()
     more: bool = False
@@ -124,16 +144,16 @@ class OpResult(Struct, frozen=True):
 
     @property
     def item(self) -> KeyValue | None:
-        """The only (or first) key that a get found."""
+        """The first key that a get found, or None."""
         return self.items[0] if self.items else None
 
 
 class TxnResult(Struct, frozen=True):
-    """Which branch was taken, and what each of its operations did, in their order.
+    """The result of a transaction. It is truthy if all comparisons held.
 
-    ``replayed``: see :class:`Written`. ``results`` of a request that was carried out long ago may
-    be forgotten, and those of more than 64 MiB are not sent: then they raise ``ClientError`` when
-    they are looked at.
+    ``results`` has one entry per operation of the branch that ran, in order. Accessing it raises
+    ``ClientError`` if the results exceeded 64 MiB, or if this is a replay and the revision has been
+    compacted. The other fields are described in :class:`Written`.
     """
 
     succeeded: bool
@@ -147,10 +167,15 @@ class TxnResult(Struct, frozen=True):
 
 
 class Outcome(Struct, frozen=True):
-    """What became of a request id; not ``found``: nothing so far, or it is forgotten.
+    """The recorded result of a write, looked up by its request ID.
 
-    ``changed`` keys were put or deleted, also by a transaction that did ``otherwise`` and so has no
-    ``success``; None if the node is too old to tell.
+    Attributes:
+        found: False if the write has not been applied so far, or its record has expired.
+        success: Whether the write succeeded. False for a transaction that ran ``otherwise``.
+        message: The node's description of the result.
+        revision: The revision that the write created or saw.
+        changed: The number of keys put or deleted, by either branch of a transaction. None if the
+            node is too old to report it.
     """
 
     found: bool
@@ -161,9 +186,9 @@ class Outcome(Struct, frozen=True):
 
 
 class Event(Struct, frozen=True):
-    """One key changed. ``item`` is what it holds now, None if it was deleted.
+    """A change to one key. ``item`` is the new state of the key, or None if it was deleted.
 
-    ``previous`` is what it held before, if that was asked for and there was something.
+    ``previous`` is the state before the change, if it was requested and the key existed.
     """
 
     key: str
@@ -172,20 +197,22 @@ class Event(Struct, frozen=True):
 
     @property
     def is_delete(self) -> bool:
+        """Whether the key was deleted."""
         return self.item is None
 
 
 class Change(Struct, frozen=True):
-    """All that one revision changed of what is watched, in the order it was written."""
+    """All events that one revision caused in the watched range, in the order they were written."""
 
     revision: int
     events: tuple[Event, ...]
 
 
 class LeaseInfo(Struct, frozen=True):
-    """A lease; ``remaining_s`` as of the answer. ``keys`` only if they were asked for.
+    """The state of a lease at the time of the response.
 
-    Nodes count its keys only to show it: ``key_count`` is 0 when it was granted or renewed.
+    ``keys`` is filled only on request. ``key_count`` is 0 in the result of a grant or a keep-alive,
+    which do not count keys.
     """
 
     id: str
@@ -196,10 +223,10 @@ class LeaseInfo(Struct, frozen=True):
 
 
 class Claim(Struct, frozen=True):
-    """A place in the queue for a lock or an election.
+    """An entry in the queue of a lock or an election. The entry at ``position`` 0 is the holder.
 
-    The claim at ``position`` 0 holds it. ``token`` is its fencing token: it grows from holder to
-    holder, so that the protected resource can refuse a former one.
+    ``token`` is a fencing token. It increases from holder to holder, so a protected resource can
+    reject requests from an earlier holder.
     """
 
     lease: str
@@ -210,9 +237,9 @@ class Claim(Struct, frozen=True):
 
 
 class ClaimQueue(Struct, frozen=True):
-    """Who holds a lock or leads, None if nobody does, and who waits, in order.
+    """The holder of a lock or leader of an election (None if there is none), and the waiters.
 
-    ``more``: still others wait behind them.
+    ``queue`` is in order. ``more`` is true if there are more waiters than it lists.
     """
 
     name: str
@@ -222,15 +249,15 @@ class ClaimQueue(Struct, frozen=True):
 
 
 class Observation(Struct, frozen=True):
-    """Who leads now, as ``observe`` tells it at its start and at every change."""
+    """The current leader of an election, or None if there is none."""
 
     leader: Claim | None
 
 
 class NodeStatus(Struct, frozen=True):
-    """What one endpoint says of itself; ``error`` why it says nothing.
+    """The status that one endpoint reports, or in ``error`` the reason why it reported none.
 
-    ``info`` and ``store`` are the objects of ``GET /cluster/info`` as they came.
+    ``info`` and ``store`` are the unmodified objects from ``GET /cluster/info``.
     """
 
     endpoint: str
@@ -242,11 +269,12 @@ class NodeStatus(Struct, frozen=True):
 
     @property
     def is_reachable(self) -> bool:
+        """Whether the endpoint returned its status."""
         return not self.error
 
 
 class Member(Struct, frozen=True, rename="camel"):
-    """One member. What only the leader knows of the others is None elsewhere."""
+    """A cluster member. Only the leader reports ``active``, ``match_index`` and ``lag``."""
 
     id: str
     name: str
@@ -259,7 +287,10 @@ class Member(Struct, frozen=True, rename="camel"):
 
 
 class Members(Struct, frozen=True, rename="camel"):
-    """The membership in force on the node that answered; ``member``: the one added or promoted."""
+    """The cluster membership as the responding node sees it.
+
+    After an add or a promote, ``member`` is the affected member.
+    """
 
     cluster_id: str
     index: int
@@ -270,16 +301,16 @@ class Members(Struct, frozen=True, rename="camel"):
     member: Member | None = None
 
 
-# --- users ---------------------------------------------------------------------------------
+# --- Users, roles and tokens -----------------------------------------------------------------
 
 Access = Literal["read", "write", "both"]
 UsersModeName = Literal["off", "optional", "on"]
 
 
 class Permission(Struct, frozen=True, omit_defaults=True):
-    """What is allowed with one ``key``, all with a ``prefix``, or those from ``start`` to ``end``.
+    """Access to one ``key``, all keys with a ``prefix``, or the keys from ``start`` to ``end``.
 
-    ``end`` is not part of it; without one the range has no end.
+    ``end`` is exclusive. If it is None, the range has no upper bound.
     """
 
     access: Access
@@ -290,7 +321,7 @@ class Permission(Struct, frozen=True, omit_defaults=True):
 
 
 class User(Struct, frozen=True, rename="camel", omit_defaults=True):
-    """One user; without a password they come by token or certificate."""
+    """A user. A user without a password authenticates with a token or a client certificate."""
 
     name: str
     roles: tuple[str, ...]
@@ -299,7 +330,7 @@ class User(Struct, frozen=True, rename="camel", omit_defaults=True):
 
 
 class Role(Struct, frozen=True, rename="camel", omit_defaults=True):
-    """One role; ``is_fixed``: it comes with kvorum, and allows more than keys."""
+    """A role. ``is_fixed`` marks a built-in role, which grants more than access to keys."""
 
     name: str
     permissions: tuple[Permission, ...]
@@ -308,9 +339,9 @@ class Role(Struct, frozen=True, rename="camel", omit_defaults=True):
 
 
 class UserChange(Struct, frozen=True, rename="camel", omit_defaults=True):
-    """A change of users, roles or tokens that counts on every node.
+    """The result of a change to users, roles or tokens.
 
-    ``ended``, of tokens that were revoked, is how many there were; None: the node does not say.
+    After revoking tokens, ``ended`` is their number, or None if the node did not report it.
     """
 
     request_id: str
@@ -318,9 +349,10 @@ class UserChange(Struct, frozen=True, rename="camel", omit_defaults=True):
 
 
 class NewToken(Struct, frozen=True, rename="camel", omit_defaults=True):
-    """A token with its secret, ``text``, which nobody can be told again.
+    """A new or rotated token. ``text`` is its secret, which cannot be retrieved again.
 
-    ``ends_in_s``, in seconds, is None if it does not end by itself, or as long as it is used.
+    ``ends_in_s`` is the time until it expires. It is None if the token never expires, or expires
+    only after a period without use.
     """
 
     id: str
@@ -331,10 +363,11 @@ class NewToken(Struct, frozen=True, rename="camel", omit_defaults=True):
 
 
 class Token(Struct, frozen=True, rename="camel", omit_defaults=True):
-    """A token without its secret; times in seconds.
+    """A token's metadata, without its secret. Times are in seconds.
 
-    ``is_login``: it ends some time after its last use. ``ends_in_s`` None: it does not end by
-    itself; ``unused_s`` None: it was never used.
+    ``is_login`` marks a login token, which expires after a period without use. ``ends_in_s`` is
+    None if the token has no fixed expiry, and ``unused_s`` is None if it was never used.
+    ``has_two_secrets`` is true during the overlap after a rotation.
     """
 
     id: str
@@ -348,7 +381,10 @@ class Token(Struct, frozen=True, rename="camel", omit_defaults=True):
 
 
 class Me(Struct, frozen=True, omit_defaults=True):
-    """Who the client is to the cluster; ``user`` "": nobody, or users do not count."""
+    """The client's identity and permissions.
+
+    ``user`` is empty if the client is anonymous or authentication is disabled.
+    """
 
     mode: UsersModeName
     roles: tuple[str, ...]
@@ -357,9 +393,10 @@ class Me(Struct, frozen=True, omit_defaults=True):
 
 
 class Visitor(Struct, frozen=True, omit_defaults=True):
-    """Somebody who would be refused if users counted; ``user``: who they say they are, if they do.
+    """A client that would be rejected if authentication were enforced.
 
-    ``last_seen_s``: how long ago; None of a node of a former release.
+    ``user`` is the name that it presented, if any. ``last_seen_s`` is the time since its last
+    request, or None if the node is too old to report it.
     """
 
     address: str
@@ -370,9 +407,10 @@ class Visitor(Struct, frozen=True, omit_defaults=True):
 
 
 class UsersMode(Struct, frozen=True, rename="camel"):
-    """Whether users count, how many there are, and who would be refused on this node.
+    """The authentication mode, the number of users, and this node's unauthenticated clients.
 
-    ``has_open_peers``: whoever reaches the nodes' own port gets around all of them.
+    ``has_open_peers`` is true if the peer port is unauthenticated, so that access to it bypasses
+    client authentication.
     """
 
     mode: UsersModeName

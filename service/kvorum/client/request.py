@@ -1,4 +1,8 @@
-"""One request of the REST contract and how to read its answer, without any I/O."""
+"""The ``Call`` and ``Response`` types, and conversions between Python values and the REST API.
+
+A :class:`Call` describes one operation: the request to send and how to parse the response. Nothing
+here performs I/O.
+"""
 
 import json
 import os
@@ -17,18 +21,18 @@ from msgspec import UNSET, Raw, Struct, UnsetType
 from kvorum.client.errors import ClientError, InvalidRequest, UnexpectedAnswer
 from kvorum.client.model import JSON_TYPE, Json, KeyValue, Leased
 
-# --- call
+# --- Calls and responses ---------------------------------------------------------------------
 
 T = TypeVar("T")
 
-_REQUEST_ID = re.compile(r"[!#-\[\]-~]{1,128}")  # without " and \, which need quoting
+_REQUEST_ID = re.compile(r"[!#-\[\]-~]{1,128}")  # Excludes " and \, which need quoting.
 
 Query = tuple[tuple[str, str], ...]
 
 
 @dataclass(frozen=True, slots=True)
 class Response:
-    """What came back; header names are in lower case."""
+    """An HTTP response. Header names are lower case."""
 
     status: int
     headers: Mapping[str, str]
@@ -37,21 +41,26 @@ class Response:
 
     @property
     def is_replay(self) -> bool:
-        """Whether it repeats the outcome of an earlier request under the same id."""
+        """Whether this is the stored result of an earlier request with the same ID."""
         return self.headers.get("idempotent-replayed") == "true"
 
 
 @dataclass(frozen=True, slots=True)
 class Call(Generic[T]):
-    """What to send, and what its answer means.
+    """A request, with the function that parses its response and its retry properties.
 
-    ``request_id`` travels as Idempotency-Key: such a write may be sent again whatever became of
-    the first attempt. ``takes_request_id``: the program may choose it, and so repeat the call.
-    ``content`` is JSON.
-    ``long_poll_s`` is how long the node may hold the request by its own account (long polls).
-    ``first_byte_s`` is how long one may work for its first byte, past the deadline: that
-    limits only how long nodes are looked for.
-    ``on_error`` may turn a refusal into a result.
+    Attributes:
+        operation: The name of the call in traces.
+        read: Parses a successful response.
+        content: The JSON body.
+        request_id: Sent as ``Idempotency-Key``. A write that has one is safe to retry.
+        takes_request_id: Whether the public method accepts a request ID, so that its caller can
+            retry after an unknown outcome.
+        long_poll_s: How long the node is asked to hold the request. Extends the timeouts.
+        first_byte_s: How long the node may take to start its response. If set, the call's timeout
+            limits only the search for a node.
+        read_timeout_s: For streams, the longest time without data after the headers.
+        on_error: Converts an error response into a result, or raises.
     """
 
     operation: str
@@ -76,21 +85,21 @@ class Call(Generic[T]):
 
     @property
     def is_repeatable(self) -> bool:
-        """Whether it does no harm if two attempts reach a node."""
+        """Whether it is harmless if two attempts both reach a node."""
         return bool(self.request_id) or not self.is_write
 
     @property
     def target(self) -> str:
-        """Path and query; raises ``InvalidRequest`` for text that is not Unicode."""
+        """The path and query string. Raises ``InvalidRequest`` if they are not valid Unicode."""
         if not self.query:
             return self.path
         try:
             return f"{self.path}?{urlencode(self.query, quote_via=quote, safe='')}"
         except UnicodeEncodeError as error:
-            raise InvalidRequest(f"this is not Unicode text: {error}") from error
+            raise InvalidRequest(f"a query parameter is not valid Unicode: {error}") from error
 
     def header_list(self) -> Query:
-        """With the content's type and the request id (IETF draft Idempotency-Key), if any."""
+        """Return the headers, including ``Content-Type`` and ``Idempotency-Key`` if they apply."""
         headers = self.headers
         if self.content is not None:
             headers += (("content-type", JSON_TYPE),)
@@ -100,9 +109,9 @@ class Call(Generic[T]):
 
 
 def write_id(chosen: str | None) -> str:
-    """The id of a write: ``chosen``, or one that nobody, not even a fork of this process, uses.
+    """Return ``chosen``, or a random request ID that is unique even across forks.
 
-    Raises ``InvalidRequest`` unless it fits into Idempotency-Key.
+    Raises ``InvalidRequest`` if ``chosen`` is not a valid ``Idempotency-Key``.
     """
     if not chosen:
         return uuid4().hex
@@ -115,7 +124,7 @@ def write_id(chosen: str | None) -> str:
 
 
 def to_text(given: object, what: str) -> str:
-    """``given``, or the text whose UTF-8 it is; raises ``InvalidRequest`` for anything else."""
+    """Return a str unchanged, or decode UTF-8 bytes. Raise ``InvalidRequest`` for anything else."""
     if isinstance(given, str):
         return given
     if not isinstance(given, bytes | bytearray):
@@ -127,12 +136,12 @@ def to_text(given: object, what: str) -> str:
 
 
 def without_bytes(given: T, what: str) -> T | str:
-    """Bytes as their text, of which JSON would make Base64; anything else as it is."""
+    """Decode bytes, which the JSON encoder would turn into Base64. Return other values as is."""
     return to_text(given, what) if isinstance(given, bytes | bytearray) else given
 
 
 def quoted(given: str, what: str) -> str:
-    """As one segment of a path, which no proxy or library can take for anything else."""
+    """Percent-encode text as one path segment that no proxy or library will normalise."""
     text = to_text(given, what)
     if not text:
         raise InvalidRequest(f"the {what} is empty")
@@ -141,20 +150,22 @@ def quoted(given: str, what: str) -> str:
     try:
         return quote(text, safe="")
     except UnicodeEncodeError as error:
-        raise InvalidRequest(f"the {what} is not Unicode text: {error}") from error
+        raise InvalidRequest(f"the {what} is not valid Unicode: {error}") from error
 
 
 def flag(name: str, value: bool) -> Query:
-    """A query parameter that is there only if it is set."""
+    """Return the query parameter ``name=true`` if ``value`` is true, otherwise no parameter."""
     return ((name, "true"),) if value else ()
 
 
-# --- forks:
-# Locks that are free in a forked process: there is no other thread there to release them.
+# --- JSON ------------------------------------------------------------------------------------
 
 
 def fork_lock() -> threading.RLock:
-    """Whoever forks has it meanwhile; for a module to keep."""
+    """Return a module-level lock that is held during ``fork``, and released in both processes.
+
+    An ordinary lock could stay locked in the child, where the thread that held it does not exist.
+    """
     lock = threading.RLock()
     if hasattr(os, "register_at_fork"):  # not on Windows
         os.register_at_fork(
@@ -163,17 +174,17 @@ def fork_lock() -> threading.RLock:
     return lock
 
 
-# --- decoding:
-# JSON to structs, in any thread.
-
 S = TypeVar("S")
 
 _decoders: dict[object, msgspec.json.Decoder[Any]] = {}
-_making = fork_lock()
+_decoder_lock = fork_lock()
 
 
 def from_json(text: bytes | str, shape: type[S]) -> S:
-    """Raises ``msgspec.DecodeError``, and ``UnicodeDecodeError`` for texts that are no UTF-8."""
+    """Decode JSON as ``shape`` with a cached decoder. Thread-safe.
+
+    Raises ``msgspec.DecodeError``, or ``UnicodeDecodeError`` for invalid UTF-8.
+    """
     decoder: msgspec.json.Decoder[S] | None = _decoders.get(shape)
     if decoder is None:
         decoder = _decoder(shape)
@@ -181,14 +192,11 @@ def from_json(text: bytes | str, shape: type[S]) -> S:
 
 
 def _decoder(shape: type[S]) -> msgspec.json.Decoder[S]:
-    """The first one for a struct prepares the struct itself, which is not safe in two threads."""
-    with _making:
+    """Create and cache a decoder. Initialising a Struct's decoder is not thread-safe."""
+    with _decoder_lock:
         decoder = _decoders[shape] = msgspec.json.Decoder(shape)
     return decoder
 
-
-# --- json_forms:
-# The JSON of the REST contract as structs, and its way to the client's values and back.
 
 RAW_TYPE = "application/octet-stream"
 
@@ -198,9 +206,10 @@ _check = msgspec.json.Decoder(Raw).decode
 
 
 class WireKeyValue(Struct, rename="camel", kw_only=True):
-    """KeyValue of the contract; a raw value is Base64 beside its content type.
+    """A key and its value as the REST API encodes them.
 
-    So is a key that is not UTF-8, beside a text that shows it.
+    Values that are not JSON arrive in ``valueBase64``, and keys that are not UTF-8 in
+    ``keyBase64``.
     """
 
     key: str = ""
@@ -214,7 +223,7 @@ class WireKeyValue(Struct, rename="camel", kw_only=True):
     lease: str = ""
 
     def item(self, key: str = "") -> KeyValue:
-        """``key`` is for answers that leave it out."""
+        """Convert to a ``KeyValue``, using ``key`` if the response omits the key."""
         return KeyValue(
             self.key or key,
             self._raw(),
@@ -233,23 +242,20 @@ class WireKeyValue(Struct, rename="camel", kw_only=True):
 
 
 def decoded(response: Response, shape: type[S]) -> S:
-    """The answer's body; raises :class:`UnexpectedAnswer` if it is something else."""
+    """Decode the response body as ``shape``, or raise ``UnexpectedAnswer``."""
     try:
         return from_json(response.body, shape)
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
         raise UnexpectedAnswer(
-            f"{response.endpoint} did not answer like a kvorum node of this release: {error}; "
-            f"it said {response.body[:120].decode(errors='replace')!r}"
+            f"{response.endpoint} is not a compatible kvorum node: {error}; "
+            f"the response starts with {response.body[:120].decode(errors='replace')!r}"
         ) from error
 
 
-def json_text(
-    value: Json, advice: str = "only JSON values can be compared or announced here"
-) -> bytes:
-    """A JSON value as it will be stored; raises ``InvalidRequest`` for what JSON cannot say.
+def json_text(value: Json, advice: str = "only JSON values are allowed here") -> bytes:
+    """Encode a value as compact JSON. ``Raw`` is passed through, so numbers keep all digits.
 
-    ``Raw`` is JSON text already and stays as it is, with all digits of its numbers.
-    ``advice`` ends that error's message.
+    Raises ``InvalidRequest``, with ``advice`` appended, if the value cannot be encoded.
     """
     if isinstance(value, Raw):
         return bytes(value)
@@ -257,18 +263,18 @@ def json_text(
         text = json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
         return text.encode()
     except (TypeError, ValueError, RecursionError) as error:
-        raise InvalidRequest(f"the value cannot be written as JSON: {error}; {advice}") from error
+        raise InvalidRequest(f"the value cannot be encoded as JSON: {error}; {advice}") from error
 
 
 def value_fields(value: Json | bytes, content_type: str = "") -> dict[str, object]:
-    """``value`` or ``valueBase64`` and ``contentType``, as in every request of the contract.
+    """Return the request fields for a value: ``value``, or ``valueBase64`` and ``contentType``.
 
-    Bytes under the content type application/json have to be JSON text, and stay as they are.
+    Bytes with the content type ``application/json`` are validated and sent unchanged.
     """
     if not isinstance(value, _BYTES):
         if content_type not in ("", JSON_TYPE):
             raise InvalidRequest(f"a value of content type {content_type} must be given as bytes")
-        return {"value": Raw(json_text(value, "give bytes for what is not JSON"))}
+        return {"value": Raw(json_text(value, "pass bytes to store other data"))}
     if content_type == JSON_TYPE:
         return {"value": Raw(checked_json(bytes(value)))}
     text = b64encode(value).decode("ascii")
@@ -276,19 +282,19 @@ def value_fields(value: Json | bytes, content_type: str = "") -> dict[str, objec
 
 
 def checked_json(text: bytes) -> bytes:
-    """The text itself; raises ``InvalidRequest`` unless it is exactly one JSON value."""
+    """Return ``text`` if it is exactly one JSON value, otherwise raise ``InvalidRequest``."""
     try:
-        text.decode()  # the decoder looks for the end of a string only
+        text.decode()  # The Raw decoder does not validate UTF-8 inside strings.
         _check(text)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
-        raise InvalidRequest(f"the bytes are no JSON: {error}") from error
+        raise InvalidRequest(f"the value is not valid JSON: {error}") from error
     return text
 
 
 def lifetime_fields(ttl_s: float | None, lease: Leased | str) -> dict[str, object]:
-    """``ttlSeconds`` or ``lease`` of a put."""
+    """Return the ``ttlSeconds`` or ``lease`` field of a put, if any."""
     if ttl_s is not None and lease:
-        raise InvalidRequest("give a key either a lease or a time to live of its own")
+        raise InvalidRequest("a key can have a lease or a TTL, but not both")
     if lease:
         return {"lease": lease if isinstance(lease, str) else lease.id}
     return {} if ttl_s is None else {"ttlSeconds": ttl_s}
@@ -297,13 +303,13 @@ def lifetime_fields(ttl_s: float | None, lease: Leased | str) -> dict[str, objec
 def selector(
     *, key: str | None = None, prefix: str | None = None, start: str | None, end: str | None
 ) -> Mapping[str, str]:
-    """One key, all keys with a prefix, or those from ``start`` up to, but without, ``end``.
+    """Return the request fields that select one key, a prefix, or the range [start, end).
 
-    Nothing at all means every key. Raises ``InvalidRequest`` for a mixture.
+    With no arguments, all keys are selected. Raises ``InvalidRequest`` if the forms are mixed.
     """
     kinds = (key is not None) + (prefix is not None) + (start is not None or end is not None)
     if kinds > 1:
-        raise InvalidRequest("choose keys by one of: key, prefix, start and end")
+        raise InvalidRequest("specify only one of: key, prefix, or start and end")
     if kinds == 0:
         return {"prefix": ""}
     given = {"key": key, "prefix": prefix, "start": start, "end": end}

@@ -1,7 +1,17 @@
-"""One call from its first attempt to its end, as a generator without I/O.
+"""Endpoint selection, classification of responses, and the retry loop. No I/O.
 
-It yields what is to be done, :class:`Send` or :class:`Pause`, and is sent what came of it. So
-the same rules serve threads and event loops, and tests need neither.
+:func:`attempts` runs one call as a generator. It yields :class:`Send` or :class:`Pause`, and the
+caller performs the step and sends back the result. The sync and async clients therefore share one
+retry policy, and tests need neither threads nor an event loop.
+
+Reads are always safe to retry. Writes are retried under their request ID, for as long as the
+cluster is certain to deduplicate it. Once any attempt may have reached a node, a failed write is
+reported as ``OutcomeUnknown`` unless a later response settles it.
+
+:class:`Router` picks the endpoint. Responses name the leader but do not give its URL, so the router
+learns the URL when an endpoint reports that it is the leader. Until then, calls that benefit from
+the leader go to endpoints that have not been ruled out. This finds the leader without extra
+requests.
 """
 
 import json
@@ -45,13 +55,7 @@ from kvorum.client.errors import (
 )
 from kvorum.client.request import Call, Response, from_json
 
-# --- routing:
-# Which endpoint to ask: one that works, the leader's if it is known, none that needs rest.
-#
-# Nodes tell who leads by name, never where that one is reached. Whose endpoint is whose shows in
-# the answers: whoever says that it leads is at the endpoint that said so. While the leader named
-# last has not been seen, calls that gain from it go to endpoints that have not said yet whether
-# they lead, so it is found without a request more than there would have been.
+# --- Endpoint selection ----------------------------------------------------------------------
 
 BACKOFF_S_MIN = 0.05
 BACKOFF_S_MAX = 2.0
@@ -60,14 +64,14 @@ _NONE: Mapping[str, int] = MappingProxyType({})
 
 
 def parse_endpoints(endpoints: str | Sequence[str]) -> tuple[str, ...]:
-    """URLs, several of them separated by commas or as a sequence; each one once.
+    """Parse a comma-separated string or a sequence of URLs, and drop duplicates.
 
-    A scheme may be left out. Raises ``InvalidRequest`` for what is no URL of a node.
+    The scheme defaults to http. Raises ``InvalidRequest`` for an invalid URL or an empty list.
     """
     parts = endpoints.split(",") if isinstance(endpoints, str) else endpoints
     urls = tuple(dict.fromkeys(_url(part.strip()) for part in parts if part.strip()))
     if not urls:
-        raise InvalidRequest("name at least one endpoint, such as http://localhost:8081")
+        raise InvalidRequest("specify at least one endpoint, such as http://localhost:8081")
     return urls
 
 
@@ -77,36 +81,38 @@ def _url(text: str) -> str:
         labels = (url.hostname or "").removesuffix(".").split(".")
         is_host = all(0 < len(label) < 64 for label in labels)
         is_url = url.scheme in ("http", "https") and is_host and url.port != 0
-    except ValueError:  # brackets that do not match, a port that is no number
-        raise _no_url(text) from None
+    except ValueError:  # Unbalanced brackets or a non-numeric port.
+        raise _invalid_url(text) from None
     if not is_url or url.path.strip("/") or url.query or url.fragment or url.username:
-        raise _no_url(text)
+        raise _invalid_url(text)
     return f"{url.scheme}://{url.netloc}"
 
 
-def _no_url(text: str) -> InvalidRequest:
-    return InvalidRequest(f"{text!r} is no URL of a node, such as http://localhost:8081")
+def _invalid_url(text: str) -> InvalidRequest:
+    return InvalidRequest(
+        f"{text!r} is not a valid endpoint; use a URL such as http://localhost:8081"
+    )
 
 
 class _Health(Struct):
-    """Of one endpoint: when it may be asked again, and how often it failed in a row."""
+    """The backoff state of one endpoint. ``failures`` counts consecutive failures."""
 
     backoff_until_s: float = 0.0
     failures: int = 0
 
 
 class Choice(Struct, frozen=True):
-    """Where to go, and how long to wait before that."""
+    """The endpoint to try next, and how long to wait first."""
 
     endpoint: str
     wait_s: float
 
 
 class Router:
-    """What is known of the endpoints; times are those of one monotonic clock, in seconds.
+    """Chooses endpoints, preferring the leader and backing off from failed ones.
 
-    Threads may share it: each method changes single fields only, and a choice made of what was
-    known a moment ago is a choice as well.
+    Times are seconds on one monotonic clock. Threads can share a router without a lock: each update
+    assigns single fields, and a choice based on slightly stale state is still valid.
     """
 
     def __init__(self, endpoints: Sequence[str], *, jitter: Callable[[], float]) -> None:
@@ -114,25 +120,25 @@ class Router:
         self._health = {endpoint: _Health() for endpoint in endpoints}
         self._jitter = jitter
         self.current = self.endpoints[0]
-        """The endpoint that served last."""
+        """The endpoint that served the last call."""
         self.was_reached = False
-        """Whether anybody ever was at any of the endpoints, whatever they said."""
+        """Whether a server has ever been reached at any endpoint, whatever it returned."""
         self._leader_id = ""
         self._endpoint_by_node: dict[str, str] = {}  # At most one entry per endpoint.
-        self._ruled_out: frozenset[str] = frozenset()  # who is not that leader, or does not answer
+        self._ruled_out: frozenset[str] = frozenset()  # Not the leader, or failing.
 
     @property
     def leader(self) -> str:
-        """The endpoint of the leader, "" while it is not known."""
+        """The leader's endpoint, or "" if it is unknown."""
         return self._endpoint_by_node.get(self._leader_id, "")
 
     def choose(
         self, now_s: float, *, prefers_leader: bool, failures: Mapping[str, int] = _NONE
     ) -> Choice:
-        """The best endpoint that may be asked now, else the first one that may be again.
+        """Return the best endpoint that is not backing off, or the one whose backoff ends first.
 
-        ``failures`` are those of the call so far. An endpoint that takes long to fail has rested
-        enough when the next one has failed too, so without them two would hide a third.
+        ``failures`` counts the current call's failures per endpoint, and those with the fewest come
+        first. Otherwise two endpoints that fail slowly could alternate and starve a third.
         """
         candidates = self._candidates(prefers_leader)
         candidates.sort(key=lambda endpoint: failures.get(endpoint, 0))
@@ -152,28 +158,28 @@ class Router:
         return [*(endpoint for endpoint in rotation if endpoint not in self._ruled_out), *rotation]
 
     def served(self, endpoint: str) -> None:
-        """It answered properly: stay there."""
+        """Record a final response: reset the endpoint's backoff and keep using it."""
         health = self._health[endpoint]
         health.failures, health.backoff_until_s = 0, 0.0
         self.current = endpoint
 
     def observe_leader(self, endpoint: str, *, is_leader: bool, leader_id: str) -> None:
-        """What an answer said of the leader."""
+        """Record what a response from ``endpoint`` said about the leader."""
         if leader_id != self._leader_id:
             self._leader_id, self._ruled_out = leader_id, frozenset()
         if is_leader and leader_id:
-            self._endpoint_by_node = {
-                name: known for name, known in self._endpoint_by_node.items() if known != endpoint
-            } | {leader_id: endpoint}
+            others = {node: url for node, url in self._endpoint_by_node.items() if url != endpoint}
+            self._endpoint_by_node = others | {leader_id: endpoint}
         else:
             self._ruled_out |= {endpoint}
-            if self._endpoint_by_node.get(leader_id) == endpoint:  # another node lives there now
+            if self._endpoint_by_node.get(leader_id) == endpoint:  # Now a different node.
                 del self._endpoint_by_node[leader_id]
 
     def failed(self, endpoint: str, now_s: float, retry_after_s: float = 0.0) -> None:
-        """Let it rest: as long as it asked for, else longer with every failure in a row.
+        """Back off from an endpoint, exponentially with jitter and for at least ``retry_after_s``.
 
-        Calls that end while it rests mostly broke together, and are one failure.
+        Failures during a backoff do not lengthen it, because concurrent calls usually fail
+        together.
         """
         health, backoff_s = self._health[endpoint], retry_after_s
         if health.backoff_until_s <= now_s:
@@ -185,22 +191,21 @@ class Router:
 
 
 def single_endpoint_router(endpoint: str) -> Router:
-    """For asking this endpoint and no other."""
+    """Return a router that uses only ``endpoint``."""
     return Router((endpoint,), jitter=lambda: 0.0)
 
 
-# --- verdicts:
-# What an answer that is no success means: which error it is, and whether to ask again.
+# --- Classification of responses -------------------------------------------------------------
 
 URN = "urn:kvorum:problem:"
 
 
 class Verdict(Enum):
-    """What to do after an answer."""
+    """The meaning of a response for the retry loop."""
 
-    DONE = "it is the answer, or a refusal that stays one"
-    NOT_APPLIED = "ask again: this attempt did nothing"
-    UNSURE = "ask again under the same id: this attempt may have been applied"
+    DONE = "success or a final error"
+    NOT_APPLIED = "retry: this attempt had no effect"
+    UNSURE = "retry with the same request ID: this attempt may have been applied"
 
 
 _VERDICTS: Mapping[int, Verdict] = MappingProxyType(
@@ -208,7 +213,7 @@ _VERDICTS: Mapping[int, Verdict] = MappingProxyType(
         408: Verdict.NOT_APPLIED,
         429: Verdict.NOT_APPLIED,
         500: Verdict.UNSURE,
-        502: Verdict.UNSURE,  # of a proxy, as 504 can be too
+        502: Verdict.UNSURE,  # Sent by proxies, which can also send 504.
         503: Verdict.NOT_APPLIED,
         504: Verdict.UNSURE,
     }
@@ -216,11 +221,12 @@ _VERDICTS: Mapping[int, Verdict] = MappingProxyType(
 
 
 def classify(response: Response, *, is_write: bool) -> Verdict:
-    """Of a write only a node's own word counts for "not applied".
+    """Decide whether a response is final and, if not, whether the attempt may have been applied.
 
-    Proxies answer 503 also when the connection behind them broke, with the request on its way.
+    A write counts as not applied only if a node says so. Proxies also return 503 when the upstream
+    connection broke after the request was sent.
     """
-    others = Verdict.UNSURE if response.status > 507 else Verdict.DONE  # those are proxies' own
+    others = Verdict.UNSURE if response.status > 507 else Verdict.DONE  # Only proxies send these.
     verdict = _VERDICTS.get(response.status, others)
     if is_write and verdict is Verdict.NOT_APPLIED and not parse_problem(response).kind:
         return Verdict.UNSURE
@@ -237,7 +243,7 @@ _BY_KIND: Mapping[str, type[ClientError]] = MappingProxyType(
         "future-revision": FutureRevision,
     }
 )
-"""Of kinds that share their status with others."""
+"""Errors for the problem kinds that the status code alone does not identify."""
 
 _BY_STATUS: Mapping[int, type[ClientError]] = MappingProxyType(
     {
@@ -252,23 +258,22 @@ _BY_STATUS: Mapping[int, type[ClientError]] = MappingProxyType(
 
 
 def error_for(response: Response, call: Call[Any]) -> ClientError:
-    """The refusal that a 4xx or 507 stands for."""
+    """Return the exception for a final error response (4xx or 507)."""
     problem = parse_problem(response)
     if not problem.kind and response.status not in _BY_STATUS:
         return UnexpectedAnswer(
-            f"{response.endpoint} answered {response.status} without saying why in kvorum's way: "
-            f"{problem.detail[:200]}",
+            f"{response.endpoint} returned HTTP {response.status}: {problem.detail[:200]}",
             problem=problem,
         )
-    if "may have been applied and forgotten" in problem.detail:  # an earlier attempt under this id
+    if "may have been applied and forgotten" in problem.detail:  # The request ID has expired.
         return OutcomeUnknown(problem.detail, request_id=call.request_id, problem=problem)
-    unnamed = InvalidRequest if response.status < 500 else Refused
-    kind = _BY_KIND.get(problem.kind) or _BY_STATUS.get(response.status, unnamed)
+    fallback = InvalidRequest if response.status < 500 else Refused
+    kind = _BY_KIND.get(problem.kind) or _BY_STATUS.get(response.status, fallback)
     return kind(problem.detail, problem=problem)
 
 
 def parse_problem(response: Response) -> Problem:
-    """What the body says; of a body that is no problem, its beginning is the detail."""
+    """Parse an error response. If the body is not a JSON object, use its start as the detail."""
     try:
         fields = json.loads(response.body)
     except (ValueError, RecursionError):
@@ -290,43 +295,48 @@ def parse_problem(response: Response) -> Problem:
     )
 
 
-# --- attempts
+# --- The retry loop --------------------------------------------------------------------------
 
 T = TypeVar("T")
 
 FAULTS_MAX = 3
-"""Attempts that may end in 500 before the call does: a fault of ours seldom goes by itself."""
+"""A call gives up after this many 500 responses, since an internal error rarely goes away."""
 
 RETRY_AFTER_S_MAX = 30.0
 
 SLOWEST_BYTES_S = 16 << 10
-"""That a link carries per second: until a request has arrived, its node is silent."""
+"""The slowest upload rate that is allowed for. A node cannot respond until it has the request."""
 
-LAST_S = 0.05
-"""A further attempt with less time than this would mostly leave a write in doubt."""
+ATTEMPT_S_MIN = 0.05
+"""No retry starts with less time left, as it would most likely leave a write's outcome unknown."""
 
 WRITE_RETRY_WINDOW_S = 15.0
-"""After a write was sent that may have been applied, it is sent again for so long.
+"""How long a write is retried after the first attempt that may have been applied.
 
-The cluster recognises it for 20 s for certain (``REPEATED_MS`` of the node); the rest is for the
-way there, and for what a node may need to get it applied."""
+The cluster deduplicates a request ID for at least 20 s. The margin covers the time to reach a node
+and be applied.
+"""
 
 _REJECTED_BEFORE_LOOKUP = (400, 401, 403, 413)
-"""Refusals by the node that was asked, whatever the cluster knows of the request id."""
+"""Statuses that a node returns without checking whether the request ID was already applied."""
 
 _NOT_APPLIED_SUFFIX = "; nothing was applied by this request, it is safe to send again"
-"""How a node without a leader ends its refusal: it knows nothing of the attempts before."""
+"""Ends a node's no-leader error. It is stripped, because it does not hold for earlier attempts."""
 
 _LEADERSHIP_BYTES_MAX = 1 << 16
-"""Larger answers are not read a second time for what every small one says as well."""
+"""Larger responses are not parsed a second time just to learn the leader."""
 
 
 class Limits(Struct, frozen=True):
-    """How long things may take, in seconds; ``attempt_s`` is for how long one node may be silent.
+    """The timeouts of a client, in seconds.
 
-    ``unreached_s`` ends a call sooner if every connection was refused and no endpoint has ever
-    been reached: then a wrong address is likelier than an outage. With ``one_round`` a call ends
-    as soon as each endpoint has failed it.
+    Attributes:
+        timeout_s: For a call, including all retries.
+        connect_s: For establishing one connection.
+        attempt_s: For one node to send anything.
+        unreached_s: Ends a call early if no endpoint has ever been reached, since a wrong address
+            is then more likely than an outage.
+        one_round: Ends a call as soon as it has failed at every endpoint.
     """
 
     timeout_s: float = 15.0
@@ -338,9 +348,10 @@ class Limits(Struct, frozen=True):
 
 @dataclass(frozen=True, slots=True)
 class Send:
-    """Ask ``endpoint``; the answer is an :class:`Response` or :class:`NoResponse`.
+    """A step: send the call to ``endpoint``, and reply with ``Response`` or ``NoResponse``.
 
-    The answer begins within ``read_timeout_s``, and never pauses for longer.
+    ``read_timeout_s`` limits the wait for the first byte and between reads. ``total_s`` limits the
+    whole attempt.
     """
 
     endpoint: str
@@ -352,17 +363,20 @@ class Send:
 
 @dataclass(frozen=True, slots=True)
 class Pause:
-    """Let time pass; the answer is None."""
+    """A step: sleep, and reply with None."""
 
     seconds: float
 
 
 @dataclass(frozen=True, slots=True)
 class NoResponse:
-    """The connection failed; ``was_sent`` unless the request certainly did not leave.
+    """An attempt that failed without an HTTP response.
 
-    ``no_server``: there is no node at all, apparently. ``is_permanent``: one side refuses
-    the other's certificate, and would do so again.
+    Attributes:
+        reason: The description for error messages.
+        was_sent: False only if no node can have received the request.
+        no_server: Whether there appears to be no usable node at the endpoint.
+        is_permanent: Whether a retry would fail too, as with a rejected certificate.
     """
 
     reason: str
@@ -382,21 +396,21 @@ class _Leadership(Struct, rename="camel"):
 
 @dataclass(slots=True)
 class _RetryState(Generic[T]):
-    """What has come of a call so far."""
+    """The progress of one call across its attempts."""
 
     call: Call[T]
     router: Router
     clock: Callable[[], float]
-    begun_s: float
+    started_s: float
     deadline_s: float
-    sent_s: float = 0.0  # the last attempt, by the outer clock
-    retry_until_s: float = math.inf  # until then, by the same
+    sent_s: float = 0.0  # When the last attempt was sent, by the outer clock.
+    retry_until_s: float = math.inf  # End of the write retry window, by the outer clock.
     is_unsure: bool = False
     attempts: int = 0
     faults: int = 0
     reasons: dict[str, str] = field(default_factory=dict)
     failures: Counter[str] = field(default_factory=Counter)
-    hopeless: set[str] = field(default_factory=set)  # endpoints that need not be asked again
+    hopeless: set[str] = field(default_factory=set)  # Endpoints with a permanent failure.
 
     def failed(
         self, endpoint: str, reason: str, *, is_unsure: bool, retry_after_s: float = 0.0
@@ -410,13 +424,13 @@ class _RetryState(Generic[T]):
                 self.retry_until_s = self.sent_s + WRITE_RETRY_WINDOW_S
 
     def timed_out(self) -> ClientError:
-        took_s = self.clock() - self.begun_s
+        took_s = self.clock() - self.started_s
         error = self._error(f"gave up after {took_s:.2g} s ({self._summary() or 'not tried'})")
         error.reasons = dict(self.reasons)
         return error
 
     def cut_off(self, closed: ClientClosed) -> ClientError:
-        """The client was closed before there was an answer."""
+        """Return the error for a call that was interrupted by closing the client."""
         if not (self.is_unsure and self.call.is_write):
             return closed
         return WriteCutOff(
@@ -425,13 +439,13 @@ class _RetryState(Generic[T]):
         )
 
     def _advice(self) -> str:
-        """Nothing where callers cannot choose the id, as with ``lock()``."""
+        """Return the hint to retry with the request ID, unless the method does not accept one."""
         if not self.call.takes_request_id:
             return ""
         return f": repeat it only with request_id={self.call.request_id!r}"
 
     def _summary(self) -> str:
-        """What several endpoints have in common is said once."""
+        """Describe the failures, grouping endpoints that failed for the same reason."""
         by_reason: dict[str, list[str]] = {}
         for endpoint, reason in self.reasons.items():
             by_reason.setdefault(reason, []).append(endpoint)
@@ -457,18 +471,20 @@ def attempts(
     *,
     timeout_s: float | None = None,
 ) -> Steps[T]:
-    """Until an answer is final, or the time is over; returns what the call reads from it.
+    """Yield the steps of a call until a response is final, and return the parsed result.
 
-    Raises what ``errors`` lists; ``ClientClosed`` that is thrown in instead of a reply comes out as
-    what it means for the call. Broken connections and 504 are repeated under the same request
-    id, for as long as the cluster recognises it (:data:`WRITE_RETRY_WINDOW_S`). After
-    503 or 429 it waits for Retry-After. While no endpoint was ever reached, the
-    call ends as soon as certificates were refused at each. ``outer_clock`` goes on while the
-    machine sleeps, as that of the cluster does.
+    Broken connections and 504 responses are retried with the same request ID, within
+    :data:`WRITE_RETRY_WINDOW_S`. After a 503 or 429, the endpoint is avoided for its Retry-After.
+    If no endpoint has ever been reached, the call fails as soon as TLS has failed permanently at
+    all of them. ``outer_clock`` must keep running while the machine is suspended, as the cluster's
+    does.
+
+    Raises a ``ClientError`` on failure. To abort the call, throw in ``ClientClosed``; it becomes
+    ``WriteCutOff`` if a write may have been applied.
     """
     allowed_s = (limits.timeout_s if timeout_s is None else timeout_s) + call.long_poll_s
-    begun_s = clock()
-    state = _RetryState(call, router, clock, begun_s, begun_s + allowed_s)
+    started_s = clock()
+    state = _RetryState(call, router, clock, started_s, started_s + allowed_s)
     try:
         return (yield from _attempts(state, limits, outer_clock))
     except ClientClosed as closed:
@@ -480,7 +496,7 @@ def _attempts(state: _RetryState[T], limits: Limits, outer_clock: Callable[[], f
     while True:
         left_s = min(state.deadline_s - clock(), state.retry_until_s - outer_clock())
         choice = router.choose(clock(), prefers_leader=call.prefers_leader, failures=state.failures)
-        if left_s <= 0 or (choice.wait_s + LAST_S > left_s and state.attempts):
+        if left_s <= 0 or (choice.wait_s + ATTEMPT_S_MIN > left_s and state.attempts):
             raise state.timed_out()
         if 0 < choice.wait_s < left_s:
             yield Pause(choice.wait_s)
@@ -491,13 +507,13 @@ def _attempts(state: _RetryState[T], limits: Limits, outer_clock: Callable[[], f
         read_timeout_s = _read_timeout_s(call, limits, left_s, len(router.endpoints))
         total_s = max(read_timeout_s, left_s)
         reply = yield Send(choice.endpoint, call, connect_s, read_timeout_s, total_s)
-        assert reply is not None, "the answer to Send is no pause"
+        assert reply is not None, "the reply to Send is never None"
         if isinstance(reply, NoResponse):
             _record_failure(state, choice.endpoint, reply)
         elif _is_final(state, choice.endpoint, reply):
             return _result(state, reply)
         is_hopeless = state.hopeless.issuperset(router.endpoints)
-        is_late = clock() - state.begun_s >= limits.unreached_s
+        is_late = clock() - state.started_s >= limits.unreached_s
         is_unreached = not router.was_reached and (is_hopeless or is_late)
         is_round_over = len(state.reasons) == len(router.endpoints)
         if is_unreached or (limits.one_round and is_round_over):
@@ -505,7 +521,7 @@ def _attempts(state: _RetryState[T], limits: Limits, outer_clock: Callable[[], f
 
 
 def _read_timeout_s(call: Call[Any], limits: Limits, left_s: float, endpoints: int) -> float:
-    """How long to wait for a node: not for all that is left, if others could be asked."""
+    """Return how long to wait for one node, leaving time to try another if there is one."""
     if call.first_byte_s:
         return call.first_byte_s
     share_s = left_s
@@ -516,7 +532,7 @@ def _read_timeout_s(call: Call[Any], limits: Limits, left_s: float, endpoints: i
 
 
 def _is_final(state: _RetryState[Any], endpoint: str, response: Response) -> bool:
-    """Whether the answer ends the call; raises if the outcome cannot be learnt by asking again."""
+    """Record a response and return whether it ends the call. Raise if a retry cannot help."""
     state.router.was_reached = True
     _learn_leader(response, endpoint, state.router)
     verdict = classify(response, is_write=state.call.is_write)
@@ -529,7 +545,7 @@ def _is_final(state: _RetryState[Any], endpoint: str, response: Response) -> boo
     reason = f"{response.status} {parsed}"
     state.failed(endpoint, reason, is_unsure=is_unsure, retry_after_s=retry_after_s(response))
     if is_unsure and state.call.is_write and not state.call.is_repeatable:
-        raise _unconfirmed(f"{endpoint} answered {response.status}: {problem.detail}", problem)
+        raise _unconfirmed(f"{endpoint} returned HTTP {response.status}: {problem.detail}", problem)
     if response.status == 500:
         state.faults += 1
         if state.faults >= FAULTS_MAX:
@@ -552,11 +568,11 @@ def _record_failure(state: _RetryState[Any], endpoint: str, failure: NoResponse)
         state.router.was_reached = True
     call = state.call
     if failure.was_sent and call.is_write and not call.is_repeatable:
-        raise _unconfirmed(f"{endpoint} did not answer properly: {failure.reason}")
+        raise _unconfirmed(f"the request to {endpoint} failed: {failure.reason}")
 
 
 def _unconfirmed(what: str, problem: Problem | None = None) -> OutcomeUnknown:
-    """Of a change that has no request id."""
+    """Return the error for a write that has no request ID and therefore cannot be retried."""
     return OutcomeUnknown(f"{what}. The change may or may not have been made", problem=problem)
 
 
@@ -569,11 +585,11 @@ def _result(state: _RetryState[T], response: Response) -> T:
         error = error_for(response, call)
     except UnexpectedAnswer as unexpected:
         error = unexpected
-    is_of_proxy = error.problem is None or not error.problem.kind
-    is_unread = is_of_proxy or response.status in _REJECTED_BEFORE_LOOKUP
+    is_from_proxy = error.problem is None or not error.problem.kind
+    is_unread = is_from_proxy or response.status in _REJECTED_BEFORE_LOOKUP
     if state.is_unsure and call.is_write and is_unread and not response.is_replay:
         raise OutcomeUnknown(
-            f"{error.detail}. An earlier attempt may have been applied before that",
+            f"{error.detail}. An earlier attempt may have been applied",
             request_id=call.request_id,
             problem=error.problem,
         )
@@ -583,19 +599,19 @@ def _result(state: _RetryState[T], response: Response) -> T:
 
 
 def _learn_leader(response: Response, endpoint: str, router: Router) -> None:
-    """From any JSON answer; streams and raw bodies say nothing."""
+    """Pass the leader fields of a JSON response to the router. Streams and raw bodies have none."""
     if not response.body.startswith(b"{") or len(response.body) > _LEADERSHIP_BYTES_MAX:
         return
     try:
         parsed = from_json(response.body, _Leadership)
     except msgspec.DecodeError:
-        return  # the call's own ``read`` reports that it is no JSON
+        return  # Call.read reports the malformed body.
     if parsed.leader_id or parsed.is_leader:
         router.observe_leader(endpoint, is_leader=parsed.is_leader, leader_id=parsed.leader_id)
 
 
 def retry_after_s(response: Response) -> float:
-    """Retry-After in seconds (RFC 9110 §10.2.3); 0 if it is missing or a date."""
+    """Return Retry-After in seconds (RFC 9110 §10.2.3), or 0 if it is missing or a date."""
     try:
         seconds = float(response.headers.get("retry-after", "0"))
     except ValueError:

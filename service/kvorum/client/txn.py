@@ -1,4 +1,4 @@
-"""The words of a transaction: what to compare, and what to do.
+"""Builders for the comparisons and operations of a transaction.
 
 ::
 
@@ -10,8 +10,8 @@
         otherwise=[get("stock/7")],
     )
 
-All of it is one atomic step with one revision. Reads see the state before the writes, and no
-key may be written twice in a branch.
+A transaction is atomic and creates at most one revision. Reads see the state before its writes. A
+branch must not write the same key twice.
 """
 
 from collections.abc import Iterable, Mapping
@@ -25,30 +25,30 @@ from kvorum.client.request import lifetime_fields, selector, value_fields, witho
 
 @dataclass(frozen=True, slots=True)
 class Comparison:
-    """A condition; made by :func:`key` and :func:`keys`, not by hand."""
+    """A condition of a transaction. Build one with :func:`key` or :func:`keys`."""
 
     fields: Mapping[str, object]
 
     def __bool__(self) -> NoReturn:
         raise TypeError(
-            "a comparison is decided by the cluster: give several as a list instead of joining "
-            "them with `and`"
+            "a comparison is evaluated by the cluster and has no truth value: pass several as "
+            "a list instead of joining them with `and`"
         )
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Subject:
-    """A property of a key, to be compared by ==, !=, < or >."""
+    """A property of a key. Comparing it with ``==``, ``!=``, ``<`` or ``>`` builds a condition."""
 
     selected: Mapping[str, str]
     target: str
 
-    def __eq__(  # type: ignore[override]  # a comparison is described, not made
+    def __eq__(  # type: ignore[override]  # returns a Comparison, not a bool
         self, other: "Json | bytes"
     ) -> Comparison:
         return self._compared("=", other)
 
-    def __ne__(  # type: ignore[override]  # a comparison is described, not made
+    def __ne__(  # type: ignore[override]  # returns a Comparison, not a bool
         self, other: "Json | bytes"
     ) -> Comparison:
         return self._compared("!=", other)
@@ -59,7 +59,7 @@ class Subject:
     def __gt__(self, other: "Json | bytes") -> Comparison:
         return self._compared(">", other)
 
-    __hash__ = None  # type: ignore[assignment]  # as for everything whose == is no equality
+    __hash__ = None  # type: ignore[assignment]  # == does not test equality
 
     def _compared(self, relation: str, operand: "Json | bytes") -> Comparison:
         operand_fields = value_fields(operand)
@@ -70,83 +70,85 @@ class Subject:
 
 @dataclass(frozen=True, slots=True)
 class Subjects:
-    """A key, or every key of a range, as the subject of comparisons."""
+    """The comparable properties of a key, or of every key in a range."""
 
     selected: Mapping[str, str]
 
     @property
     def value(self) -> Subject:
-        """JSON or bytes. Of a key that does not exist only ``!=`` holds."""
+        """The value, as JSON or bytes. For a missing key, only ``!=`` is true."""
         return Subject(self.selected, "value")
 
     @property
     def version(self) -> Subject:
-        """Writes since the key was created; 0 if it does not exist."""
+        """The number of writes since the key was created; 0 if it does not exist."""
         return Subject(self.selected, "version")
 
     @property
     def create_revision(self) -> Subject:
-        """0 if it does not exist."""
+        """The revision at which the key was created; 0 if it does not exist."""
         return Subject(self.selected, "createRevision")
 
     @property
     def mod_revision(self) -> Subject:
-        """0 if it does not exist."""
+        """The revision of the last write to the key; 0 if it does not exist."""
         return Subject(self.selected, "modRevision")
 
     @property
     def lease(self) -> Subject:
-        """The id of its lease; "" for none."""
+        """The ID of the key's lease; "" if it has none."""
         return Subject(self.selected, "lease")
 
     @property
     def exists(self) -> Comparison:
+        """The condition that the key exists."""
         return Subject(self.selected, "exists") == True  # noqa: E712  # builds a comparison
 
     @property
     def is_missing(self) -> Comparison:
+        """The condition that the key does not exist."""
         return Subject(self.selected, "exists") == False  # noqa: E712  # builds a comparison
 
 
 def key(name: str) -> Subjects:
-    """One key."""
+    """Select one key for a comparison, as in ``key("stock").value > 0``."""
     return Subjects({"key": without_bytes(name, "key")})
 
 
 def keys(
     *, prefix: str | None = None, start: str | None = None, end: str | None = None
 ) -> Subjects:
-    """Every key of a range: the comparison must hold for each one that exists."""
+    """Select a range for a comparison, which must then hold for every existing key in it."""
     return Subjects(selector(prefix=prefix, start=start, end=end))
 
 
 @dataclass(frozen=True, slots=True)
 class Operation:
-    """Something to do with keys."""
+    """An operation in a transaction or batch."""
 
     fields: Mapping[str, object]
 
 
 class Write(Operation):
-    """An operation that changes keys."""
+    """An operation that modifies keys."""
 
     __slots__ = ()
 
 
 class Put(Write):
-    """A write of one key; made by :func:`put`."""
+    """An operation that sets one key. Build one with :func:`put`."""
 
     __slots__ = ()
 
 
 class Delete(Write):
-    """A deletion; made by :func:`delete` and :func:`delete_range`."""
+    """An operation that deletes keys. Build one with :func:`delete` or :func:`delete_range`."""
 
     __slots__ = ()
 
 
 class Get(Operation):
-    """A read; made by :func:`get` and :func:`get_range`."""
+    """An operation that reads keys. Build one with :func:`get` or :func:`get_range`."""
 
     __slots__ = ()
 
@@ -156,8 +158,8 @@ P = TypeVar("P", bound=Comparison | Operation)
 _HOW = {
     Comparison: 'compare a property of a key, as in key("stock").value > 0, or use exists and '
     "is_missing as they are",
-    Write: "use put, delete and delete_range of kvorum.client.txn",
-    Operation: "use put, delete, get and the others of kvorum.client.txn",
+    Write: "use put, delete or delete_range from kvorum.client.txn",
+    Operation: "use put, delete, get or their range forms from kvorum.client.txn",
 }
 
 
@@ -169,27 +171,31 @@ def put(
     ttl_s: float | None = None,
     lease: Leased | str = "",
 ) -> Put:
-    """Set ``key``, as :meth:`kvorum.client.Client.put` does."""
+    """Build an operation that sets ``key``. The arguments are those of ``Client.put``."""
     fields = value_fields(value, content_type)
     return Put({"key": without_bytes(key, "key"), **fields, **lifetime_fields(ttl_s, lease)})
 
 
 def delete(key: str) -> Delete:
-    """Remove ``key`` if it exists."""
+    """Build an operation that deletes ``key`` if it exists."""
     return Delete({"key": without_bytes(key, "key")})
 
 
 def delete_range(
     *, prefix: str | None = None, start: str | None = None, end: str | None = None
 ) -> Delete:
-    """Remove every key of a range. ``prefix=""`` means all keys; nothing at all is refused."""
+    """Build an operation that deletes all keys with ``prefix``, or from ``start`` to ``end``.
+
+    ``end`` is exclusive, and ``prefix=""`` selects all keys. Raises ``InvalidRequest`` if no range
+    is given.
+    """
     if prefix is start is end is None:
-        raise InvalidRequest('say which keys: prefix, or start and end; prefix="" means all')
+        raise InvalidRequest('specify prefix, or start and end; prefix="" selects all keys')
     return Delete(selector(prefix=prefix, start=start, end=end))
 
 
 def get(key: str) -> Get:
-    """Read ``key``: no item if it does not exist."""
+    """Build an operation that reads ``key``. Its result has no item if the key does not exist."""
     return Get({"key": without_bytes(key, "key")})
 
 
@@ -200,29 +206,29 @@ def get_range(
     end: str | None = None,
     limit: int | None = None,
 ) -> Get:
-    """Read the first ``limit`` keys of a range."""
+    """Build an operation that reads up to ``limit`` keys with ``prefix``, or in a range."""
     fields: dict[str, object] = dict(selector(prefix=prefix, start=start, end=end))
     return Get(fields if limit is None else {**fields, "limit": limit})
 
 
 def wire_operation(operation: Operation) -> Mapping[str, object]:
-    """As it stands in a request."""
+    """Return the JSON form of an operation."""
     if isinstance(operation, Put):
         return {"put": operation.fields}
     return {"delete" if isinstance(operation, Delete) else "get": operation.fields}
 
 
 def many(given: P | Iterable[P]) -> tuple[P, ...]:
-    """One or several, as a tuple."""
+    """Return one item or an iterable of items as a tuple."""
     if isinstance(given, Iterable):
         return tuple(given)
     return (given,)
 
 
 def many_of(kind: type[P], given: P | Iterable[P]) -> tuple[P, ...]:
-    """The same; raises ``InvalidRequest`` for what is none of that kind."""
+    """Like :func:`many`, but raise ``InvalidRequest`` for an item that is not a ``kind``."""
     found = many(given)
     for one in found:
         if not isinstance(one, kind):
-            raise InvalidRequest(f"{one!r} is no {kind.__name__.lower()}: {_HOW[kind]}")
+            raise InvalidRequest(f"{one!r} is not a valid {kind.__name__.lower()}: {_HOW[kind]}")
     return found

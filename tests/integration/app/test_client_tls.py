@@ -286,12 +286,12 @@ def test_a_certificate_for_another_use_is_refused_by_name(
     start(node, authority, TLS_CLIENT_CA_FILE=str(authority.ca))
     assert refusal(node, authority, authority.user("alice")) == ""
     told = refusal(node, authority, authority.server("server"))
-    assert "it was not made for client use" in told
+    assert "it is not valid for client authentication" in told
     assert node.stop() == 0
     alice = authority.user("alice")
     node.tls = ssl._create_unverified_context()
     node.start(TLS_CERT_FILE=str(alice.certificate), TLS_KEY_FILE=str(alice.key))
-    assert "the certificate there was not made for server use" in refusal(node, authority, None)
+    assert "not valid for server authentication" in refusal(node, authority, None)
     assert "was not made for server use, so others will refuse it" in node.log
 
 
@@ -302,7 +302,7 @@ def test_a_certificate_of_a_foreign_authority_is_refused_at_once(
     run = CommandLine(f"https://{node.environ['REST_ADDRESS']}")
     for words in (("get", "x"), ("member", "list")):
         unknown = run(*words, code=5).err
-        assert "its certificate is of an authority that is not known here" in unknown
+        assert "signed by an unknown CA" in unknown
         assert "--cacert FILE or KVORUM_CACERT" in unknown
         assert "Is a node running there?" not in unknown
 
@@ -313,7 +313,7 @@ def test_a_certificate_of_a_foreign_authority_is_refused_at_once(
     shown = ("--cacert", str(authority.ca), "--cert", str(stranger.certificate))
     begun_s = time.monotonic()
     told = run("get", "x", *shown, "--key", str(stranger.key), code=5).err
-    assert "the node refuses the client's certificate: it is of an authority" in told
+    assert "a CA that the node does not trust" in told
     assert "Is a node running there?" not in told
     assert time.monotonic() - begun_s < 2
 

@@ -221,7 +221,7 @@ class TestBrokenAnswers:
             (
                 b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok",
                 1,
-                "did not answer like a kvorum node",
+                "is not a compatible kvorum node",
             ),
             (b"HTTP/1.1 404 No\r\ncontent-length: 9\r\n\r\nnot here!", 1, "kvorum: not here!"),
             (b"HTTP/1.1 503 No\r\ncontent-length: 4\r\n\r\nfull", 5, "cannot do it now: full"),
@@ -252,4 +252,4 @@ class TestConventions:
             port = silent.getsockname()[1]
             run = kvorum("--timeout 50ms member list", f"http://127.0.0.1:{port}")
         assert run.code == 5
-        assert "did not answer properly: no answer within 0.05 s" in run.err
+        assert "did not answer properly: no response within 0.05 s" in run.err

@@ -196,7 +196,7 @@ def test_help_loads_neither_grpc_nor_the_web_framework() -> None:
     [
         ("member", "required: COMMAND"),
         ("member add", "required: ADDRESS"),
-        ("member list --endpoint ftp://x", "'ftp://x' is no URL of a node"),
+        ("member list --endpoint ftp://x", "'ftp://x' is not a valid endpoint"),
         ("transfer -o xml", "invalid choice: 'xml'"),
     ],
 )

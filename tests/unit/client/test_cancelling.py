@@ -154,7 +154,7 @@ async def test_a_lock_is_not_taken_again_before_it_is_given_back(
         await lock.acquire()
         network.is_open.clear()
         await give_up(asyncio.create_task(lock.release()))
-        with pytest.raises(Taken, match="give l back"):
+        with pytest.raises(Taken, match="'l' is still held"):
             await client.lock("l", lease=kept, wait_s=0).acquire()
         again = asyncio.create_task(lock.acquire())
         await until(lambda: network.waiting == 1)
@@ -184,7 +184,7 @@ async def test_a_client_that_is_given_up_too_gives_everything_back(
 async def test_a_client_closes_though_nothing_can_be_given_back(
     network: Network, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setattr(connections, "LAST_S", 0.01)
+    monkeypatch.setattr(connections, "CLEANUP_TIMEOUT_S", 0.01)
     client = network.client()
     lock = client.lock("l")
     await lock.acquire()
@@ -209,7 +209,7 @@ def test_a_loop_that_ends_lets_it_be_given_back(node: Node) -> None:
 def test_a_loop_ends_though_nothing_can_be_given_back(
     cluster: FakeCluster, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setattr(connections, "LAST_S", 0.01)
+    monkeypatch.setattr(connections, "CLEANUP_TIMEOUT_S", 0.01)
 
     async def main() -> None:
         network = Network(cluster)

@@ -140,7 +140,7 @@ def test_half_a_pair_changes_nothing(
     shutil.copy(renewed.certificate, own.certificate)
     assert [shown(context, authority) for _ in range(2)] == [before] * 2
     assert len(caplog.messages) == 1
-    assert "Going on with what was there before" in caplog.text
+    assert "Continuing with the previous certificates" in caplog.text
     shutil.copy(renewed.key, own.key)
     assert shown(context, authority) != before
 

@@ -124,7 +124,7 @@ async def test_whoever_looks_at_a_forgotten_previous_value_is_told(kind: str) ->
         for done in (client.delete("k", previous=True), client.put("k", 1, previous=True)):
             result = await settled(done)
             assert (result.revision, result.changed) == (9, True)
-            with pytest.raises(ClientError, match=r"was carried out, .* forgotten by now"):
+            with pytest.raises(ClientError, match=r"was applied, .* no longer available"):
                 _ = result.previous
         assert (await settled(client.delete("k"))).previous is None
 
@@ -232,13 +232,13 @@ def test_json_text_stays_as_it_is() -> None:
 async def test_bytes_are_advised_only_where_they_are_taken(kind: str) -> None:
     log = Log(lambda _: ok(id="l", ttlSeconds=10))
     async with entered(make_client(kind, log)) as client:
-        with pytest.raises(InvalidRequest, match="give bytes for what is not JSON"):
+        with pytest.raises(InvalidRequest, match="pass bytes"):
             await settled(client.put("k", {1, 2}))
-        with pytest.raises(InvalidRequest, match="only JSON values can be compared or announced"):
+        with pytest.raises(InvalidRequest, match="only JSON values"):
             await settled(client.cas("k", b"\x89PNG", b"GIF"))
     assert log.requests == []
     announced: Any = b"me"
-    with pytest.raises(InvalidRequest, match="only JSON values can be compared or announced"):
+    with pytest.raises(InvalidRequest, match="only JSON values"):
         calls.proclaim("e", "l", announced)
 
 

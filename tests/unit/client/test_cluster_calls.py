@@ -113,7 +113,7 @@ async def test_a_backup_is_a_stream_of_bytes(kind: str) -> None:
 @pytest.mark.parametrize("status", [204, 308])
 async def test_a_redirect_is_no_backup(kind: str, status: int) -> None:
     async with entered(make_client(kind, lambda _: httpx.Response(status))) as client:
-        with pytest.raises(UnexpectedAnswer, match=f"answered {status}"):
+        with pytest.raises(UnexpectedAnswer, match=f"HTTP {status}"):
             async with entered(client.cluster.snapshot()):
                 pass
 

@@ -98,7 +98,7 @@ async def test_an_answer_that_trickles_in_does_not_outlast_its_time(kind: str) -
         return httpx.Response(200, stream=Trickle(()))
 
     async with entered(make_client(kind, node, timeout_s=0.4)) as client:
-        with pytest.raises(DeadlineExceeded, match="the answer did not come to its end in time"):
+        with pytest.raises(DeadlineExceeded, match="timed out while reading"):
             await settled(client.get("k"))
 
 

@@ -293,13 +293,13 @@ def test_a_transport_with_connections_stays_where_it_is_used(node: Node) -> None
 
     async def read() -> None:
         assert await client.value("one") == "one"
-        with pytest.raises(ClientClosed, match="make a client in each loop"):
+        with pytest.raises(ClientClosed, match="one client per loop"):
             await asyncio.to_thread(asyncio.run, client.value("two"))
 
     asyncio.run(read())
     with Client(node.url, transport=httpx.HTTPTransport()) as threads:
         assert threads.value("parent") == "parent"
-        assert "make a client in each process" in in_fork(lambda: threads.value("child"))
+        assert "one client per process" in in_fork(lambda: threads.value("child"))
 
 
 def test_a_fork_can_leave_what_needs_the_transport_of_its_parent(node: Node) -> None:

@@ -1,6 +1,7 @@
 """The two clients have the same methods with the same parameters, and one is derived."""
 
 import inspect
+import re
 from typing import Any
 
 import pytest
@@ -24,7 +25,8 @@ def test_same_names_and_parameters() -> None:
         assert type(ours) is type(theirs), name
         if inspect.isfunction(ours):
             assert parameters(ours) == parameters(theirs), name
-            assert ours.__doc__ == theirs.__doc__ or name in ("__init__", "close"), name
+            derived_doc = re.sub(r"\b(async|await) ", "", theirs.__doc__ or "")
+            assert (ours.__doc__ or "") == derived_doc or name in ("__init__", "close"), name
 
 
 def parameters(function: Any) -> list[tuple[str, Any, Any]]:

@@ -159,9 +159,9 @@ async def test_a_refused_certificate_is_told_once(
     ended = error("[SSL] ssl/tls alert certificate expired")
     log = in_turn(streamed(opened(4), change(5)), *[ended] * 7, streamed(opened(6), change(6)))
     assert await revisions(kind, log, 2, key="k") == [5, 6]
-    told = [message for message in caplog.messages if "refuses the client's" in message]
+    told = [message for message in caplog.messages if "rejected the client" in message]
     assert told == [
-        "http://b:2: the node refuses the client's certificate: it has ended. Asking on"
+        "http://b:2: the node rejected the client certificate: it has expired. Retrying"
     ]
 
 

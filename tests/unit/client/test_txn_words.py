@@ -85,7 +85,7 @@ def test_operations(operation: Any, fields: dict[str, Any]) -> None:
 
 
 def test_all_keys_are_deleted_only_if_somebody_says_so() -> None:
-    with pytest.raises(InvalidRequest, match=r'say which keys: .* prefix="" means all'):
+    with pytest.raises(InvalidRequest, match=r'prefix="" selects all keys'):
         delete_range(prefix=None)
 
 
@@ -128,9 +128,9 @@ def test_one_or_several() -> None:
 @pytest.mark.parametrize(
     ("kind", "given", "told"),
     [
-        (Comparison, False, "False is no comparison: compare a property"),  # key("k") == 1
-        (Operation, key("k").exists, "is no operation: use put, delete, get"),
-        (Write, [put("k", 1), get("k")], "is no write: use put, delete and delete_range"),
+        (Comparison, False, "not a valid comparison: compare"),  # key("k") == 1
+        (Operation, key("k").exists, "not a valid operation: use put"),
+        (Write, [put("k", 1), get("k")], "not a valid write: use put"),
     ],
 )
 def test_what_was_meant_otherwise_is_refused_with_the_way(kind: Any, given: Any, told: str) -> None:
@@ -148,5 +148,5 @@ def test_whoever_looks_at_forgotten_results_is_told() -> None:
     assert (result.succeeded, result.revision) == (True, 4)
     looks: tuple[Callable[[Any], object], ...] = (list, tuple, len, bool, lambda one: one[0])
     for look in looks:
-        with pytest.raises(ClientError, match=r"carried out, .* read again what you need"):
+        with pytest.raises(ClientError, match=r"was applied, .* read the keys again"):
             look(result.results)

@@ -141,7 +141,7 @@ async def test_a_call_goes_on_after_a_cut(kind: str, start: Any) -> None:
 )
 async def test_after_nonsense_a_write_may_be_applied(kind: str, answer: Any, start: Any) -> None:
     client = client_of(kind, start(*[(*answer, b"")] * 50).url, timeout_s=1)
-    with pytest.raises(WriteUnconfirmed, match="no valid HTTP"):
+    with pytest.raises(WriteUnconfirmed, match="not valid HTTP"):
         await settled(client.put("k", 1))
     await settled(client.close())
 
@@ -176,7 +176,7 @@ async def test_a_request_that_is_refused_before_its_end_is_sent_once(kind: str) 
 async def test_a_port_of_something_else_is_named(kind: str, start: Any) -> None:
     node = start(*[(b"\0\0\x12\x04\0\0\0\0\0", b"")] * 50)
     client = client_of(kind, node.url, timeout_s=0.3)
-    with pytest.raises(Unavailable, match="this is no REST port"):
+    with pytest.raises(Unavailable, match="does not speak plain HTTP"):
         await settled(client.put("k", 1))
     await settled(client.close())
 
@@ -185,9 +185,9 @@ async def test_a_port_without_tls_is_named(kind: str, start: Any) -> None:
     refusal = b"HTTP/1.1 400 Bad Request\r\nconnection: close\r\n\r\n"
     node = start(*[(refusal, None)] * 2)
     client = client_of(kind, node.url.replace("http:", "https:"))
-    with pytest.raises(Unavailable, match="this port speaks no TLS: use http://"):
+    with pytest.raises(Unavailable, match="does not use TLS: use http://"):
         await value(client)
-    with pytest.raises(Unavailable, match="this port speaks no TLS: use http://"):
+    with pytest.raises(Unavailable, match="does not use TLS: use http://"):
         async with entered(client.watch("k")) as watch:
             await first_of(watch)
     await settled(client.close())
@@ -195,7 +195,7 @@ async def test_a_port_without_tls_is_named(kind: str, start: Any) -> None:
 
 async def test_silence_has_a_limit(kind: str, start: Any) -> None:
     client = client_of(kind, start((b"",)).url, timeout_s=0.2)
-    with pytest.raises(Exception, match=r"no answer within 0\.\d* s"):
+    with pytest.raises(Exception, match=r"no response within 0\.\d* s"):
         await value(client)
     await settled(client.close())
 
@@ -258,7 +258,7 @@ async def test_an_endless_answer_is_given_up(
 ) -> None:
     monkeypatch.setattr(http, "RESPONSE_BYTES_MAX", 20)
     client = client_of(kind, start((WHOLE, b"")).url)
-    with pytest.raises(UnexpectedAnswer, match="longer than 20 bytes"):
+    with pytest.raises(UnexpectedAnswer, match="larger than 20 bytes"):
         await value(client)
     await settled(client.close())
 

@@ -1,4 +1,4 @@
-"""Downloading a backup."""
+"""Streaming download of a backup."""
 
 from collections.abc import AsyncIterator
 from typing import TYPE_CHECKING, Self
@@ -18,9 +18,9 @@ if TYPE_CHECKING:
 
 
 class Backup(AsyncIterator[bytes]):
-    """Parts of a backup file, to be written in this order; use it with ``async with``.
+    """An iterator over the chunks of a backup file. Open it with ``async with``.
 
-    Raises :class:`ClientError` if it breaks off: what was written until then is of no use.
+    Iteration raises ``ClientError`` if the download is interrupted. Discard the partial data then.
     """
 
     def __init__(self, shell: Shell, timeout_s: float | None, *, stale: bool = False) -> None:
@@ -32,9 +32,9 @@ class Backup(AsyncIterator[bytes]):
 
     @property
     def head(self) -> BackupHead:
-        """Name, revision and size, once it is open."""
+        """The suggested file name, revision and size. Raises ``RuntimeError`` until it is open."""
         if self._opened is None:
-            raise RuntimeError("open the backup by `async with` first")
+            raise RuntimeError("open the backup with `async with` first")
         return parse_backup_head(self._opened.head)
 
     async def __aenter__(self) -> Self:
@@ -43,14 +43,14 @@ class Backup(AsyncIterator[bytes]):
 
     async def __anext__(self) -> bytes:
         head = self.head
-        assert self._opened is not None, "it has a head"
+        assert self._opened is not None, "head raises unless it is open"
         try:
             part = await self._opened.next_part()
         except StreamInterrupted as error:
             raise truncated_backup_error(head, self._size_bytes, str(error)) from error
         if not part:
             if head.size_bytes not in (None, self._size_bytes):
-                raise truncated_backup_error(head, self._size_bytes, "the connection ended")
+                raise truncated_backup_error(head, self._size_bytes, "the connection closed")
             raise StopAsyncIteration
         self._size_bytes += len(part)
         return part

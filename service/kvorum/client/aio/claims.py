@@ -1,4 +1,4 @@
-"""Locks and elections."""
+"""Distributed locks and leader elections."""
 
 import logging
 from collections.abc import Hashable
@@ -21,7 +21,7 @@ _log = logging.getLogger("kvorum.client")
 
 
 class _Waiting:
-    """A claim that is not granted yet: closing the client takes it back, or others would wait."""
+    """An acquisition in progress. Closing the client withdraws it, so that it blocks no others."""
 
     def __init__(self, shell: Shell, plan: ClaimPlan) -> None:
         self._shell = shell
@@ -32,9 +32,9 @@ class _Waiting:
 
 
 class _Unreleased(Holding):
-    """A claim under a lease that lives on, which the cluster has yet to hear is given up.
+    """A queue entry whose release failed, and is retried after each keep-alive of its lease.
 
-    It keeps the place: a release that comes late would end the next holder's claim.
+    It keeps owning the entry locally, because a late release would remove the next holder's entry.
     """
 
     def __init__(self, shell: Shell, plan: ClaimPlan, lost: Lost) -> None:
@@ -42,11 +42,11 @@ class _Unreleased(Holding):
         self.lost = lost
         self._shell = shell
         self._withdrawn = plan
-        self._late_s = lease_clock() + WRITE_RETRY_WINDOW_S  # then no node has the release any more
+        self._late_s = lease_clock() + WRITE_RETRY_WINDOW_S  # No release is in flight after this.
 
     @property
     def is_over(self) -> bool:
-        if self.lost.validity.is_inherited:  # nobody repeats the release in a fork
+        if self.lost.validity.is_inherited:  # A forked child does not retry the release.
             return lease_clock() >= self._late_s
         return self.lost.validity.is_released or self.lost.is_set()
 
@@ -62,12 +62,12 @@ class _Unreleased(Holding):
 
 
 class _Held(Holding):
-    """A claim under a lease of its own, or under one that the caller keeps alive."""
+    """The base of locks and leaderships, which use their own lease or one of the caller's."""
 
     lost: Lost
     _queue_kind = Kind.LOCK
     _acquired: ClaimPlan
-    """That led to the claim: it knows of requests that may yet make it again."""
+    """The plan that acquired it, which knows of acquire requests that may still be applied."""
 
     def __init__(
         self,
@@ -91,18 +91,24 @@ class _Held(Holding):
         self._own: Lease | None = None
 
     async def acquire(self) -> Self:
-        """Wait until it is held, for at most ``wait_s``: then :class:`Taken`."""
-        plan, began_s = self._plan(), lease_clock()
+        """Wait until the lock or leadership is acquired, and return this object.
+
+        Raises:
+            Taken: Another holder still has it after ``wait_s``.
+            LeaseNotFound: The caller's lease does not exist, or was lost during the wait.
+            RuntimeError: This object already holds it.
+        """
+        plan, started_s = self._plan(), lease_clock()
         place = self._place(plan.lease)
         if self._given_lease_id and not await self._shell.enter(place, self, self.wait_s):
-            raise Taken(f"another holder of the same lease has yet to give {self.name} back")
-        waited_s = lease_clock() - began_s
+            raise Taken(f"{self.name!r} is still held by another holder with the same lease")
+        waited_s = lease_clock() - started_s
         try:
             self._claim = await self._wait(plan, waited_s)
             self._lease_id, self._acquired = plan.lease, plan
             if self._shared_lease is None or self.lost.validity.is_inherited:
                 self.lost = Lost() if self.lost.is_set() else self.lost
-                self.lost.validity.begin()
+                self.lost.validity.start()
             if plan.keeper is not None:
                 own = Lease(self._shell, self._ttl_s, on_lost=self._on_lost, lost=self.lost)
                 self._own = own.keep(plan.keeper)
@@ -116,9 +122,9 @@ class _Held(Holding):
             raise
         if self._shared_lease is not None and self._on_lost is not None:
             self._shared_lease.tell(self._on_lost)
-        if self.lost.is_set():  # too late for anybody to be told
+        if self.lost.is_set():  # Lost before on_lost could be registered.
             await self.release()
-            raise LeaseNotFound(f"the lease {plan.lease} was lost while it waited")
+            raise LeaseNotFound(f"the lease {plan.lease} was lost during the wait")
         return self
 
     async def _wait(self, plan: ClaimPlan, waited_s: float) -> Claim:
@@ -129,11 +135,11 @@ class _Held(Holding):
             claim = await self._shell.follow(plan.acquire(self.value, wait_s))
         finally:
             self._shell.disown(waiting)
-        self._shell.check_open()  # who closed it meanwhile has taken the claim back
+        self._shell.check_open()  # A concurrent close has withdrawn the entry.
         return claim
 
     async def _leave(self, place: Hashable, work: Work[None]) -> None:
-        """After that ``work``, unless the place is another one's by now."""
+        """Run ``work`` to remove the queue entry, unless another local holder now owns it."""
         try:
             if not self._shell.places.is_displaced(place, self):
                 await self._shell.finish(work, place)
@@ -143,28 +149,31 @@ class _Held(Holding):
     async def _withdraw(self, plan: ClaimPlan) -> None:
         try:
             await self._shell.follow(plan.withdrawal())
-        except BaseException as error:  # a signal handler may raise any
-            self._owe(plan, error)
-            if not isinstance(error, ClientError):  # there is nothing, or the lease sees to it
+        except BaseException as error:  # A signal handler can raise anything.
+            self._retry_later(plan, error)
+            if not isinstance(error, ClientError):  # The entry is gone, or expires later.
                 raise
 
-    async def _give_back(self, plan: ClaimPlan) -> None:
+    async def _release(self, plan: ClaimPlan) -> None:
         try:
             for call in plan.undo_calls():
                 await self._shell.run(call)
         except BaseException as error:
-            self._owe(plan, error)
+            self._retry_later(plan, error)
             raise
 
-    def _owe(self, plan: ClaimPlan, error: BaseException) -> None:
-        """A lease that the caller keeps may live for long."""
+    def _retry_later(self, plan: ClaimPlan, error: BaseException) -> None:
+        """Schedule a failed release for retry, since the caller's lease may be long-lived."""
         if self._shared_lease is not None and is_transient(error):
             debt = _Unreleased(self._shell, plan, self._shared_lease.lost)
             self._shell.places.leave(self._place(plan.lease), self, debt)
             self._shared_lease.owe(debt)
 
     async def release(self) -> None:
-        """Give it up; nothing happens if it is not held, or only by the parent of this process."""
+        """Release the lock, or resign the leadership.
+
+        Does nothing if it is not held, or if it was acquired before a fork by the parent.
+        """
         if self._claim is None or self.lost.validity.is_inherited:
             self._claim = None
             return
@@ -172,7 +181,7 @@ class _Held(Holding):
         if self._shared_lease is not None and self._on_lost is not None:
             self._shared_lease.tell_no_more(self._on_lost)
         if self._given_lease_id:
-            await self._leave(self._place(self._lease_id), partial(self._give_back, self._acquired))
+            await self._leave(self._place(self._lease_id), partial(self._release, self._acquired))
         elif own is not None and not own.lost.is_set():
             await own.revoke()
 
@@ -182,12 +191,12 @@ class _Held(Holding):
     async def __aexit__(self, _kind: object, _error: object, _trace: object) -> None:
         try:
             await self.release()
-        except ClientError as error:  # the block was done all the same
+        except ClientError as error:  # The body of the block has already run.
             lives_on = self._given_lease_id and not isinstance(error, DeadlineExceeded)
-            if lives_on and _kind is None:  # its lease is the caller's, who may keep it for long
+            if lives_on and _kind is None:  # The caller's lease may keep it held for long.
                 raise
             _log.warning(
-                "the %s %r was not released, and ends with its lease at the latest: %s",
+                "the %s %r could not be released, and may stay held until its lease expires: %s",
                 self._kind.noun,
                 self.name,
                 error,
@@ -195,30 +204,30 @@ class _Held(Holding):
 
 
 class Lock(_Held):
-    """A lock by name: waits for it on entering ``async with``, gives it up on leaving.
+    """A distributed lock. ``async with`` acquires it on entry and releases it on exit.
 
-    Holding it excludes others only as long as its lease lasts, so heed ``lost``, and hand
-    ``token`` to whatever the lock protects: it grows from holder to holder.
+    The lock excludes others only while its lease is valid. Check the event ``lost``, and pass
+    ``token`` to the protected resource, so that it can reject an earlier holder.
     """
 
 
 class Leadership(_Held):
-    """Leading in an election: waits to be elected on entering ``async with``, resigns on leaving.
+    """A candidacy in an election. ``async with`` waits to be elected, and resigns on exit.
 
-    ``lost`` and ``token`` are those of a :class:`Lock`.
+    ``lost`` and ``token`` work as in :class:`Lock`.
     """
 
     _queue_kind = Kind.ELECTION
 
     async def proclaim(self, value: Json) -> None:
-        """Change what observers see; :class:`Conflict` if this side does not lead any more."""
+        """Change the value that observers see. Raise ``Conflict`` if leadership was lost."""
         self._held()
         await self._shell.run(calls.proclaim(self.name, self._lease_id, value))
         self.value = value
 
 
 class Locks:
-    """Locks by name, without holding any: ``client.locks``."""
+    """Operations on locks by name, available as ``client.locks``."""
 
     _queue_kind = Kind.LOCK
 
@@ -226,27 +235,30 @@ class Locks:
         self._shell = shell
 
     async def show(self, name: str, *, timeout_s: float | None = None) -> ClaimQueue:
-        """Who holds it, and who waits."""
+        """Return the current holder and the waiters, in order."""
         return await self._shell.run(calls.show_queue(self._queue_kind, name), timeout_s)
 
     def names(self, *, limit: int | None = None, timeout_s: float | None = None) -> Items[str]:
-        """Those that somebody holds or waits for, in order."""
+        """Iterate in order over up to ``limit`` names that have a holder or a waiter."""
         return Items(
             self._shell, Pager(partial(calls.list_queues, self._queue_kind), limit=limit), timeout_s
         )
 
     async def release(self, name: str, lease_id: str, *, timeout_s: float | None = None) -> bool:
-        """End the claim of that lease; whether there was one."""
+        """Remove the lease ``lease_id`` as holder or waiter. Return whether it was either."""
         return await self._shell.run(calls.release(self._queue_kind, name, lease_id), timeout_s)
 
 
 class Elections(Locks):
-    """Elections by name, without running in any: ``client.elections``."""
+    """Operations on elections by name, available as ``client.elections``."""
 
     _queue_kind = Kind.ELECTION
 
     def observe(
         self, name: str, *, timeout_s: float | None = None, outage_s: float | None = None
     ) -> Stream[Observation]:
-        """Who leads: now, and whenever that or what the leader proclaims changes."""
+        """Iterate over the current leader, and every change of the leader or its value.
+
+        The stream reconnects like a watch, and ``timeout_s`` and ``outage_s`` work the same way.
+        """
         return Stream(self._shell, LeaderFeed(name), timeout_s=timeout_s, outage_s=outage_s)

@@ -1,4 +1,9 @@
-"""Connections in the event loops that use a client, and waiting there."""
+"""The state that an async client keeps per event loop, and its background tasks.
+
+Connections and tasks belong to the event loop that created them, so the client keeps one ``_State``
+per loop and process. Releases and revocations run in their own tasks, so that they complete even if
+the caller is cancelled.
+"""
 
 import asyncio
 import logging
@@ -13,38 +18,40 @@ from weakref import WeakSet
 
 import httpx
 
-from kvorum.client.aio.httpx_adapter import HttpxAdapter  # not later: it would hold up the loop
+from kvorum.client.aio.httpx_adapter import HttpxAdapter  # A lazy import would block the loop.
 from kvorum.client.aio.pool import ConnectionPool
 from kvorum.client.errors import ClientClosed, Refused
 from kvorum.client.http import FileContext, FileName, is_fork_unsafe
 from kvorum.client.leasing import QUEUE_POLL_S, Holding, LeaseValidity, Places, sleep_intervals
 
-# --- background:
-# Work beside the caller's, in a task, and the event that says that a lease is lost.
+# --- Background work -------------------------------------------------------------------------
 
 T = TypeVar("T")
 Work = Callable[[], Coroutine[Any, Any, T]]
 
-LAST_S = 2.0
-"""For what is still given back when somebody waits for the end of it."""
+CLEANUP_TIMEOUT_S = 2.0
+"""The time allowed for pending releases when the client or its event loop shuts down."""
 
 _log = logging.getLogger("kvorum.client")
 
 
 class Lost(asyncio.Event):
-    """Set as soon as a lease can no longer be relied on, whether or not anybody noticed yet."""
+    """An event that is set once a lease has or may have expired.
+
+    It also consults the clock, so it is correct even if the keep-alives have not run since.
+    """
 
     def __init__(self) -> None:
         super().__init__()
         self.validity = LeaseValidity()
         self.refusal: Refused | None = None
-        """With which the cluster refused to renew it, if that is why."""
+        """The error with which the cluster rejected the last keep-alive, if any."""
 
     def is_set(self) -> bool:
         return super().is_set() or self.validity.is_over
 
     async def wait(self) -> Literal[True]:
-        """Also if the client was closed: then nobody is left who would set it."""
+        """Wait until the lease is lost. This polls, so it also works after the client is closed."""
         while not (super().is_set() or self.validity.is_lost):
             with suppress(TimeoutError):
                 async with asyncio.timeout(self.validity.poll_s):
@@ -57,12 +64,12 @@ async def _call(callback: Callable[[], object]) -> None:
         outcome = callback()
         if isawaitable(outcome):
             await outcome
-    except Exception:  # noqa: BLE001 - the others have to be told, too
-        _log.exception("on_lost failed")
+    except Exception:  # noqa: BLE001 - the other callbacks must still run
+        _log.exception("the on_lost callback raised an exception")
 
 
 class Background:
-    """One piece of work, until it ends or is stopped."""
+    """A stoppable background task."""
 
     def __init__(self) -> None:
         self.stopped = asyncio.Event()
@@ -73,21 +80,21 @@ class Background:
         self._task = asyncio.create_task(work(), name=name)
 
     async def pause(self, seconds: float) -> bool:
-        """For the work itself, by the clock of leases; False if it is to stop."""
+        """Sleep within the work, by the lease clock. Return False if the work should stop."""
         for interval_s in sleep_intervals(seconds):
             await asyncio.sleep(interval_s)
         return not self.stopped.is_set()
 
     async def notify(self, callbacks: Iterable[Callable[[], object]]) -> None:
-        """The last part of the work. Coroutines, too; none of them keeps the others waiting.
+        """Run the callbacks concurrently as the work's last step, and await their results.
 
-        Any of them may stop the work: it ends by itself.
+        A callback may call :meth:`stop`, which then does not cancel the task.
         """
         self._is_notifying = True
         await asyncio.gather(*map(_call, callbacks))
 
     async def stop(self) -> None:
-        """Also from within the work. Otherwise it has ended afterwards."""
+        """Cancel the task and wait for it. From within the task, only set ``stopped``."""
         self.stopped.set()
         task = None if self._is_notifying else self._task
         if task is not None and not task.done() and task is not asyncio.current_task():
@@ -96,34 +103,35 @@ class Background:
 
 
 class CleanupTasks:
-    """Work that gives something back: it goes on when whoever waits for it is cancelled.
+    """Tasks that release or revoke something, and outlive a cancelled caller.
 
-    It may be done twice: an event loop that ends cancels each task once, and waits for it.
+    The work must be idempotent. A loop that shuts down cancels each task once, and the work is then
+    run again.
     """
 
     def __init__(self) -> None:
         self._tasks: dict[Hashable, set[asyncio.Task[Any]]] = {}
 
     async def finish(self, work: Work[T], about: Hashable = None) -> T:
-        """Its result."""
+        """Run ``work`` in its own task, and return its result."""
         task = asyncio.create_task(_run_despite_cancel(work))
         self._keep(task, about)
         await asyncio.wait((task,))
         return task.result()
 
     def start(self, work: Work[object], about: Hashable) -> None:
-        """Nobody waits for it."""
+        """Run ``work`` in its own task, without waiting for it."""
         self._keep(asyncio.create_task(_run_despite_cancel(work)), about)
 
     async def settle(self, about: Hashable) -> None:
-        """Until none is left about that."""
+        """Wait for all tasks that were started with this ``about`` key."""
         while tasks := self._tasks.get(about):
             await asyncio.wait(tasks)
 
     async def settle_all(self) -> None:
-        """Until none is left at all, but not for long."""
+        """Wait for all tasks, for at most ``CLEANUP_TIMEOUT_S``."""
         with suppress(TimeoutError):
-            async with asyncio.timeout(LAST_S):
+            async with asyncio.timeout(CLEANUP_TIMEOUT_S):
                 while self._tasks:
                     await asyncio.wait(set().union(*self._tasks.values()))
 
@@ -136,45 +144,45 @@ class CleanupTasks:
         if not self._tasks[about]:
             del self._tasks[about]
         if not task.cancelled():
-            task.exception()  # else asyncio complains of one that nobody waited for
+            task.exception()  # Prevents asyncio's "exception was never retrieved" warning.
 
 
 async def _run_despite_cancel(work: Work[T]) -> T:
     try:
         return await work()
     except asyncio.CancelledError:
-        with suppress(Exception):  # of a task that it cancelled the loop wants to hear no other
-            async with asyncio.timeout(LAST_S):
+        with suppress(Exception):  # The loop expects only CancelledError from this task.
+            async with asyncio.timeout(CLEANUP_TIMEOUT_S):
                 return await work()
         raise
 
 
-# --- connections
+# --- Client state ----------------------------------------------------------------------------
 
 
 class Closable(Protocol):
-    """What ends with its client."""
+    """An object that is closed together with its client."""
 
     async def close(self) -> None: ...
 
 
 class _State:
-    """What belongs to one event loop of one process."""
+    """The connections and tasks of one event loop in one process."""
 
     def __init__(self, pool: ConnectionPool) -> None:
         self.pid = os.getpid()
         self.is_closed = False
         self.pool = pool
-        self.adapter: HttpxAdapter | None = None  # once it is needed
+        self.adapter: HttpxAdapter | None = None  # Created on first use.
         self.dependants: WeakSet[Closable] = WeakSet()
         self.cleanups = CleanupTasks()
         self.places = Places()
         self._end = _closed_with_its_loop(self)
-        with suppress(StopIteration):  # its first step, which waits for nothing
+        with suppress(StopIteration):  # Run it to its yield, which registers it with the loop.
             anext(self._end).__await__().send(None)
 
     async def end(self) -> None:
-        """All connections."""
+        """Close all connections."""
         self.is_closed = True
         self.pool.close()
         if self.adapter is not None:
@@ -182,11 +190,11 @@ class _State:
 
     async def close(self) -> None:
         await self.end()
-        await self._end.aclose()  # else the loop would be asked to do it, when it may be over
+        await self._end.aclose()  # Otherwise its finaliser may run after the loop has closed.
 
 
 async def _closed_with_its_loop(state: _State) -> AsyncGenerator[None, None]:
-    """What a loop does last is to close the generators that began in it (``asyncio.run``)."""
+    """Close the connections at loop shutdown, when ``asyncio.run`` finalises async generators."""
     try:
         yield
     finally:
@@ -194,7 +202,7 @@ async def _closed_with_its_loop(state: _State) -> AsyncGenerator[None, None]:
 
 
 class Connections:
-    """One pool of connections in each event loop."""
+    """The base class of the async client, which keeps one connection pool per event loop."""
 
     def __init__(
         self,
@@ -211,14 +219,14 @@ class Connections:
 
     @property
     def _state(self) -> _State:
-        """That of the running loop: a connection works only in the one that opened it."""
+        """The state for the running event loop, created on first use."""
         loop = asyncio.get_running_loop()
         state = self._states.get(loop)
         if state is None or state.pid != os.getpid():
-            state = self._states[loop] = self._begin()
+            state = self._states[loop] = self._new_state()
         return state
 
-    def _begin(self) -> _State:
+    def _new_state(self) -> _State:
         in_use = [state for state in tuple(self._states.values()) if not state.is_closed]
         is_forked = any(state.pid != os.getpid() for state in in_use)
         if in_use and (
@@ -226,11 +234,11 @@ class Connections:
             or (is_forked and is_fork_unsafe(self._transport))
         ):
             raise ClientClosed(
-                "the transport that this client was given has connections of another event loop: "
-                "make a client in each loop"
+                "the client's transport has connections that belong to another event loop: "
+                "create one client per loop"
             )
         for loop in tuple(self._states):
-            if loop.is_closed():  # what belongs to it would keep it in memory
+            if loop.is_closed():  # Its state would keep it in memory.
                 self._states.pop(loop, None)
         return _State(ConnectionPool(self._tls, self._socket_file))
 
@@ -242,35 +250,37 @@ class Connections:
         return state.adapter
 
     async def _pause(self, seconds: float, stop: asyncio.Event | None = None) -> bool:
-        """Whether ``stop`` was set meanwhile."""
+        """Sleep, and return whether ``stop`` is set afterwards."""
         await asyncio.sleep(seconds)
         return stop is not None and stop.is_set()
 
     async def each(
         self, ask: Callable[[str], Coroutine[None, None, T]], endpoints: tuple[str, ...]
     ) -> tuple[T, ...]:
-        """Ask several endpoints at once."""
+        """Run a query against all endpoints concurrently, and return the results in order."""
         return tuple(await asyncio.gather(*map(ask, endpoints)))
 
     def check_open(self) -> None:
+        """Raise ``ClientClosed`` if the client has been closed."""
         if self._is_closed:
             raise ClientClosed("the client is closed")
 
     def adopt(self, dependant: Closable) -> None:
-        """Close it with the client."""
+        """Register ``dependant`` to be closed together with the client."""
         self.check_open()
         self._state.dependants.add(dependant)
 
     def disown(self, dependant: Closable) -> None:
-        for state in tuple(self._states.values()):  # there may be no loop any more
+        """Undo :meth:`adopt`."""
+        for state in tuple(self._states.values()):  # There may be no running loop.
             state.dependants.discard(dependant)
 
     async def finish(self, work: Work[T], about: Hashable = None) -> T:
-        """Do what gives something back, to its end even if the caller is cancelled meanwhile."""
+        """Run cleanup work to completion, even if an asyncio caller is cancelled."""
         return await self._state.cleanups.finish(work, about)
 
     async def run_or_undo(self, work: Work[T], undo: Work[object], about: Hashable) -> T:
-        """The result of ``work``; if the caller is cancelled meanwhile, ``undo`` is done."""
+        """Return the result of ``work``. If an asyncio caller is cancelled, start ``undo``."""
         try:
             return await work()
         except asyncio.CancelledError:
@@ -278,12 +288,12 @@ class Connections:
             raise
 
     async def settled(self, about: Hashable) -> None:
-        """Before it is taken again: until it is given back, by whoever was cancelled."""
+        """Wait for cleanup work that a cancelled asyncio caller left running."""
         self.check_open()
         await self._state.cleanups.settle(about)
 
     async def enter(self, place: Hashable, holder: Holding, within_s: float | None) -> bool:
-        """Whether it has the place in time."""
+        """Wait until ``holder`` owns a queue entry locally. Return False after ``within_s``."""
         try:
             async with asyncio.timeout(within_s):
                 for polls in count():
@@ -297,15 +307,16 @@ class Connections:
         return False
 
     async def close(self) -> None:
-        """End what is under way in other tasks, and all connections.
+        """Close all connections, and abort calls in other tasks with ``ClientClosed``.
 
-        What gives something back has a little time left for it.
+        Pending releases get up to two seconds to complete. Leases and locks that are still held are
+        no longer renewed, and expire after their TTL.
         """
         await self._closings.finish(self._close, asyncio.get_running_loop())
 
     async def _close(self) -> None:
         state = self._states.get(asyncio.get_running_loop())
-        if state is None or state.pid != os.getpid():  # it was never used here
+        if state is None or state.pid != os.getpid():  # Never used in this loop.
             self._is_closed = True
             if self._transport is not None and not self._states:
                 await self._transport.aclose()

@@ -1,4 +1,4 @@
-"""Streams, and calls over a transport that the client was given: for event loops."""
+"""The async client's use of httpx, for streams and for calls through a user-supplied transport."""
 
 import asyncio
 import os
@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator, Callable
 from types import AsyncGeneratorType
 from typing import cast
 
-import httpcore  # noqa: F401  # else httpx imports it for the first stream, and holds up the loop
+import httpcore  # noqa: F401  # httpx would import it lazily and block the loop
 import httpx
 from httpx_sse import EventSource, ServerSentEvent
 
@@ -33,11 +33,11 @@ from kvorum.client.request import Query, Response
 from kvorum.client.retry import NoResponse, Send
 
 _STREAM_ERRORS = (httpx.RequestError, httpx.StreamError, ssl.SSLError)
-"""What ends a stream; httpx leaves errors of TLS as they are here."""
+"""Errors that end a stream. The async httpx client does not wrap TLS errors."""
 
 
 class HttpxAdapter:
-    """Of one event loop."""
+    """The httpx client of one event loop."""
 
     def __init__(
         self,
@@ -51,11 +51,14 @@ class HttpxAdapter:
         self._transport = transport
         self._tls = tls
         self._latest = tls and tls.latest
-        self._client = self._begin()
+        self._client = self._new_client()
         self._pool = pool
 
-    def _begin(self) -> httpx.AsyncClient:
-        """With a plain context: anyio calls any other in a thread, of which the caller has few."""
+    def _new_client(self) -> httpx.AsyncClient:
+        """Create a client with a plain ``SSLContext``. anyio would run a subclass in a thread.
+
+        The application may be using all of anyio's threads.
+        """
         return httpx.AsyncClient(
             transport=self._transport,
             verify=self._latest or False,
@@ -65,25 +68,25 @@ class HttpxAdapter:
 
     @property
     def _http(self) -> httpx.AsyncClient:
-        """Another one once the certificates are others; streams of the former go on."""
+        """The httpx client, which is replaced when certificates change. Open streams continue."""
         latest = self._tls and self._tls.latest
         if latest is not self._latest:
             self._latest = latest
-            self._client = self._begin()
+            self._client = self._new_client()
         return self._client
 
     async def exchange(
         self, step: Send, headers: Query, streams: list[httpx.Response]
     ) -> Response | NoResponse:
-        """One attempt; ``headers`` are those of all requests.
+        """Make one attempt. ``headers`` are the client's default headers.
 
-        The response of a stream is put into ``streams``, and stays open.
+        The response of a stream is appended to ``streams`` and left open.
         """
         http = self._http
         request = build_request(http, step, headers)
         clock = asyncio.get_running_loop().time
         deadline_s = clock() + step.total_s
-        has_begun = False
+        has_started = False
         try:
             async with asyncio.timeout(step.read_timeout_s) as limit:
 
@@ -91,7 +94,7 @@ class HttpxAdapter:
                     limit.reschedule(min(clock() + step.read_timeout_s, deadline_s))
 
                 response = await self._send(http, request, step)
-                has_begun = True
+                has_started = True
                 if step.call.is_stream and response.status_code == 200:
                     set_read_timeout(request, step.call.read_timeout_s)
                     streams.append(response)
@@ -105,17 +108,17 @@ class HttpxAdapter:
         except ssl.SSLError as error:
             return connection_failure(error, was_sent=True)
         except TimeoutError:
-            return timeout_failure(step, has_begun=has_begun)
+            return timeout_failure(step, has_started=has_started)
         return to_response(response, step.endpoint, body)
 
     async def _send(
         self, http: httpx.AsyncClient, request: httpx.Request, step: Send
     ) -> httpx.Response:
-        """To one address after the other: httpx would look them up in the caller's threads."""
+        """Try each address of the host. httpx would resolve it in the loop's shared executor."""
         if self._transport is not None:
             return await http.send(request, stream=True)
         origin = parse_origin(step.endpoint)
-        failure: httpx.TransportError = httpx.ConnectError("it has no address")
+        failure: httpx.TransportError = httpx.ConnectError("the host has no address")
         try:
             found = await self._pool.addresses(origin)
         except OSError as error:
@@ -132,7 +135,6 @@ class HttpxAdapter:
         raise failure
 
     async def close(self) -> None:
-        """All connections."""
         await self._client.aclose()
 
 
@@ -144,12 +146,12 @@ async def _read(response: httpx.Response, on_part: Callable[[], None]) -> bytes:
         parts.append(part)
         size += len(part)
         if size > RESPONSE_BYTES_MAX:
-            raise UnexpectedAnswer(f"the answer is longer than {RESPONSE_BYTES_MAX} bytes")
+            raise UnexpectedAnswer(f"the response is larger than {RESPONSE_BYTES_MAX} bytes")
     return b"".join(parts)
 
 
 class OpenStream:
-    """A stream that was opened, and what its head said; for the event loop that opened it."""
+    """An open streaming response and its headers, bound to the event loop that opened it."""
 
     def __init__(self, head: Response, response: httpx.Response) -> None:
         self.head = head
@@ -157,24 +159,25 @@ class OpenStream:
         events = EventSource(response).aiter_sse()
         self._events = cast("AsyncGeneratorType[ServerSentEvent, None]", events)
         self._parts: AsyncIterator[bytes] | None = None
-        self._place = (asyncio.get_running_loop(), os.getpid())
+        self._owner = (asyncio.get_running_loop(), os.getpid())
 
     @property
     def is_inherited(self) -> bool:
-        return self._place != (asyncio.get_running_loop(), os.getpid())
+        """Whether the stream was opened by another event loop or process."""
+        return self._owner != (asyncio.get_running_loop(), os.getpid())
 
     def leave(self) -> None:
-        """Where it is inherited: it needs nothing, the loop that opened it goes on reading."""
+        """Abandon an inherited stream. This is a no-op: the original loop still owns it."""
 
     async def next_event(self) -> ServerSentEvent | None:
-        """None at the end of the connection. Raises :class:`StreamInterrupted`."""
+        """Return the next server-sent event, or None at the end. Raise ``StreamInterrupted``."""
         try:
             return await anext(self._events, None)
         except _STREAM_ERRORS as error:
             raise StreamInterrupted(str(error)) from error
 
     async def next_part(self) -> bytes:
-        """Of a stream that has no events; nothing at the end of the connection."""
+        """Return the next chunk of a raw stream, or b"" at the end. Raise ``StreamInterrupted``."""
         if self._parts is None:
             self._parts = self.response.aiter_raw()
         try:
@@ -183,11 +186,11 @@ class OpenStream:
             raise StreamInterrupted(str(error)) from error
 
     async def interrupt(self) -> None:
-        """A task that waits for an event gets an error."""
+        """Make a task that is waiting for an event fail."""
         await self.response.aclose()
 
     async def close(self) -> None:
-        """For the task that reads it."""
+        """Close the stream. Only the reading task may call this."""
         if not self._events.ag_running:
             await self._events.aclose()
         await self.response.aclose()

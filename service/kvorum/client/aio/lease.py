@@ -1,4 +1,4 @@
-"""A lease that keeps itself alive, by a task in the background."""
+"""A lease that is kept alive by a background task."""
 
 import logging
 from collections.abc import Callable
@@ -20,18 +20,20 @@ _log = logging.getLogger("kvorum.client")
 
 
 class Debt(Protocol):
-    """What hangs on a lease, and could not be given back yet."""
+    """A failed release that the lease retries after each keep-alive."""
 
     async def is_paid(self, due_s: float) -> bool:
-        """Tries again, until then by the clock of leases; whether nothing is left to be done."""
+        """Retry until ``due_s`` on the lease clock, and return whether the release is complete."""
 
 
 class Lease:
-    """A lease of one's own: granted on entering ``async with``, kept alive, revoked on leaving.
+    """A lease that ``async with`` grants, keeps alive in the background, and revokes on exit.
 
-    ``lost`` is set as soon as it can no longer be relied on: the cluster says that it ended, or
-    could not be asked for as long as it lasts. Then ``on_lost`` is called, once, in the task
-    that keeps it alive; what is to be awaited of it is awaited.
+    Attributes:
+        id: The lease ID, for attaching keys.
+        lost: An event that is set once the lease has or may have expired: the cluster reported it
+            gone, or no keep-alive succeeded for a whole TTL. ``on_lost`` is then called once, in
+            the keep-alive task. The asynchronous variant awaits its result if that is awaitable.
     """
 
     def __init__(
@@ -54,48 +56,59 @@ class Lease:
 
     @property
     def ttl_s(self) -> float:
+        """The TTL in seconds: as granted by the cluster, or as requested before the grant."""
         return self._keeper.ttl_s if self._keeper else self._ttl_s
 
     @property
     def remaining_s(self) -> float:
-        """For how long it lasts at least, if it is not renewed any more; 0 once it is lost."""
+        """A lower bound on the time until expiry without further keep-alives; 0 once it is lost."""
         if self._keeper is None or self.lost.is_set():
             return 0.0
         return self._keeper.remaining_s(lease_clock())
 
     async def grant(self) -> Self:
-        """Create it and keep it alive from now on, without ``with``."""
+        """Grant the lease and start the keep-alives, for use without a ``with`` block.
+
+        Raises ``Conflict`` if the ID is in use, and ``RuntimeError`` if this object was already
+        granted.
+        """
         if self._keeper is not None:
-            raise RuntimeError("this lease was granted before: make another one")
+            raise RuntimeError("this lease was already granted: create a new one")
         await self._shell.settled(self.id)
         while True:
             call = calls.grant_lease(self._ttl_s, self.id)
-            with suppress(LeaseNotFound):  # it ended before anybody heard of it
+            with suppress(LeaseNotFound):  # It expired before the response arrived.
                 keeper = await self._shell.run_or_undo(
-                    partial(self._granted, call), partial(self._take_back, call), self.id
+                    partial(self._granted, call), partial(self._undo_grant, call), self.id
                 )
                 return self.keep(keeper)
 
     async def _granted(self, grant: Call[LeaseInfo]) -> Keeper:
-        """Renewed at once if that took long: an attempt without an answer may have begun it."""
+        """Grant the lease, and renew it at once if the grant was slow.
+
+        The TTL may have started at an early attempt whose response was lost.
+        """
         sent_s = lease_clock()
         info = await self._shell.run(grant)
         keeper = Keeper(info.id, info.ttl_s, sent_s)
         if keeper.is_due(sent_s := lease_clock()):
-            timeout_s = min(self._shell.limits.timeout_s, info.ttl_s * 2 / 3)  # the next needs time
+            timeout_s = min(
+                self._shell.limits.timeout_s, info.ttl_s * 2 / 3
+            )  # Leave time to retry.
             info = await self._shell.run(calls.keep_alive(info.id), timeout_s)
             keeper.renewed(sent_s, info.ttl_s)
         return keeper
 
-    async def _take_back(self, grant: Call[LeaseInfo]) -> None:
-        await self._shell.run(grant)  # whether it is this one's; an earlier attempt may yet arrive
+    async def _undo_grant(self, grant: Call[LeaseInfo]) -> None:
+        # Repeat the grant first. That proves ownership, and stops a late attempt from reviving it.
+        await self._shell.run(grant)
         await self._shell.run(calls.revoke_lease(self.id))
 
     def keep(self, keeper: Keeper) -> Self:
-        """Keep alive what was granted already."""
+        """Start the keep-alives for a lease that is already granted. For internal use."""
         self.id, self._keeper = keeper.lease, keeper
         self.lost.refusal = None
-        self.lost.validity.begin(lambda: keeper.remaining_s(lease_clock()))
+        self.lost.validity.start(lambda: keeper.remaining_s(lease_clock()))
         self._shell.adopt(self)
         self._renewing.start(partial(self._run, keeper), f"kvorum-lease-{self.id}")
         return self
@@ -105,8 +118,8 @@ class Lease:
             while await self._renewing.pause(keeper.pause_s(lease_clock())):
                 if not await self._renew(keeper):
                     break
-        except Exception:  # noqa: BLE001 - whatever it is, it is not kept alive any more
-            _log.exception("the lease %s is renewed no more", self.id)
+        except Exception:  # noqa: BLE001 - any error means that the lease is lost
+            _log.exception("stopped renewing the lease %s after an unexpected error", self.id)
         finally:
             if not self._renewing.stopped.is_set():
                 self.lost.set()
@@ -115,15 +128,15 @@ class Lease:
             await self._renewing.notify(tuple(self._listeners))
 
     def tell(self, on_lost: OnLost) -> None:
-        """Call that, too, if it is lost."""
+        """Register an additional callback for the loss of the lease."""
         self._listeners.append(on_lost)
 
     def tell_no_more(self, on_lost: OnLost) -> None:
-        """The opposite of :meth:`tell`."""
+        """Unregister a callback that was registered with :meth:`tell`."""
         self._listeners.remove(on_lost)
 
     def owe(self, debt: Debt) -> None:
-        """Pay it once the cluster can be reached: it would last for as long as this is renewed."""
+        """Retry a failed release after each keep-alive until it succeeds. For internal use."""
         self._debts.append(debt)
 
     async def _pay(self, due_s: float) -> None:
@@ -132,7 +145,7 @@ class Lease:
                 self._debts.remove(debt)
 
     async def _renew(self, keeper: Keeper) -> bool:
-        """Whether it may still be relied on."""
+        """Send one keep-alive, and return whether the lease is still valid."""
         if keeper.has_ended(sent_s := lease_clock()):
             return False
         call = calls.keep_alive(keeper.lease)
@@ -143,29 +156,29 @@ class Lease:
             self.lost.refusal = error if isinstance(error, Refused) else None
             return is_transient(error) and not keeper.has_ended(lease_clock())
         if keeper.has_ended(lease_clock()):
-            return False  # ``lost`` has said so: a lease that came back would be kept for ever
+            return False  # Already reported lost. If revived, it would never be revoked.
         keeper.renewed(sent_s, info.ttl_s)
         self.lost.refusal = None
         now_s = lease_clock()
-        await self._pay(now_s + keeper.pause_s(now_s))  # the next renewal comes first
+        await self._pay(now_s + keeper.pause_s(now_s))  # The next keep-alive has priority.
         return True
 
     async def close(self) -> None:
-        """Stop keeping it alive, without revoking it: it ends when its time is over."""
+        """Stop the keep-alives without revoking the lease, which then expires after its TTL."""
         if self.lost.validity.is_inherited:
-            return  # the parent of this process keeps it
+            return  # The parent process keeps it alive.
         self._shell.disown(self)
         await self._renewing.stop()
 
     async def revoke(self) -> None:
-        """End it now, and with it its keys; a forked process leaves it to its parent."""
+        """Revoke the lease now, which deletes its keys. Does nothing in a forked child."""
         if self.lost.validity.is_inherited:
             return
         await self._shell.finish(self._revoke, self.id)
 
     async def _revoke(self) -> None:
         await self.close()
-        with suppress(LeaseNotFound):  # it has ended already
+        with suppress(LeaseNotFound):  # It has already expired.
             await self._shell.run(calls.revoke_lease(self.id))
         self.lost.validity.is_released = True
 
@@ -173,7 +186,7 @@ class Lease:
         if self._keeper is None:
             return await self.grant()
         if self._renewing.stopped.is_set():
-            raise RuntimeError("this lease is over: make another one")
+            raise RuntimeError("this lease was closed or revoked: create a new one")
         return self
 
     async def __aexit__(self, _kind: object, _error: object, _trace: object) -> None:
@@ -181,7 +194,9 @@ class Lease:
             return
         try:
             await self.revoke()
-        except ClientError as error:  # the block was done all the same
+        except ClientError as error:  # The body of the block has already run.
             _log.warning(
-                "the lease %s was not revoked, and ends after its time to live: %s", self.id, error
+                "the lease %s could not be revoked, and will expire after its TTL: %s",
+                self.id,
+                error,
             )

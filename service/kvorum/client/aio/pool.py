@@ -1,4 +1,4 @@
-"""Connections that carry one call after the other, for an event loop."""
+"""The HTTP/1.1 connection pool of the async client."""
 
 import asyncio
 import os
@@ -31,27 +31,27 @@ from kvorum.client.request import Query, Response
 from kvorum.client.retry import NoResponse, Send
 
 _READABLE_ERRORS = (ssl.SSLError, socket.gaierror, TimeoutError)
-"""Errors whose words are for people; of others asyncio shows the address as Python does."""
+"""Errors with a readable message. For others, asyncio's message is a Python address tuple."""
 
 
 class _HostPool:
-    """Connections to one endpoint: how many are being made, which are free, and who waits."""
+    """The idle connections to one endpoint, and the calls that wait for a connection."""
 
     def __init__(self) -> None:
         self.connecting = 0
-        self.was_reached = False  # by the last attempt
+        self.was_reached = False  # Whether the last connection attempt succeeded.
         self.idle: list[_Connection] = []
         self._waiting: deque[Future[None]] = deque()
 
     @property
     def room(self) -> int:
-        """For idle ones."""
+        """The number of additional idle connections that may be kept."""
         return IDLE_MAX + len(self._waiting) - len(self.idle)
 
     async def wait(self, connect_s: float) -> None:
-        """Until one is free, or may be made.
+        """Wait until a connection is idle or a new one may be opened, for at most ``connect_s``.
 
-        Raises ``TimeoutError`` if nobody reaches the endpoint for as long as connecting may take.
+        A timeout raises ``TimeoutError`` only if the last connection attempt did not succeed.
         """
         waiter = asyncio.get_running_loop().create_future()
         self._waiting.append(waiter)
@@ -60,12 +60,12 @@ class _HostPool:
                 await waiter
         except BaseException as error:
             if waiter.done() and not waiter.cancelled():
-                self.wake()  # somebody else can use it
+                self.wake()  # Pass the wake-up on.
             if not isinstance(error, TimeoutError) or not self.was_reached:
                 raise
 
     def wake(self, *, wake_all: bool = False) -> None:
-        """The next one."""
+        """Wake the next waiter, or all of them."""
         while self._waiting:
             waiter = self._waiting.popleft()
             if not waiter.done():
@@ -75,7 +75,7 @@ class _HostPool:
 
 
 class ConnectionPool:
-    """Those of one event loop."""
+    """The keep-alive connections of one event loop. Each carries one request at a time."""
 
     def __init__(self, tls: ssl.SSLContext | None, socket_file: FileName) -> None:
         self._tls = tls
@@ -83,19 +83,20 @@ class ConnectionPool:
         self._host_pools: dict[str, _HostPool] = {}
         self._busy: set[_Connection] = set()
         self.families: dict[str, int] = {}
-        """The kind of address over which a host answered last."""
+        """The address family that last worked, per host."""
         self._resolving = defaultdict[str, ThreadPoolExecutor](
             lambda: ThreadPoolExecutor(CONNECTING_MAX, "kvorum-resolving")
         )
-        """Threads for each host: those of the event loop may all be busy for long with the
-        caller's, and those of another host with a name server that does not answer."""
+        """DNS threads per host. The loop's default executor may be busy with the application's
+                work, and one host's unresponsive name server must not block the others.
+        """
         self._is_closed = False
 
     async def exchange(self, step: Send, headers: Query) -> Response | NoResponse:
-        """One attempt; ``headers`` are those of all requests."""
+        """Make one attempt. ``headers`` are the client's default headers."""
         request = build_request(step, headers)
         clock = asyncio.get_running_loop().time
-        begun_s = clock()
+        started_s = clock()
         host_pool = self._host_pools.setdefault(step.endpoint, _HostPool())
         try:
             async with asyncio.timeout(step.read_timeout_s):
@@ -108,14 +109,14 @@ class ConnectionPool:
             connection.close()
         reader = ResponseReader()
         try:
-            async with asyncio.timeout_at(begun_s + step.read_timeout_s) as limit:
+            async with asyncio.timeout_at(started_s + step.read_timeout_s) as limit:
 
                 def extend_timeout() -> None:
-                    limit.reschedule(min(clock() + step.read_timeout_s, begun_s + step.total_s))
+                    limit.reschedule(min(clock() + step.read_timeout_s, started_s + step.total_s))
 
                 await connection.roundtrip(request, reader, extend_timeout)
         except TimeoutError:
-            return timeout_failure(step, has_begun=reader.has_begun)
+            return timeout_failure(step, has_started=reader.has_started)
         except OSError as error:
             return read_failure(error)
         finally:
@@ -123,7 +124,7 @@ class ConnectionPool:
         return reader.response(step.endpoint)
 
     def close(self) -> None:
-        """All of them; those who wait for an answer learn it at once."""
+        """Close all connections. Calls in progress fail immediately."""
         self._is_closed = True
         for threads in self._resolving.values():
             threads.shutdown(wait=False)
@@ -135,7 +136,7 @@ class ConnectionPool:
             connection.close()
 
     async def addresses(self, origin: Origin) -> list[tuple[int, str, int]]:
-        """Kinds, hosts and ports, of the kind that answered last first. Raises ``OSError``."""
+        """Resolve a host to (family, address, port) tuples in dial order. Raise ``OSError``."""
         look_up = partial(socket.getaddrinfo, origin.host, origin.port, type=socket.SOCK_STREAM)
         found = await asyncio.get_running_loop().run_in_executor(
             self._resolving[origin.host], look_up
@@ -166,7 +167,7 @@ class ConnectionPool:
         return connection
 
     def _take(self, host_pool: _HostPool) -> "_Connection | None":
-        """One that was used before, and that the node has not closed."""
+        """Return the most recently used idle connection that is still open, if any."""
         now_s = asyncio.get_running_loop().time()
         while host_pool.idle:
             connection = host_pool.idle.pop()
@@ -176,7 +177,7 @@ class ConnectionPool:
         return None
 
     async def _connect(self, origin: Origin, connect_s: float) -> "_Connection":
-        """Each address has the whole time."""
+        """Open a connection, allowing ``connect_s`` for each of the host's addresses."""
         loop = asyncio.get_running_loop()
         options: dict[str, Any] = {}
         if origin.is_tls:
@@ -187,7 +188,7 @@ class ConnectionPool:
                 path = str(self._socket_file)
                 _, connection = await loop.create_unix_connection(_Connection, path, **options)
             return connection
-        failure = OSError("it has no address")
+        failure = OSError("the host has no address")
         for family, host, port in await self.addresses(origin):
             try:
                 async with asyncio.timeout(connect_s):
@@ -215,40 +216,40 @@ class ConnectionPool:
             host_pool.idle.append(connection)
         else:
             connection.close()
-        host_pool.wake()  # for this one, or to make another
+        host_pool.wake()  # A waiter can reuse this connection or open a new one.
 
 
 class _Connection(asyncio.Protocol):
-    """One connection."""
+    """One HTTP/1.1 connection."""
 
     def __init__(self) -> None:
         self.is_open = False
         self.idle_since_s = 0.0
         self._transport: asyncio.Transport | None = None
         self._reader: ResponseReader | None = None
-        self._on_part: Callable[[], object] = bool  # nobody is told
+        self._on_part: Callable[[], object] = bool  # A no-op.
         self._done: Future[None] | None = None
 
     async def roundtrip(
         self, request: bytes, reader: ResponseReader, on_part: Callable[[], None]
     ) -> None:
-        """Until the answer is complete. Raises ``OSError`` if the connection breaks.
+        """Send a request and read the whole response. Raise ``OSError`` if the connection breaks.
 
-        ``on_part`` is called for each part of it but the last.
+        ``on_part`` is called after each chunk except the last.
         """
         assert self._transport is not None, "it is connected"
         if not self.is_open:
             raise ConnectionError("the connection was closed")
         self._reader, self._on_part = reader, on_part
         self._done = asyncio.get_running_loop().create_future()
-        self._transport.write(request)  # on one that was closed meanwhile it does nothing
+        self._transport.write(request)  # A no-op if the transport has just closed.
         await self._done
 
     @property
     def can_be_used(self) -> bool:
-        """Whether the last request was sent to its end, and the node has not closed it.
+        """Whether the last request was fully sent and the node has not closed the connection.
 
-        A busy event loop may not have noticed that yet.
+        This polls the socket, because a busy event loop may not have noticed the close yet.
         """
         transport = self._transport
         if not self.is_open or transport is None or transport.is_closing():
@@ -258,18 +259,18 @@ class _Connection(asyncio.Protocol):
         )
 
     def close(self) -> None:
-        """Without waiting for the other side."""
+        """Abort the connection without waiting for the peer."""
         if self._transport is not None:
             self._transport.abort()
 
-    # --- called by the event loop --------------------------------------------------------
+    # --- asyncio.Protocol callbacks ----------------------------------------------------------
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = cast("asyncio.Transport", transport)  # uvloop's have another base
+        self._transport = cast("asyncio.Transport", transport)  # uvloop's is no subclass.
         self.is_open = True
 
     def data_received(self, data: bytes) -> None:
-        if self._reader is None:  # nobody asked
+        if self._reader is None:  # Unsolicited data.
             self.close()
             return
         self._feed(data)
@@ -292,7 +293,7 @@ class _Connection(asyncio.Protocol):
                 reader.end()
             if not reader.is_complete:
                 self._on_part()
-        except Exception as error:  # noqa: BLE001 - whoever waits is to learn of any
+        except Exception as error:  # noqa: BLE001 - passed on to the waiting call
             self._complete(error)
         else:
             if reader.is_complete:

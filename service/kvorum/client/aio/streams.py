@@ -1,4 +1,4 @@
-"""Endless streams and long listings as iterators."""
+"""Iterators over paged listings and resumable streams."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -17,7 +17,7 @@ T = TypeVar("T")
 
 
 class Items(AsyncIterator[T]):
-    """A listing, fetched page by page as it is read."""
+    """An iterator over a listing, which fetches pages on demand."""
 
     def __init__(self, shell: Shell, pager: Pager[T], timeout_s: float | None) -> None:
         self._shell = shell
@@ -26,7 +26,7 @@ class Items(AsyncIterator[T]):
 
     async def __anext__(self) -> T:
         while not self._pager.items:
-            call = self._pager.wanted()
+            call = self._pager.next_call()
             if call is None:
                 raise StopAsyncIteration
             self._pager.accept(await self._shell.run(call, self._timeout_s))
@@ -34,23 +34,22 @@ class Items(AsyncIterator[T]):
 
 
 class RangeItems(Items[KeyValue]):
-    """Keys of a range, all as they were at one revision."""
+    """An iterator over the keys of a range, all read at the same revision."""
 
     @property
     def revision(self) -> int | Any:
-        """Of all items; None until the first page has come.
+        """The revision at which the keys are read, or None until the first page is fetched.
 
-        Typed as Any beside int, so that it can be used after the loop without a check for None.
+        The type includes Any, so that it can be used after a loop without a check for None.
         """
         return self._pager.revision
 
 
 class Stream(Generic[I]):
-    """An iterator that survives its connections, and goes on at another endpoint.
+    """An iterator over events that reconnects, to any endpoint, when its connection is lost.
 
-    ``async with`` opens it at once, and closes it; otherwise the first item opens it.
-    :meth:`close` may be called by any task: a waiting ``anext`` then ends the iteration.
-    Another event loop that goes on with it gets a connection of its own, where it stood.
+    ``async with`` connects on entry and closes on exit. Otherwise the first iteration connects.
+    Another event loop that continues the iteration resumes on a new connection.
     """
 
     def __init__(
@@ -65,9 +64,9 @@ class Stream(Generic[I]):
         self._opened: OpenStream | None = None
 
     async def open(self) -> Self:
-        """Connect now; raises what a call raises. Does nothing if it is open.
+        """Connect now, unless already connected. Raise ``ClientError`` on failure.
 
-        If it is closed meanwhile, it has no items.
+        If the stream is closed while it connects, it yields no items.
         """
         self._leave_inherited()
         if self._opened is None:
@@ -79,10 +78,10 @@ class Stream(Generic[I]):
                 if self._closing.is_set():
                     return self
                 raise
-            if self._closing.is_set():  # there was nothing that could be interrupted
+            if self._closing.is_set():  # close() ran before there was a connection to interrupt.
                 await self._shell.finish(opened.close)
                 return self
-            self._feed.begin(opened.head)
+            self._feed.opened(opened.head)
             self._opened, self._was_open = opened, True
         return self
 
@@ -107,7 +106,7 @@ class Stream(Generic[I]):
         raise StopAsyncIteration
 
     async def _next_of_connection(self) -> I | None:
-        """None at the end of the connection."""
+        """Return the next item, or None when the current connection ends."""
         await self.open()
         opened = self._opened
         while opened is not None and (event := await opened.next_event()) is not None:
@@ -131,7 +130,7 @@ class Stream(Generic[I]):
             await self._shell.finish(opened.close)
 
     async def close(self) -> None:
-        """End it, from any task."""
+        """Close the stream. Any task can call this; a blocked iteration then stops."""
         self._leave_inherited()
         self._closing.set()
         self._shell.disown(self)
@@ -150,11 +149,14 @@ class Stream(Generic[I]):
 
 
 class Watch(Stream[Change]):
-    """Changes of keys, each revision once and in order."""
+    """An iterator over changes to keys, which delivers each revision once and in order."""
 
     _feed: WatchFeed
 
     @property
     def revision(self) -> int | None:
-        """All changes up to it were handed out: watch on from the next one. None: not open yet."""
+        """The revision up to which all changes were delivered; None until that is known.
+
+        To resume later, start a new watch at ``revision + 1``.
+        """
         return self._feed.progress

@@ -1,4 +1,4 @@
-"""Who may do what."""
+"""Management of authentication, users, roles and tokens."""
 
 from collections.abc import Iterable
 
@@ -18,25 +18,25 @@ from kvorum.client.model import (
 
 
 class Roles:
-    """What users may do with which keys: ``client.users.roles``."""
+    """Operations on roles and their permissions, available as ``client.users.roles``."""
 
     def __init__(self, shell: Shell) -> None:
         self._shell = shell
 
     async def list(self, *, timeout_s: float | None = None) -> tuple[Role, ...]:
-        """Those that were added, by name, then the ones that come with kvorum."""
+        """Return the custom roles ordered by name, followed by the built-in roles."""
         return await self._shell.run(calls.roles(), timeout_s)
 
     async def show(self, name: str, *, timeout_s: float | None = None) -> Role:
-        """One role; :class:`Conflict` if there is none of this name."""
+        """Return a role. Raise ``Conflict`` if it does not exist."""
         return await self._shell.run(calls.role(name), timeout_s)
 
     async def add(self, name: str, *, timeout_s: float | None = None) -> Role:
-        """A role that allows nothing yet."""
+        """Create a role without permissions. Raise ``Conflict`` if it already exists."""
         return await self._shell.run(calls.add_role(name), timeout_s)
 
     async def delete(self, name: str, *, timeout_s: float | None = None) -> UserChange:
-        """Nobody has it any more."""
+        """Delete a role, and remove it from all users."""
         return await self._shell.run(calls.delete_role(name), timeout_s)
 
     async def grant(
@@ -50,7 +50,10 @@ class Roles:
         end: str | None = None,
         timeout_s: float | None = None,
     ) -> Role:
-        """Allow "read", "write" or "both" with these keys; ``prefix`` "" means all."""
+        """Give a role "read", "write" or "both" access to a key, a prefix or a range.
+
+        ``end`` is exclusive, and ``prefix=""`` selects all keys. Returns the updated role.
+        """
         keys = calls.named_keys(key, prefix, start, end)
         return await self._shell.run(calls.grant_permission(name, access, keys), timeout_s)
 
@@ -64,23 +67,26 @@ class Roles:
         end: str | None = None,
         timeout_s: float | None = None,
     ) -> Role:
-        """Take away the permission to exactly these keys; :class:`Conflict` if there is none."""
+        """Remove a role's permission for exactly this key, prefix or range.
+
+        Returns the updated role. Raises ``Conflict`` if the role has no such permission.
+        """
         keys = calls.named_keys(key, prefix, start, end)
         return await self._shell.run(calls.revoke_permission(name, keys), timeout_s)
 
 
 class Tokens:
-    """What programs sign in with, and what logins are: ``client.users.tokens``.
+    """Operations on API tokens and login tokens, available as ``client.users.tokens``.
 
-    A secret is told once. So a call that makes one is not sent again if its outcome is unknown:
-    see :meth:`list` after an :class:`OutcomeUnknown`.
+    A secret is returned only once, so calls that create one are not retried if their outcome is
+    unknown. After ``OutcomeUnknown``, check the result with :meth:`list`.
     """
 
     def __init__(self, shell: Shell) -> None:
         self._shell = shell
 
     async def list(self, user: str = "", *, timeout_s: float | None = None) -> tuple[Token, ...]:
-        """Of one user, or all; the oldest first."""
+        """Return the tokens of ``user``, or of all users, oldest first."""
         return await self._shell.run(calls.tokens(user), timeout_s)
 
     async def create(
@@ -91,9 +97,13 @@ class Tokens:
         lasts_s: int | None = None,
         timeout_s: float | None = None,
     ) -> NewToken:
-        """A token for a program; ``name`` says which. Without ``user`` it is the client's own.
+        """Create an API token. Its secret is ``text`` in the result.
 
-        It lasts for 90 days, or ``lasts_s``; 0: until it is revoked.
+        Args:
+            name: A label that says what the token is for.
+            user: The user that the token authenticates as; by default the client's own user.
+            lasts_s: The lifetime in seconds; 90 days by default. With 0, it never expires.
+            timeout_s: Overrides the client's timeout.
         """
         return await self._shell.run(calls.create_token(name, user, lasts_s), timeout_s)
 
@@ -105,38 +115,42 @@ class Tokens:
         lasts_s: int = 0,
         timeout_s: float | None = None,
     ) -> NewToken:
-        """A new secret; the former one stays valid for ``overlap_s``.
+        """Give a token a new secret. The old secret stays valid for ``overlap_s`` seconds.
 
-        The token lasts for ``lasts_s`` from now on; 0: as long as it would have.
+        The token then expires ``lasts_s`` seconds from now. With 0, its expiry is unchanged.
         """
         return await self._shell.run(calls.rotate_token(token_id, overlap_s, lasts_s), timeout_s)
 
     async def revoke(self, token_id: str, *, timeout_s: float | None = None) -> UserChange:
-        """End one now. ``ended`` is 0 if there was none of this id."""
+        """Revoke a token. ``ended`` in the result is 0 if there was no token with this ID."""
         return await self._shell.run(calls.revoke_token(token_id), timeout_s)
 
     async def revoke_all(
         self, user: str = "", *, everybody: bool = False, timeout_s: float | None = None
     ) -> UserChange:
-        """End those of one user, or ``everybody``'s."""
+        """Revoke all tokens of ``user``, or of all users if ``everybody`` is true."""
         return await self._shell.run(calls.revoke_tokens(user, everybody=everybody), timeout_s)
 
     async def login(
         self, user: str, password: str, *, name: str = "", timeout_s: float | None = None
     ) -> NewToken:
-        """A token that ends some time after its last use; ``name`` says where it is used."""
+        """Exchange a password for a token that expires after a period without use.
+
+        ``name`` labels the token. The client itself keeps using its original credentials.
+        """
         return await self._shell.run(calls.login(user, password, name), timeout_s)
 
     async def logout(self, *, timeout_s: float | None = None) -> UserChange:
-        """End the token that this client has."""
+        """Revoke the token that this client uses."""
         return await self._shell.run(calls.logout(), timeout_s)
 
 
 class Users:
-    """Users, their :attr:`roles` and :attr:`tokens`, and whether they count: ``client.users``.
+    """Operations on authentication and users, available as ``client.users``.
 
-    Changes count on every node once they are answered. A name that is taken or missing, or a
-    change that would leave nobody who may change users, raises :class:`Conflict`.
+    ``roles`` and ``tokens`` manage roles and tokens. Removed access is enforced on every node by
+    the time the call returns. A name that is taken or does not exist raises ``Conflict``, as does a
+    change that would leave no user able to manage users.
     """
 
     def __init__(self, shell: Shell) -> None:
@@ -145,11 +159,11 @@ class Users:
         self.tokens = Tokens(shell)
 
     async def me(self, *, timeout_s: float | None = None) -> Me:
-        """Who this client is, and what it may do."""
+        """Return this client's user, roles and permissions."""
         return await self._shell.run(calls.me(), timeout_s)
 
     async def mode(self, *, timeout_s: float | None = None) -> UsersMode:
-        """Whether users count, and who would be refused."""
+        """Return the authentication mode, and the clients that enforcing it would reject."""
         return await self._shell.run(calls.mode(), timeout_s)
 
     async def set_mode(
@@ -159,18 +173,19 @@ class Users:
         root_password: str | None = None,
         timeout_s: float | None = None,
     ) -> UserChange:
-        """Let users count ("on", which takes the password of ``root``), or not ("off").
+        """Set the authentication mode.
 
-        "optional" serves everybody, and notes who would be refused.
+        "on" enforces authentication and requires ``root_password``. "off" disables it. "optional"
+        serves all clients, and records those that "on" would reject.
         """
         return await self._shell.run(calls.set_mode(mode, root_password), timeout_s)
 
     async def list(self, *, timeout_s: float | None = None) -> tuple[User, ...]:
-        """All users, by name."""
+        """Return all users, ordered by name."""
         return await self._shell.run(calls.users(), timeout_s)
 
     async def show(self, name: str, *, timeout_s: float | None = None) -> User:
-        """One user."""
+        """Return a user. Raise ``Conflict`` if it does not exist."""
         return await self._shell.run(calls.user(name), timeout_s)
 
     async def add(
@@ -181,11 +196,11 @@ class Users:
         roles: Iterable[str] = (),
         timeout_s: float | None = None,
     ) -> User:
-        """Without a password the user comes by token or certificate."""
+        """Create a user. Without a password, it authenticates by token or client certificate."""
         return await self._shell.run(calls.add_user(name, password, roles), timeout_s)
 
     async def delete(self, name: str, *, timeout_s: float | None = None) -> UserChange:
-        """With all tokens."""
+        """Delete a user, and revoke all its tokens."""
         return await self._shell.run(calls.delete_user(name), timeout_s)
 
     async def set_password(
@@ -196,18 +211,18 @@ class Users:
         current_password: str | None = None,
         timeout_s: float | None = None,
     ) -> UserChange:
-        """All tokens of the user end.
+        """Change a user's password, and revoke all its tokens.
 
-        A client with a token that changes its own password has to know the current one, unless it
-        is ``root``.
+        A client that authenticates by token must pass ``current_password`` to change its own
+        password, unless it is ``root``.
         """
         call = calls.set_password(name, password, current_password)
         return await self._shell.run(call, timeout_s)
 
     async def grant(self, name: str, role: str, *, timeout_s: float | None = None) -> UserChange:
-        """Give a user a role."""
+        """Give a role to the user ``name``."""
         return await self._shell.run(calls.grant_role(name, role), timeout_s)
 
     async def revoke(self, name: str, role: str, *, timeout_s: float | None = None) -> UserChange:
-        """Take a role from a user."""
+        """Remove a role from the user ``name``."""
         return await self._shell.run(calls.revoke_role(name, role), timeout_s)

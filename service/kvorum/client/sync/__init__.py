@@ -1,1 +1,1 @@
-"""The client for threads."""
+"""The blocking, thread-safe client."""

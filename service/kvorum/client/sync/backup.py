@@ -1,5 +1,5 @@
 # Generated from ../aio/backup.py by tools/generate_client.py.
-"""Downloading a backup."""
+"""Streaming download of a backup."""
 
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Self
@@ -19,9 +19,9 @@ if TYPE_CHECKING:
 
 
 class Backup(Iterator[bytes]):
-    """Parts of a backup file, to be written in this order; use it with ``with``.
+    """An iterator over the chunks of a backup file. Open it with ``with``.
 
-    Raises :class:`ClientError` if it breaks off: what was written until then is of no use.
+    Iteration raises ``ClientError`` if the download is interrupted. Discard the partial data then.
     """
 
     def __init__(self, shell: Shell, timeout_s: float | None, *, stale: bool = False) -> None:
@@ -33,9 +33,9 @@ class Backup(Iterator[bytes]):
 
     @property
     def head(self) -> BackupHead:
-        """Name, revision and size, once it is open."""
+        """The suggested file name, revision and size. Raises ``RuntimeError`` until it is open."""
         if self._opened is None:
-            raise RuntimeError("open the backup by `with` first")
+            raise RuntimeError("open the backup with `with` first")
         return parse_backup_head(self._opened.head)
 
     def __enter__(self) -> Self:
@@ -44,14 +44,14 @@ class Backup(Iterator[bytes]):
 
     def __next__(self) -> bytes:
         head = self.head
-        assert self._opened is not None, "it has a head"
+        assert self._opened is not None, "head raises unless it is open"
         try:
             part = self._opened.next_part()
         except StreamInterrupted as error:
             raise truncated_backup_error(head, self._size_bytes, str(error)) from error
         if not part:
             if head.size_bytes not in (None, self._size_bytes):
-                raise truncated_backup_error(head, self._size_bytes, "the connection ended")
+                raise truncated_backup_error(head, self._size_bytes, "the connection closed")
             raise StopIteration
         self._size_bytes += len(part)
         return part

@@ -36,27 +36,49 @@ if TYPE_CHECKING:
 
 
 class Client(Shell):
-    """A kvorum cluster, by some or all of its nodes, which threads may share.
+    """A client for a kvorum cluster, which several threads can share.
 
-    ``endpoints`` are REST URLs: "http://a:8081,http://b:8082", or a sequence of them. The client
-    stays with one that works, prefers the leader's, and goes on to another when one fails.
+    ::
 
-    ``timeout_s`` limits each call with all its attempts, and can be given per call. Within it
-    everything is retried that is safe to retry; writes are, because each one carries a request
-    id of its own. See ``kvorum.client.errors`` for what calls raise. ``attempt_timeout_s`` limits
-    the silence of a node, not how long its answer takes to arrive.
+        with Client("http://a:8081,http://b:8081") as client:
+            client.put("colour", "green")
 
-    ``ca_file`` names the authority (PEM) that https endpoints are checked against; without it the
-    variables SSL_CERT_FILE and SSL_CERT_DIR do, else the usual public ones. ``cert_file`` and
-    ``key_file`` (PEM) are a certificate of this client's own.
+    The client prefers the leader, and fails over to another endpoint when one stops working. Calls
+    are retried until their timeout whenever that is safe. This includes writes, because each
+    carries a request ID that the cluster applies at most once.
 
-    Where users count, ``user`` and ``password`` say who this is, or a ``token`` alone. When a node
-    refuses it, ``renew_token`` is asked for the one to go on with; "" or an ``OSError`` says that
-    there is none now.
-    ``socket_file`` is the one in a node's data directory, by which its owner is always let in.
+    Any call can raise the exceptions in :mod:`kvorum.client.errors`. In particular, a timeout
+    raises ``DeadlineExceeded``, and a write that may or may not have been applied raises
+    ``OutcomeUnknown``.
 
-    ``tracer_provider`` (OpenTelemetry) turns on a span per call; ``transport`` replaces httpx's
-    own, for TLS settings or tests. It serves one process and, at a time, one loop.
+    Args:
+        endpoints: The REST URLs of some or all nodes, as a sequence or separated by commas.
+        timeout_s: The time limit of a call, including retries. Methods accept an override.
+        connect_timeout_s: The time limit for establishing one connection.
+        attempt_timeout_s: How long a node may send nothing before the attempt is abandoned. It does
+            not limit a response that keeps arriving.
+        tracer_provider: An OpenTelemetry provider. If given, each call creates a span.
+        transport: An httpx transport for all requests, for custom TLS settings or tests. It belongs
+            to the process that uses it.
+        ca_file: A PEM file with the CAs for https endpoints. The default is ``SSL_CERT_FILE`` and
+            ``SSL_CERT_DIR`` if set, and otherwise the public CAs from certifi.
+        cert_file: A PEM file with the client certificate. It is reloaded when it changes, as are
+            ``ca_file`` and ``key_file``.
+        key_file: A PEM file with the client certificate's key, unless that is in ``cert_file``.
+        user: The user name, if authentication is enabled.
+        password: The password of ``user``.
+        token: An API token, instead of ``user`` and ``password``.
+        renew_token: Called after a 401 response to get a new token. If there is none yet, it should
+            return "" or raise ``OSError``.
+        socket_file: The admin socket in a node's data directory. If given, the client connects to
+            it instead of using TCP, and needs no credentials.
+
+    Attributes:
+        leases: Operations on leases by ID, without automatic keep-alives.
+        locks: Operations that inspect and release locks.
+        elections: Operations that inspect and observe elections.
+        cluster: Status, membership, compaction and backups.
+        users: Authentication, users, roles and tokens.
     """
 
     def __init__(
@@ -101,10 +123,20 @@ class Client(Shell):
         stale: bool = False,
         timeout_s: float | None = None,
     ) -> KeyValue:
-        """What ``key`` holds, now or at a revision; :class:`NotFound` if it does not exist.
+        """Return a key with its value and metadata.
 
-        Sees every write that was acknowledged before; a ``stale`` read is what one node knows,
-        and works without a majority. Raises :class:`Compacted` and :class:`FutureRevision`.
+        The read is linearizable by default: it sees every write acknowledged before it.
+
+        Args:
+            key: The key to read.
+            revision: Read the key as it was at this revision. 0 means the current revision.
+            stale: Read one node's local state, which may lag but needs no quorum.
+            timeout_s: Overrides the client's timeout.
+
+        Raises:
+            NotFound: The key does not exist.
+            Compacted: ``revision`` has been compacted.
+            FutureRevision: The store has not reached ``revision``.
         """
         return self.run(calls.get(key, revision=revision, stale=stale), timeout_s)
 
@@ -117,7 +149,11 @@ class Client(Shell):
         stale: bool = False,
         timeout_s: float | None = None,
     ) -> Any:
-        """The value alone: JSON or bytes; of a missing key ``default``, if that is given."""
+        """Return only the value of a key: decoded JSON, or bytes for other content types.
+
+        If the key does not exist, return ``default``, or raise ``NotFound`` if no default is given.
+        The other arguments are those of :meth:`get`.
+        """
         try:
             found = self.get(key, revision=revision, stale=stale, timeout_s=timeout_s)
         except NotFound:
@@ -140,12 +176,27 @@ class Client(Shell):
         request_id: str = "",
         timeout_s: float | None = None,
     ) -> Written:
-        """Set ``key`` to a JSON value, or to bytes of a content type.
+        """Set a key to a value, and return once the write is durable on a majority of voters.
 
-        With ``ttl_s`` it vanishes so many seconds later, with ``lease`` when that one ends.
-        ``if_revision`` (the key's mod revision) and ``if_absent`` make it conditional:
-        :class:`PreconditionFailed`. ``previous`` asks for what the key held before.
-        ``request_id`` repeats an earlier write whose outcome is unknown.
+        Args:
+            key: The key to set.
+            value: A JSON-serialisable value, or bytes to store unchanged.
+            content_type: The media type of a bytes value; ``application/octet-stream`` by default.
+            ttl_s: Delete the key after this many seconds. Cannot be combined with ``lease``.
+            lease: A lease or lease ID. The key is deleted when it expires or is revoked.
+            if_revision: Write only if the key's mod revision is this; 0 means that it is absent.
+            if_absent: Write only if the key does not exist.
+            previous: Return the key's previous state in ``previous`` of the result.
+            request_id: The idempotency key, generated by default. To retry after
+                ``OutcomeUnknown``, pass the ``request_id`` of that error.
+            timeout_s: Overrides the client's timeout.
+
+        Raises:
+            PreconditionFailed: ``if_revision`` or ``if_absent`` was not met.
+            LeaseNotFound: ``lease`` does not exist.
+            TooLarge: The key or value exceeds its size limit.
+            Full: The store has reached its quota.
+            OutcomeUnknown: The write may or may not have been applied.
         """
         call = calls.put(
             key,
@@ -170,7 +221,15 @@ class Client(Shell):
         request_id: str = "",
         timeout_s: float | None = None,
     ) -> Written:
-        """Remove ``key``; :class:`NotFound` if it does not exist, unless that is fine."""
+        """Delete a key.
+
+        ``if_revision``, ``previous`` and ``request_id`` work as in :meth:`put`.
+
+        Raises:
+            NotFound: The key does not exist. With ``missing_ok``, the result has ``changed=False``
+                instead.
+            PreconditionFailed: The key's mod revision is not ``if_revision``.
+        """
         call = calls.delete(
             key,
             if_revision=if_revision,
@@ -189,14 +248,22 @@ class Client(Shell):
         request_id: str = "",
         timeout_s: float | None = None,
     ) -> Written:
-        """Set ``key`` to ``new`` if it holds ``old``, compared as JSON.
+        """Compare and swap: set ``key`` to ``new`` if its value equals ``old`` as JSON.
 
-        Otherwise :class:`ValueMismatch`, or :class:`NotFound`.
+        This misses a change that was later undone. To detect every change, use :meth:`put` with
+        ``if_revision``.
+
+        Raises:
+            ValueMismatch: The key has a different value.
+            NotFound: The key does not exist.
         """
         return self.run(calls.cas(key, old, new, request_id=request_id), timeout_s)
 
     def outcome(self, request_id: str, *, timeout_s: float | None = None) -> Outcome:
-        """What became of the write under this id, after an :class:`OutcomeUnknown`."""
+        """Look up the result of the write with this request ID, after an ``OutcomeUnknown``.
+
+        If ``found`` is false in the result, the write may still be applied later.
+        """
         return self.run(calls.outcome(request_id), timeout_s)
 
     def range(
@@ -213,10 +280,25 @@ class Client(Shell):
         page_size: int = PAGE_SIZE,
         timeout_s: float | None = None,
     ) -> RangeItems:
-        """Iterate over keys in order, all as of one revision; fetched page by page.
+        """Iterate over keys in order. All keys are read at the same revision.
 
-        Either ``prefix``, or from ``start`` up to, but without, ``end``; neither: all keys.
-        ``timeout_s`` is for each page.
+        Pages are fetched during iteration, so that is also when errors are raised. Without
+        ``prefix``, ``start`` or ``end``, all keys are returned.
+
+        Args:
+            prefix: Select the keys with this prefix. Cannot be combined with ``start`` or ``end``.
+            start: The first key of the range (inclusive).
+            end: The end of the range (exclusive).
+            limit: The maximum number of keys in total.
+            reverse: Iterate in descending order.
+            keys_only: Do not fetch the values.
+            revision: Read at this revision. 0 means the current revision.
+            stale: Read one node's local state, which may lag but needs no quorum.
+            page_size: The maximum number of keys per request.
+            timeout_s: Overrides the client's timeout, for each page.
+
+        Raises:
+            Compacted: The revision was compacted before the last page was read.
         """
         query_range = Range(
             prefix=prefix,
@@ -241,7 +323,7 @@ class Client(Shell):
         stale: bool = False,
         timeout_s: float | None = None,
     ) -> int:
-        """How many keys there are in a range, chosen as in :meth:`range`."""
+        """Return the number of keys in a range. The arguments are those of :meth:`range`."""
         query_range = Range(prefix=prefix, start=start, end=end, revision=revision, stale=stale)
         return self.run(calls.count(query_range), timeout_s)
 
@@ -256,9 +338,11 @@ class Client(Shell):
         request_id: str = "",
         timeout_s: float | None = None,
     ) -> RangeDeleted:
-        """Remove the keys of a range, at most ``limit``, in one step; see ``more`` of the result.
+        """Atomically delete the keys in a range, selected as in :meth:`range`.
 
-        The whole store only with ``everything=True``.
+        At most ``limit`` keys are deleted; ``more`` in the result says whether any remain. To
+        delete all keys, pass ``everything=True`` and no range. An empty or omitted range alone
+        raises ``InvalidRequest``.
         """
         call = calls.delete_range(
             prefix=prefix,
@@ -279,9 +363,10 @@ class Client(Shell):
         request_id: str = "",
         timeout_s: float | None = None,
     ) -> TxnResult:
-        """If all of ``when`` holds do ``then``, else ``otherwise``: one atomic step, one revision.
+        """Atomically run ``then`` if all comparisons in ``when`` hold, or else ``otherwise``.
 
-        The words for it are in :mod:`kvorum.client.txn`; up to 512 in all.
+        Build comparisons and operations with :mod:`kvorum.client.txn`; a transaction can have up to
+        512 in total. A comparison that fails is not an error: check ``succeeded`` in the result.
         """
         return self.run(calls.txn(when, then, otherwise, request_id=request_id), timeout_s)
 
@@ -292,7 +377,10 @@ class Client(Shell):
         request_id: str = "",
         timeout_s: float | None = None,
     ) -> BatchResult:
-        """Puts and deletes that are done together, at one revision, or not at all."""
+        """Apply puts and deletes atomically, at one revision.
+
+        Build the operations with :mod:`kvorum.client.txn`.
+        """
         return self.run(calls.batch(operations, request_id=request_id), timeout_s)
 
     def watch(
@@ -310,12 +398,35 @@ class Client(Shell):
         timeout_s: float | None = None,
         outage_s: float | None = None,
     ) -> Watch:
-        """Iterate over changes as they happen: of one key, or of a range as in :meth:`range`.
+        """Iterate over the changes to a key or a range as they happen.
 
-        From ``from_revision`` on (None: from now), each revision once, in order and whole. It
-        resumes by itself, at other endpoints too, for as long as it takes or up to ``outage_s``;
-        then it raises :class:`DeadlineExceeded`. :class:`Compacted` says that changes it would
-        have to tell are forgotten: read the keys anew. ``timeout_s`` is for opening it.
+        ::
+
+            with client.watch(prefix="config/") as changes:
+                for change in changes:
+                    print(change.revision, change.events)
+
+        Each revision is delivered once, in order, with all its events. After a lost connection, the
+        watch resumes on any endpoint without a gap.
+
+        Args:
+            key: Watch this key only.
+            prefix: Watch the keys with this prefix.
+            start: The first key of the range (inclusive).
+            end: The end of the range (exclusive).
+            from_revision: The first revision to deliver. None means changes from now on.
+            previous: Include each key's previous state in its event.
+            puts: Deliver put events.
+            deletes: Deliver delete events.
+            heartbeat_s: The interval of the node's heartbeats. The client reconnects after missing
+                two.
+            timeout_s: Overrides the client's timeout for opening the watch.
+            outage_s: How long to keep trying to reconnect. None means indefinitely.
+
+        Raises:
+            Compacted: Changes that were not yet delivered have been compacted. Read the keys again,
+                and watch from the revision after that read.
+            DeadlineExceeded: The watch could not be opened, or not resumed within ``outage_s``.
         """
         watched = WatchOptions(
             key=key,
@@ -331,7 +442,18 @@ class Client(Shell):
         return Watch(self, WatchFeed(watched), timeout_s=timeout_s, outage_s=outage_s)
 
     def lease(self, ttl_s: float, *, lease_id: str = "", on_lost: OnLost | None = None) -> Lease:
-        """A lease of ``ttl_s`` that is kept alive within ``with``; put keys under its ``id``."""
+        """Return a lease that is granted, kept alive and revoked by ``with``.
+
+        ::
+
+            with client.lease(10) as lease:
+                client.put("service/web/1", "10.0.0.5:80", lease=lease)
+
+        Args:
+            ttl_s: How long the lease outlives its last keep-alive, in seconds.
+            lease_id: The ID to use, generated by default.
+            on_lost: Called once, without arguments, if the lease has or may have expired.
+        """
         return Lease(self, ttl_s, lease_id=lease_id, on_lost=on_lost)
 
     def lock(
@@ -344,12 +466,24 @@ class Client(Shell):
         wait_s: float | None = None,
         on_lost: OnLost | None = None,
     ) -> Lock:
-        """A lock to be held within ``with``; its ``token`` fences off former holders.
+        """Return a distributed lock that is acquired and released by ``with``.
 
-        Waits for at most ``wait_s`` (None: for as long as it takes; 0: not at all), then
-        :class:`Taken`. It is held under a lease of ``ttl_s`` that is kept alive (``on_lost`` tells
-        that it was not), or under ``lease``, which the caller keeps: by its id alone ``lost`` can
-        never be known.
+        ::
+
+            with client.lock("jobs/nightly") as lock:
+                run_job(fencing_token=lock.token)
+
+        Args:
+            name: The name of the lock.
+            ttl_s: The TTL of the lease that the lock creates and keeps alive.
+            lease: Use this lease instead, which the caller keeps alive. If only an ID is given, the
+                lock cannot detect the loss of the lease.
+            value: A JSON value that other clients can see in the lock's queue.
+            wait_s: How long to wait for the lock. None waits indefinitely, and 0 does not wait.
+            on_lost: Called once, without arguments, if the lease is lost while the lock is held.
+
+        Raises:
+            Taken: On acquiring, if the lock is still held by another lease after ``wait_s``.
         """
         return Lock(
             self, name, ttl_s=ttl_s, lease=lease, value=value, wait_s=wait_s, on_lost=on_lost
@@ -365,9 +499,10 @@ class Client(Shell):
         wait_s: float | None = None,
         on_lost: OnLost | None = None,
     ) -> Leadership:
-        """Run in an election, and lead within ``with``; ``value`` is what observers see.
+        """Return a candidacy that waits to be elected, and later resigns, in ``with``.
 
-        Waits and leases as for :meth:`lock`; :attr:`elections` shows and observes leaders.
+        Observers see ``value`` while this client leads. The other arguments and the errors are
+        those of :meth:`lock`. Use ``client.elections`` to read or observe the leader.
         """
         return Leadership(
             self, name, ttl_s=ttl_s, lease=lease, value=value, wait_s=wait_s, on_lost=on_lost

@@ -1,5 +1,5 @@
 # Generated from ../aio/cluster.py by tools/generate_client.py.
-"""The cluster itself."""
+"""Cluster status, membership, compaction and backups."""
 
 from kvorum.client import calls
 from kvorum.client.errors import ClientError
@@ -10,55 +10,60 @@ from kvorum.client.sync.shell import Shell
 
 
 class Cluster:
-    """State, members, history and backups: ``client.cluster``."""
+    """Cluster administration, available as ``client.cluster``.
+
+    A ``member`` argument is a member's ID, peer address or name. Membership and leadership changes
+    have no request ID, so they are not retried if their outcome is unknown. After
+    ``OutcomeUnknown``, check the result with :meth:`members`.
+    """
 
     def __init__(self, shell: Shell) -> None:
         self._shell = shell
 
     def members(self, *, timeout_s: float | None = None) -> Members:
-        """The membership; what only the leader knows is None if another node answered."""
+        """Return the membership. Replication progress is included only if the leader responds."""
         return self._shell.run(calls.members(), timeout_s)
 
     def status(self, *, timeout_s: float = 3.0) -> tuple[NodeStatus, ...]:
-        """What each endpoint says of itself, all asked at once; never raises for a silent one."""
+        """Query all endpoints concurrently, and return the status of each.
 
-        def ask(endpoint: str) -> NodeStatus:
+        An endpoint that fails does not cause an exception; its status has ``error`` set.
+        """
+
+        def query(endpoint: str) -> NodeStatus:
             try:
                 router = single_endpoint_router(endpoint)
                 return self._shell.run(calls.node_status(), timeout_s, router=router)
             except ClientError as error:
                 return NodeStatus(endpoint, error=error.detail)
 
-        return self._shell.each(ask, self._shell.router.endpoints)
+        return self._shell.each(query, self._shell.router.endpoints)
 
     def add(self, address: str, *, timeout_s: float | None = None) -> Members:
-        """Add the node at this peer address as a learner, before it is started.
-
-        This and the other changes of members and leadership have no request id, so none is sent
-        again when its outcome is unknown: see :meth:`members` after an :class:`OutcomeUnknown`.
-        """
+        """Add the node with this peer address as a learner. Call this before starting the node."""
         return self._shell.run(calls.add_member(address), timeout_s)
 
     def promote(self, member: str, *, timeout_s: float | None = None) -> Members:
-        """Make a learner a voter; ``member`` is its id, its address or its name.
-
-        :class:`Conflict` if it has not caught up.
-        """
+        """Promote a learner to a voter. Raise ``Conflict`` if it has not caught up."""
         return self._shell.run(calls.promote_member(member), timeout_s)
 
     def remove(self, member: str, *, timeout_s: float | None = None) -> Members:
-        """Remove a member for good: its id never comes back."""
+        """Remove a member permanently. Its ID can never rejoin the cluster."""
         return self._shell.run(calls.remove_member(member), timeout_s)
 
     def drain(self, member: str, seconds: float, *, timeout_s: float | None = None) -> Members:
-        """Let a node be not ready for so long, so that load balancers pass it by; 0 ends that.
+        """Make a node report not ready for ``seconds``, so that load balancers avoid it.
 
-        Only the node itself can do it: make a client for its endpoint alone.
+        0 ends the drain. The request must reach that node, so use a client that has only its
+        endpoint.
         """
         return self._shell.run(calls.drain_member(member, seconds), timeout_s)
 
     def transfer(self, member: str | None = None, *, timeout_s: float | None = None) -> str:
-        """Let this member lead, or whichever has the most of the log; the new leader's name."""
+        """Transfer leadership, and return the name of the new leader.
+
+        Without ``member``, the voter with the most up-to-date log is chosen.
+        """
         return self._shell.run(calls.transfer_leadership(member), timeout_s)
 
     def compact(
@@ -69,14 +74,20 @@ class Cluster:
         request_id: str = "",
         timeout_s: float | None = None,
     ) -> int:
-        """Forget what came before ``revision``, or all but so many; the oldest that is left."""
+        """Discard history, and return the oldest revision that remains.
+
+        Pass either ``revision``, to discard the history before it, or ``keep_revisions``, to keep
+        that many recent revisions. Current values are never discarded.
+        """
         call = calls.compact(revision, keep_revisions=keep_revisions, request_id=request_id)
         return self._shell.run(call, timeout_s)
 
     def snapshot(self, *, timeout_s: float | None = None, stale: bool = False) -> Backup:
-        """A backup of the whole store as a file's bytes; ``timeout_s`` is for its beginning.
+        """Return a download of a backup of the whole store. Open it with ``with``.
 
-        Without it, a node that was found may take ten minutes to make one. ``stale``: what the node
-        has, which is possible also without a leader.
+        Args:
+            timeout_s: The time limit until the download starts. By default, a node that was reached
+                has ten minutes to prepare the snapshot.
+            stale: Back up one node's local state, which also works without a leader.
         """
         return Backup(self._shell, timeout_s, stale=stale)

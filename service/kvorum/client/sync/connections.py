@@ -1,4 +1,8 @@
-"""Connections in the processes that use a client, and waiting in their threads."""
+"""The state that a sync client keeps per process, and its background threads.
+
+A forked child must not use its parent's connections or locks, so the client keeps one ``_State``
+per process ID. The interface mirrors ``aio.connections``, because the generated modules use both.
+"""
 
 import logging
 import math
@@ -24,8 +28,7 @@ if TYPE_CHECKING:
     from kvorum.client.sync.httpx_adapter import HttpxAdapter
 
 
-# --- background:
-# Work beside the caller's, in a thread, and the event that says that a lease is lost.
+# --- Background work -------------------------------------------------------------------------
 
 T = TypeVar("T")
 Work = Callable[[], T]
@@ -34,19 +37,25 @@ _log = logging.getLogger("kvorum.client")
 
 
 class Lost(threading.Event):
-    """Set as soon as a lease can no longer be relied on, whether or not anybody noticed yet."""
+    """An event that is set once a lease has or may have expired.
+
+    It also consults the clock, so it is correct even if the keep-alives have not run since.
+    """
 
     def __init__(self) -> None:
         super().__init__()
         self.validity = LeaseValidity()
         self.refusal: Refused | None = None
-        """With which the cluster refused to renew it, if that is why."""
+        """The error with which the cluster rejected the last keep-alive, if any."""
 
     def is_set(self) -> bool:
         return super().is_set() or self.validity.is_over
 
     def wait(self, timeout: float | None = None) -> bool:
-        """Also if the client was closed: then nobody is left who would set it."""
+        """Wait until the lease is lost, and return False on timeout.
+
+        This polls, so it also works after the client is closed.
+        """
         over_s = math.inf if timeout is None else monotonic() + timeout
         while not (super().is_set() or self.validity.is_lost):
             left_s = over_s - monotonic()
@@ -57,7 +66,7 @@ class Lost(threading.Event):
 
 
 class Background:
-    """One piece of work, until it ends or is stopped."""
+    """A stoppable daemon thread."""
 
     def __init__(self) -> None:
         self.stopped = threading.Event()
@@ -66,52 +75,53 @@ class Background:
         threading.Thread(target=work, name=name, daemon=True).start()
 
     def pause(self, seconds: float) -> bool:
-        """For the work itself, by the clock of leases; False if it is to stop."""
+        """Sleep within the work, by the lease clock. Return False if the work should stop."""
         for interval_s in sleep_intervals(seconds):
             if self.stopped.wait(interval_s):
                 break
         return not self.stopped.is_set()
 
     def notify(self, callbacks: Iterable[Callable[[], object]]) -> None:
-        """The last part of the work: one after the other."""
+        """Run the callbacks one at a time, as the work's last step."""
         for callback in callbacks:
             try:
                 callback()
-            except Exception:  # noqa: BLE001 - the others have to be told, too
-                _log.exception("on_lost failed")
+            except Exception:  # noqa: BLE001 - the other callbacks must still run
+                _log.exception("the on_lost callback raised an exception")
 
     def stop(self) -> None:
-        """It ends by itself, after the request that is under way."""
+        """Ask the thread to exit after its current request. Does not wait for it."""
         self.stopped.set()
 
 
-# --- connections
+# --- Client state ----------------------------------------------------------------------------
 
 _importing = fork_lock()
-"""Whoever imports httpx has it. A process that began in the middle of an import would wait for ever
-for the thread that was at it, which only the parent has."""
+"""Held while httpx is imported. A child forked during an import would wait indefinitely for the
+importing thread, which exists only in the parent.
+"""
 
 
 class Closable(Protocol):
-    """What ends with its client."""
+    """An object that is closed together with its client."""
 
     def close(self) -> None: ...
 
 
 class _State:
-    """What belongs to one process.
+    """The connections and locks of one process.
 
-    After a fork none of it is touched, not even to close it: its locks may be held by threads
-    that only the parent has.
+    A forked child never touches its parent's state, not even to close it, because the locks may be
+    held by threads that do not exist in the child.
     """
 
     def __init__(self, pool: ConnectionPool) -> None:
         self.pool = pool
-        self.adapter: HttpxAdapter | None = None  # once it is needed
+        self.adapter: HttpxAdapter | None = None  # Created on first use.
         self.closed = threading.Event()
         self.dependants: WeakSet[Closable] = WeakSet()
         self.places = Places()
-        self.lock = threading.RLock()  # a signal handler may close the client
+        self.lock = threading.RLock()  # Reentrant, because a signal handler may call close().
 
     @property
     def is_closed(self) -> bool:
@@ -119,7 +129,7 @@ class _State:
 
 
 class Connections:
-    """One pool of connections in each process; threads may share it."""
+    """The base class of the sync client, which keeps one connection pool per process."""
 
     def __init__(
         self,
@@ -131,20 +141,20 @@ class Connections:
         self._tls = tls
         self._socket_file = socket_file
         self._is_closed = False
-        self._states: dict[int, _State] = {}  # by process id
+        self._states: dict[int, _State] = {}  # Keyed by process ID.
 
     @property
     def _state(self) -> _State:
-        """This process's: two that share connections read each other's answers."""
+        """The state for this process. With shared connections, processes would mix up responses."""
         pid = os.getpid()
-        return self._states.get(pid) or self._states.setdefault(pid, self._begin(pid))
+        return self._states.get(pid) or self._states.setdefault(pid, self._new_state(pid))
 
-    def _begin(self, pid: int) -> _State:
-        is_forked = bool(self._states) and pid not in self._states  # another thread may begin, too
+    def _new_state(self, pid: int) -> _State:
+        is_forked = bool(self._states) and pid not in self._states  # Another thread may race us.
         if is_forked and is_fork_unsafe(self._transport):
             raise ClientClosed(
-                "the transport that this client was given has connections of another process: "
-                "make a client in each process"
+                "the client's transport has connections that belong to another process: "
+                "create one client per process"
             )
         return _State(ConnectionPool(self._tls, self._socket_file))
 
@@ -155,41 +165,42 @@ class Connections:
             return state.adapter
         with _importing, state.lock:
             if state.adapter is None:
-                from kvorum.client.sync.httpx_adapter import HttpxAdapter  # noqa: PLC0415  # it is slow
+                from kvorum.client.sync.httpx_adapter import HttpxAdapter  # noqa: PLC0415  # slow import
 
                 state.adapter = HttpxAdapter(self._transport, self._tls, self._socket_file)
             return state.adapter
 
     def _pause(self, seconds: float, stop: threading.Event | None = None) -> bool:
-        """Whether ``stop`` was set meanwhile, or the client closed: that ends the pause."""
+        """Sleep, and return True early if ``stop`` is set, or without one, if the client closes."""
         return (stop or self._state.closed).wait(seconds)
 
     def each(self, ask: Callable[[str], T], endpoints: tuple[str, ...]) -> tuple[T, ...]:
-        """Ask several endpoints at once, or in turn once the interpreter starts no threads."""
+        """Run a query against all endpoints concurrently, and return the results in order."""
         with ThreadPoolExecutor(min(len(endpoints), 16)) as pool:
             try:
                 results = pool.map(ask, endpoints)
-            except RuntimeError:  # it is about to end: this is called by a function of atexit
+            except RuntimeError:  # No new threads can start in an atexit handler.
                 results = map(ask, endpoints)
             return tuple(results)
 
     def check_open(self) -> None:
+        """Raise ``ClientClosed`` if the client has been closed."""
         if self._is_closed:
             raise ClientClosed("the client is closed")
 
     def finish(self, work: Work[T], _about: Hashable = None) -> T:
-        """Do what gives something back: nobody can cancel a thread meanwhile."""
+        """Run cleanup work to completion, even if an asyncio caller is cancelled."""
         return work()
 
     def run_or_undo(self, work: Work[T], _undo: Work[object], _about: Hashable) -> T:
-        """The result of ``work``."""
+        """Return the result of ``work``. If an asyncio caller is cancelled, start ``undo``."""
         return work()
 
     def settled(self, _about: Hashable) -> None:
-        """Whoever gave something back has waited for the end of it."""
+        """Wait for cleanup work that a cancelled asyncio caller left running."""
 
     def enter(self, place: Hashable, holder: Holding, within_s: float | None) -> bool:
-        """Whether it has the place in time."""
+        """Wait until ``holder`` owns a queue entry locally. Return False after ``within_s``."""
         state, over_s = self._state, math.inf if within_s is None else monotonic() + within_s
         for polls in count():
             self.check_open()
@@ -202,23 +213,27 @@ class Connections:
         return False
 
     def adopt(self, dependant: Closable) -> None:
-        """Close it with the client."""
+        """Register ``dependant`` to be closed together with the client."""
         self.check_open()
         state = self._state
         with state.lock:
             state.dependants.add(dependant)
 
     def disown(self, dependant: Closable) -> None:
+        """Undo :meth:`adopt`."""
         state = self._states.get(os.getpid())
         if state is not None:
             with state.lock:
                 state.dependants.discard(dependant)
 
     def close(self) -> None:
-        """End what is under way in other threads, and all connections."""
+        """Close all connections, and abort calls in other threads with ``ClientClosed``.
+
+        Leases and locks that are still held are no longer renewed, and expire after their TTL.
+        """
         self._is_closed = True
         state = self._states.get(os.getpid())
-        if state is None:  # it was never used here
+        if state is None:  # Never used in this process.
             if self._transport is not None and not self._states:
                 self._transport.close()
             return

@@ -1,4 +1,4 @@
-"""Streams, and calls over a transport that the client was given."""
+"""The sync client's use of httpx, for streams and for calls through a user-supplied transport."""
 
 import os
 import socket
@@ -33,7 +33,7 @@ from kvorum.client.retry import NoResponse, Send
 
 
 class HttpxAdapter:
-    """Of one process."""
+    """The httpx client of one process."""
 
     def __init__(
         self,
@@ -54,9 +54,9 @@ class HttpxAdapter:
     def exchange(
         self, step: Send, headers: Query, streams: list[httpx.Response]
     ) -> Response | NoResponse:
-        """One attempt; ``headers`` are those of all requests.
+        """Make one attempt. ``headers`` are the client's default headers.
 
-        The response of a stream is put into ``streams``, and stays open.
+        The response of a stream is appended to ``streams`` and left open.
         """
         deadline_s = monotonic() + step.total_s
         request = build_request(self._client, step, headers)
@@ -73,17 +73,17 @@ class HttpxAdapter:
         except httpx.RequestError as error:
             return httpx_failure(error)
         return (
-            timeout_failure(step, has_begun=True)
+            timeout_failure(step, has_started=True)
             if body is None
             else to_response(response, step.endpoint, body)
         )
 
     def _send(self, request: httpx.Request, step: Send) -> httpx.Response:
-        """To one address after the other: httpx would always begin with the same."""
+        """Try the host's addresses in shuffled order. httpx always starts with the same one."""
         if self._has_transport:
             return self._client.send(request, stream=True)
         origin = parse_origin(step.endpoint)
-        failure: httpx.TransportError = httpx.ConnectError("it has no address")
+        failure: httpx.TransportError = httpx.ConnectError("the host has no address")
         try:
             found = socket.getaddrinfo(origin.host, origin.port, type=socket.SOCK_STREAM)
         except OSError as error:
@@ -98,29 +98,28 @@ class HttpxAdapter:
         raise failure
 
     def close(self) -> None:
-        """All connections."""
         self._client.close()
 
 
 def _read(response: httpx.Response, deadline_s: float) -> bytes | None:
-    """None if it trickles in for longer than it may."""
+    """Read the response body, or return None if that takes past the deadline."""
     parts: list[bytes] = []
     size = 0
     for part in response.iter_bytes():
         parts.append(part)
         size += len(part)
         if size > RESPONSE_BYTES_MAX:
-            raise UnexpectedAnswer(f"the answer is longer than {RESPONSE_BYTES_MAX} bytes")
+            raise UnexpectedAnswer(f"the response is larger than {RESPONSE_BYTES_MAX} bytes")
         if monotonic() > deadline_s:
             return None
     return b"".join(parts)
 
 
 class OpenStream:
-    """A stream that was opened, and what its head said. A fork leaves it to the parent."""
+    """An open streaming response and its headers, bound to the process that opened it."""
 
     _inherited: ClassVar[list[object]] = []
-    """Copies that a fork made. They are kept, since tidying them up needs locks of the parent."""
+    """Streams inherited through a fork. Finalising them would need the parent's locks."""
 
     def __init__(self, head: Response, response: httpx.Response) -> None:
         self.head = head
@@ -131,10 +130,11 @@ class OpenStream:
 
     @property
     def is_inherited(self) -> bool:
+        """Whether the stream was opened by the parent process."""
         return self._pid != os.getpid()
 
     def leave(self) -> None:
-        """After a fork: let go of the connection, which the parent goes on reading."""
+        """Close a forked child's copy of the socket, without affecting the parent's stream."""
         self._inherited.append(self)
         sock = self._socket()
         if sock is not None:
@@ -144,17 +144,17 @@ class OpenStream:
         if self.is_inherited:
             self.leave()
         else:
-            self.response.close()  # somebody left a loop over it, and forgot it
+            self.response.close()  # The iterator was abandoned without close().
 
     def next_event(self) -> ServerSentEvent | None:
-        """None at the end of the connection. Raises :class:`StreamInterrupted`."""
+        """Return the next server-sent event, or None at the end. Raise ``StreamInterrupted``."""
         try:
             return next(self._events, None)
         except (httpx.RequestError, httpx.StreamError) as error:
             raise StreamInterrupted(str(error)) from error
 
     def next_part(self) -> bytes:
-        """Of a stream that has no events; nothing at the end of the connection."""
+        """Return the next chunk of a raw stream, or b"" at the end. Raise ``StreamInterrupted``."""
         if self._parts is None:
             self._parts = self.response.iter_raw()
         try:
@@ -163,17 +163,17 @@ class OpenStream:
             raise StreamInterrupted(str(error)) from error
 
     def interrupt(self) -> None:
-        """End the waiting for an event, in any thread.
+        """Wake a thread that is waiting for an event. Any thread may call this.
 
-        Closing a socket wakes nobody who reads from it; shutting it down does.
+        Closing a socket does not wake a blocked reader, but shutting it down does.
         """
         sock = self._socket()
         if sock is not None:
-            with suppress(OSError):  # the connection is over already, so nobody waits on it
+            with suppress(OSError):  # Already disconnected, so no reader is blocked.
                 socket.socket.shutdown(sock, socket.SHUT_RDWR)
 
     def close(self) -> None:
-        """By the thread that reads it."""
+        """Close the stream. Only the reading thread may call this."""
         self.response.close()
 
     def _socket(self) -> socket.socket | None:

@@ -1,5 +1,5 @@
 # Generated from ../aio/leases.py by tools/generate_client.py.
-"""Leases by their ids."""
+"""Operations on leases by ID."""
 
 from kvorum.client import calls
 from kvorum.client.feeds import Pager
@@ -9,7 +9,10 @@ from kvorum.client.sync.streams import Items
 
 
 class Leases:
-    """Leases by their ids, for those who keep them alive themselves: ``client.leases``."""
+    """Operations on leases by ID, available as ``client.leases``.
+
+    The caller sends the keep-alives. ``client.lease()`` does that automatically.
+    """
 
     def __init__(self, shell: Shell) -> None:
         self._shell = shell
@@ -22,26 +25,33 @@ class Leases:
         request_id: str = "",
         timeout_s: float | None = None,
     ) -> LeaseInfo:
-        """A new lease of 1 s to a year; :class:`Conflict` if the id is taken."""
+        """Grant a lease with a TTL between one second and one year.
+
+        The ID is generated unless ``lease_id`` is given. Raises ``Conflict`` if it is in use.
+        """
         return self._shell.run(calls.grant_lease(ttl_s, lease_id, request_id=request_id), timeout_s)
 
     def keep_alive(self, lease_id: str, *, timeout_s: float | None = None) -> LeaseInfo:
-        """Its time begins anew; :class:`LeaseNotFound` if it has ended."""
+        """Restart a lease's TTL. Raise ``LeaseNotFound`` if it has expired or was revoked."""
         return self._shell.run(calls.keep_alive(lease_id), timeout_s)
 
     def revoke(self, lease_id: str, *, request_id: str = "", timeout_s: float | None = None) -> int:
-        """End it now; how many keys went with it at once.
+        """Revoke a lease, and return the number of keys that were deleted immediately.
 
-        Those after the first 10,000 follow, and can be read a little longer.
+        Keys beyond the first 10,000 are deleted shortly afterwards, and can be read until then.
+        Raises ``LeaseNotFound`` if the lease does not exist.
         """
         return self._shell.run(calls.revoke_lease(lease_id, request_id=request_id), timeout_s)
 
     def show(
         self, lease_id: str, *, keys: bool = False, timeout_s: float | None = None
     ) -> LeaseInfo:
-        """What is left of its time, and how many keys (or which) hang on it."""
+        """Return a lease's remaining time and key count, and its keys if ``keys`` is true.
+
+        Raises ``LeaseNotFound`` if the lease does not exist.
+        """
         return self._shell.run(calls.show_lease(lease_id, keys=keys), timeout_s)
 
     def list(self, *, limit: int | None = None, timeout_s: float | None = None) -> Items[LeaseInfo]:
-        """All leases, by id."""
+        """Iterate over up to ``limit`` leases, ordered by ID."""
         return Items(self._shell, Pager(calls.list_leases, limit=limit), timeout_s)

@@ -1,9 +1,9 @@
-"""Connections that carry one call after the other, for the threads of a process.
+"""The HTTP/1.1 connection pool of the sync client.
 
-A signal handler may close them in the middle of any line: hence locks that a thread can take again.
+A signal handler may close the pool at any point in this code, so its lock is reentrant.
 """
 
-import encodings.idna  # noqa: F401  # else the first call does it, and a fork may cut it short
+import encodings.idna  # noqa: F401  # a lazy import could be interrupted by a fork
 import socket
 import ssl
 import threading
@@ -32,32 +32,32 @@ _READ_BYTES = 64 << 10
 
 
 class _HostPool:
-    """Connections to one endpoint: how many are being made, which are free, and who waits."""
+    """The idle connections to one endpoint, and the calls that wait for a connection."""
 
     def __init__(self, lock: threading.RLock) -> None:
         self.connecting = 0
         self.idle: list[tuple[socket.socket, float]] = []
         self.waiting = 0
-        self.was_reached = False  # by the last attempt
+        self.was_reached = False  # Whether the last connection attempt succeeded.
         self._changed = threading.Condition(lock)
 
     @property
     def room(self) -> int:
-        """For idle ones."""
+        """The number of additional idle connections that may be kept."""
         return IDLE_MAX + self.waiting - len(self.idle)
 
     def pop(self) -> tuple[socket.socket, float] | None:
-        """The idle one that was used last, and since when it is idle."""
+        """Remove and return the most recently used connection and when it became idle, or None."""
         try:
             return self.idle.pop()
         except IndexError:
             return None
 
     def wait(self, connect_s: float, deadline_s: float) -> None:
-        """Until one is free, or may be made.
+        """Wait until a connection is idle or a new one may be opened, for at most ``connect_s``.
 
-        Raises ``TimeoutError`` at the deadline, or if nobody reaches the endpoint for as long as
-        connecting may take.
+        Raises ``TimeoutError`` at the deadline, or after ``connect_s`` if the last connection
+        attempt did not succeed.
         """
         left_s = deadline_s - monotonic()
         self.waiting += 1
@@ -66,31 +66,31 @@ class _HostPool:
         finally:
             self.waiting -= 1
         if not was_woken and (left_s <= connect_s or not self.was_reached):
-            self._changed.notify()  # it may have been called too late to hear it
+            self._changed.notify()  # Pass on a wake-up that raced with the timeout.
             raise TimeoutError
 
     def wake(self, *, wake_all: bool = False) -> None:
-        """The next one."""
+        """Wake the next waiter, or all of them."""
         self._changed.notify(self.waiting if wake_all else 1)
 
 
 class ConnectionPool:
-    """Those of one process; threads may share it."""
+    """The thread-safe pool of one process. Each connection carries one request at a time."""
 
     def __init__(self, tls: ssl.SSLContext | None, socket_file: FileName) -> None:
         self._tls = tls
         self._socket_file = socket_file
         self._host_pools: dict[str, _HostPool] = {}
         self._busy: set[socket.socket] = set()
-        self._families: dict[str, int] = {}  # kind of address over which a host answered last
+        self._families: dict[str, int] = {}  # The address family that last worked, per host.
         self._lock = threading.RLock()
         self._is_closed = False
 
     def exchange(self, step: Send, headers: Query) -> Response | NoResponse:
-        """One attempt; ``headers`` are those of all requests."""
+        """Make one attempt. ``headers`` are the client's default headers."""
         request = build_request(step, headers)
-        begun_s = monotonic()
-        deadline_s = begun_s + step.read_timeout_s
+        started_s = monotonic()
+        deadline_s = started_s + step.read_timeout_s
         with self._lock:
             host_pool = self._host_pools.setdefault(step.endpoint, _HostPool(self._lock))
         try:
@@ -102,12 +102,12 @@ class ConnectionPool:
         try:
             left_s = deadline_s - monotonic()
             if left_s <= 0:
-                reader.is_reusable = True  # the next attempt finds it connected
+                reader.is_reusable = True  # Nothing was sent, so keep the connection.
                 return connection_failure(TimeoutError(), was_sent=False)
             connection.settimeout(left_s)
-            _roundtrip(connection, request, reader, step, begun_s)
+            _roundtrip(connection, request, reader, step, started_s)
         except TimeoutError:
-            return timeout_failure(step, has_begun=reader.has_begun)
+            return timeout_failure(step, has_started=reader.has_started)
         except OSError as error:
             return read_failure(error)
         finally:
@@ -115,14 +115,14 @@ class ConnectionPool:
         return reader.response(step.endpoint)
 
     def close(self) -> None:
-        """All of them; those who wait for an answer learn it at once."""
+        """Close all connections. Calls in progress fail immediately."""
         with self._lock:
             self._is_closed = True
             for host_pool in tuple(self._host_pools.values()):
                 while (free := host_pool.pop()) is not None:
                     free[0].close()
                 host_pool.wake(wake_all=True)
-            for connection in tuple(self._busy):  # who waits for it closes it
+            for connection in tuple(self._busy):  # The thread that uses it closes it.
                 _shut_down(connection)
 
     def _acquire(self, host_pool: _HostPool, step: Send, deadline_s: float) -> socket.socket:
@@ -148,7 +148,7 @@ class ConnectionPool:
                 host_pool.wake()
 
     def _take(self, host_pool: _HostPool) -> socket.socket | None:
-        """One that was used before, and that the node has not closed."""
+        """Return the most recently used idle connection that is still open, if any."""
         while (free := host_pool.pop()) is not None:
             connection, since_s = free
             if monotonic() - since_s < IDLE_S and not is_readable(connection.fileno()):
@@ -170,7 +170,7 @@ class ConnectionPool:
             connection = self._reach(origin, connect_s)
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if origin.is_tls:
-            assert self._tls is not None, "an https endpoint has certificates to trust"
+            assert self._tls is not None, "an https endpoint has a TLS context"
             try:
                 connection = self._tls.wrap_socket(
                     connection, server_hostname=origin.host.removesuffix(".")
@@ -184,18 +184,18 @@ class ConnectionPool:
 
     def _use(self, connection: socket.socket) -> None:
         self._busy.add(connection)
-        if self._is_closed:  # before it was among those that closing ends
+        if self._is_closed:  # close() ran before this connection was registered.
             _shut_down(connection)
 
     def _reach(self, origin: Origin, connect_s: float) -> socket.socket:
-        """Each address has the whole time, the kind that answered last before the others."""
+        """Open a TCP connection, allowing ``connect_s`` for each of the host's addresses."""
         found = socket.getaddrinfo(origin.host, origin.port, type=socket.SOCK_STREAM)
         last = self._families.get(origin.host)
-        failure = OSError("it has no address")
+        failure = OSError("the host has no address")
         for family, kind, protocol, _, address in order_addresses(found, last):
             try:
                 connection = socket.socket(family, kind, protocol)
-            except OSError as error:  # IPv6 is switched off
+            except OSError as error:  # IPv6 is disabled.
                 failure = error
                 continue
             try:
@@ -223,21 +223,22 @@ class ConnectionPool:
             is_kept = is_reusable and host_pool.room > 0
             if is_kept:
                 host_pool.idle.append((connection, now_s))
-            host_pool.wake()  # for this one, or to make another
+            host_pool.wake()  # A waiter can reuse this connection or open a new one.
         if not is_kept:
             connection.close()
         elif self._is_closed:
-            self.close()  # this one, too
+            self.close()  # Also closes the connection that was just returned.
 
 
 def _roundtrip(
-    connection: socket.socket, request: bytes, reader: ResponseReader, step: Send, begun_s: float
+    connection: socket.socket, request: bytes, reader: ResponseReader, step: Send, started_s: float
 ) -> None:
-    """Raises ``TimeoutError``, and ``OSError`` if the connection breaks.
+    """Send a request and read the whole response. Raise ``TimeoutError`` or another ``OSError``.
 
-    A node need not read all of a request to refuse it: its answer counts then.
+    A node may reject a request without reading all of it, so a response takes precedence over a
+    send error.
     """
-    deadline_s = begun_s + step.read_timeout_s
+    deadline_s = started_s + step.read_timeout_s
     send_error: OSError | None = None
     try:
         connection.sendall(request)
@@ -250,7 +251,7 @@ def _roundtrip(
             _set_deadline(connection, deadline_s)
             if data := connection.recv(_READ_BYTES):
                 reader.take(data)
-                deadline_s = min(monotonic() + step.read_timeout_s, begun_s + step.total_s)
+                deadline_s = min(monotonic() + step.read_timeout_s, started_s + step.total_s)
             else:
                 reader.end()
     except ConnectionError as error:
@@ -260,7 +261,7 @@ def _roundtrip(
 
 
 def _shut_down(connection: socket.socket) -> None:
-    """Whoever reads from it learns that it has ended."""
+    """Shut a socket down, which wakes any thread that is blocked reading from it."""
     with suppress(OSError):
         socket.socket.shutdown(connection, socket.SHUT_RDWR)
 

@@ -1,5 +1,5 @@
 # Generated from ../aio/shell.py by tools/generate_client.py.
-"""Runs calls, step by step as ``exchange.attempts`` says."""
+"""The I/O shell, which performs the steps that ``retry`` and ``leasing`` yield."""
 
 import logging
 import threading
@@ -32,14 +32,17 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-_LAST_S = 2.0
-"""For all that is taken back while the client closes."""
+_CLOSE_TIMEOUT_S = 2.0
+"""The total time for leaving lock queues while the client closes."""
 
 _log = logging.getLogger("kvorum.client")
 
 
 class Shell(Connections):
-    """What all parts of a client share."""
+    """The base class of the client. It executes calls for the client and the objects it returns.
+
+    Apart from ``close``, its methods are internal.
+    """
 
     def __init__(
         self,
@@ -62,7 +65,7 @@ class Shell(Connections):
 
     @property
     def places(self) -> Places:
-        """In the queues for locks and elections."""
+        """The local owners of lock and election queue entries."""
         return self._state.places
 
     def run(
@@ -73,9 +76,9 @@ class Shell(Connections):
         router: Router | None = None,
         stop: threading.Event | None = None,
     ) -> T:
-        """The call's result; see :func:`~kvorum.client.retry.attempts`.
+        """Execute a call with retries, and return its result.
 
-        If ``stop`` is set, a pause between attempts ends with :class:`ClientClosed`.
+        If ``stop`` is set, the next pause between attempts raises ``ClientClosed``.
         """
         steps = self._attempts(call, timeout_s, router or self.router)
         return self._traced(call, steps, stop, [])
@@ -83,7 +86,7 @@ class Shell(Connections):
     def open(
         self, call: Call[Response], timeout_s: float | None, stop: threading.Event | None = None
     ) -> "OpenStream":
-        """The same for a stream; the caller closes it."""
+        """Execute a streaming call with retries, and return a stream for the caller to close."""
         streams: list[httpx.Response] = []
         steps = self._attempts(call, timeout_s, self.router)
         try:
@@ -92,12 +95,12 @@ class Shell(Connections):
             for response in streams:
                 self.finish(response.close)
             raise
-        from kvorum.client.sync.httpx_adapter import OpenStream  # noqa: PLC0415  # the stream has imported it
+        from kvorum.client.sync.httpx_adapter import OpenStream  # noqa: PLC0415  # already loaded
 
         return OpenStream(head, streams[0])
 
     def follow(self, flow: Flow[T]) -> T:
-        """Run the calls that the flow asks for; its result."""
+        """Execute the steps of a flow, and return its result."""
         try:
             step = next(flow)
             while True:
@@ -105,8 +108,10 @@ class Shell(Connections):
                     result = self._follow(step)
                 except ClientError as error:
                     step = flow.throw(error)
-                    if not isinstance(error, LeaseNotFound | Taken):  # the lease is replaced
-                        _log.warning("%s. Asking on", error)
+                    if not isinstance(
+                        error, LeaseNotFound | Taken
+                    ):  # These only replace the lease.
+                        _log.warning("%s. Retrying", error)
                 else:
                     step = flow.send(result)
         except StopIteration as end:
@@ -115,32 +120,32 @@ class Shell(Connections):
 
     def _follow(self, step: CallStep | Pause) -> LeaseInfo | Claim | None:
         if isinstance(step, Pause):
-            self._pause(step.seconds)  # if the client was closed, the next call says so
+            self._pause(step.seconds)  # If the client closes, the next call raises.
             return None
         timeout_s = self.limits.timeout_s if step.timeout_s is None else step.timeout_s
         try:
             result: LeaseInfo | Claim = self.run(step.call, min(timeout_s, step.timeout_cap_s))
         except Refused as error:
-            if self._is_closed:  # that took back what this was about
-                raise ClientClosed("the client was closed meanwhile") from error
+            if self._is_closed:  # Closing withdrew the lease or queue entry.
+                raise ClientClosed("the client was closed during the call") from error
             raise
         return result
 
     def follow_last(self, flow: Flow[None]) -> None:
-        """For what ends with the client, while it closes: without pauses, and not for long."""
+        """Execute a cleanup flow while the client closes, with no pauses and a short timeout."""
         if self._close_deadline_s is None:
-            self._close_deadline_s = self.clock() + _LAST_S
-        for ask in flow:
-            assert isinstance(ask, CallStep), "there is no time for pauses"
+            self._close_deadline_s = self.clock() + _CLOSE_TIMEOUT_S
+        for undo in flow:
+            assert isinstance(undo, CallStep), "cleanup flows do not pause"
             left_s = self._close_deadline_s - self.clock()
-            steps = self._attempts(ask.call, left_s, self.router)
+            steps = self._attempts(undo.call, left_s, self.router)
             reply: Reply = None
             try:
                 while isinstance(step := steps.send(reply), Send):
                     reply = self._exchange(step, [])
             except StopIteration:
                 continue
-            except (ClientError, RuntimeError):  # the latter if somebody else closes it, too
+            except (ClientError, RuntimeError):  # RuntimeError comes from a concurrent close.
                 return
 
     def _attempts(self, call: Call[T], timeout_s: float | None, router: Router) -> Steps[T]:
@@ -176,7 +181,7 @@ class Shell(Connections):
                 step = steps.send(reply)
                 reply = None
                 if is_over():
-                    steps.throw(ClientClosed("the client was closed meanwhile"))
+                    steps.throw(ClientClosed("the client was closed during the call"))
                 elif isinstance(step, Send):
                     on_send(step.endpoint)
                     try:
@@ -187,15 +192,15 @@ class Shell(Connections):
                         reply = NoResponse(str(error), was_sent=True)
                     last_warning = self._warn(step, reply, last_warning)
                 elif self._pause(step.seconds, stop):
-                    steps.throw(ClientClosed("it was closed while a call waited to be repeated"))
+                    steps.throw(ClientClosed("the client was closed before the call was retried"))
         except StopIteration as end:
             value: T = end.value
             return value
 
     def _exchange(self, step: Send, streams: "list[httpx.Response]") -> Response | NoResponse:
-        """One attempt, made again at once if its token was refused, and there is another by now.
+        """Make one attempt, and repeat it at once if a rejected token could be renewed.
 
-        The response of a stream is put into ``streams``, and stays open.
+        The response of a stream is appended to ``streams`` and left open.
         """
         headers = self._identity.headers
         reply = self._send(step, headers, streams)
@@ -211,11 +216,15 @@ class Shell(Connections):
         return self._adapter.exchange(step, headers, streams)
 
     def _warn(self, step: Send, reply: Reply, last_warning: str) -> str:
-        """Of a stream that nobody hears from: it asks for ever; what it was ``told`` by now."""
+        """Log a permanent failure of a stream, which would otherwise retry silently.
+
+        Each reason is logged once; the return value is the next ``last_warning``. If no endpoint
+        was ever reached, nothing is logged, because the call fails instead.
+        """
         if not (step.call.is_stream and isinstance(reply, NoResponse) and reply.is_permanent):
             return last_warning
         if reply.reason != last_warning and self.router.was_reached:
-            _log.warning("%s: %s. Asking on", step.endpoint, reply.reason)
+            _log.warning("%s: %s. Retrying", step.endpoint, reply.reason)
         return reply.reason
 
     def __enter__(self) -> Self:

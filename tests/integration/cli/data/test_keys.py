@@ -433,13 +433,13 @@ class TestNobodyThere:
     def test_another_port_of_a_node_is_recognised(self, node: NodeProcess) -> None:
         peers = CommandLine(f"http://{node.environ['SELF_ADDRESS']}")
         ran = peers("put", "a", "1", "--timeout", "2s", code=5)
-        assert "this is no REST port" in ran.err
+        assert "does not speak plain HTTP" in ran.err
         assert "Nothing was applied" in ran.err
 
     def test_a_node_without_tls_is_recognised(self, node: NodeProcess) -> None:
         for port in ("REST_ADDRESS", "SELF_ADDRESS"):
             ran = CommandLine(f"https://{node.environ[port]}")("get", "a", code=5)
-            assert "this port speaks no TLS: use http://" in ran.err
+            assert "does not use TLS: use http://" in ran.err
             assert "Is a node running there?" not in ran.err
 
     def test_another_endpoint_serves(

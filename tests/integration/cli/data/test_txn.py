@@ -80,7 +80,7 @@ def test_repeated_when_its_results_are_forgotten(kvorum: CommandLine, own: str) 
     kvorum("compact", "--keep", "1")
     again = kvorum(*once, stdin=text)
     assert again.json == first | {"results": []}
-    assert "what it read is forgotten" in again.err
+    assert "its results were compacted" in again.err
 
 
 @pytest.mark.parametrize(

@@ -69,7 +69,7 @@ def test_without_a_leader_nobody_vouches_for_it(node: FakeNode, tmp_path: Path) 
 def test_a_connection_that_breaks(node: FakeNode, tmp_path: Path, sends: int) -> None:
     node.sends = sends
     ran = CommandLine(node.url)("backup", str(tmp_path), code=5)
-    assert f"the backup from {node.url} broke off after {sends} bytes" in ran.err
+    assert f"the backup from {node.url} was interrupted after {sends} bytes" in ran.err
     assert list(tmp_path.iterdir()) == []
 
 

@@ -25,6 +25,6 @@ def test_a_lock_that_cannot_be_released_leaves_the_exit_code_as_it_is(
         program = f"raise SystemExit({code})"
         kvorum("lock", f"l{code}", "--", sys.executable, "-c", program, code=code)
     assert [message.split(",")[0] for message in caplog.messages] == [
-        "the lock 'l0' was not released",
-        "the lock 'l7' was not released",
+        "the lock 'l0' could not be released",
+        "the lock 'l7' could not be released",
     ]

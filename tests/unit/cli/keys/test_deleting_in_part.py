@@ -105,5 +105,5 @@ def test_a_value_that_nobody_knows_any_more(monkeypatch: pytest.MonkeyPatch) -> 
     run = run_of(monkeypatch, answers(last=written(6)))
     told = run("del", "a", "--previous")
     assert told.lines == ["deleted a at revision 6"]
-    assert "what the key held before is forgotten by now" in told.err
+    assert "previous value is no longer available" in told.err
     assert "previous" not in run("del", "a", "--previous", "-o", "json").json

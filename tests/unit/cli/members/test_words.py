@@ -122,5 +122,5 @@ def test_endpoints_are_urls_or_addresses() -> None:
     ],
 )
 def test_other_things_are_no_endpoints(text: str) -> None:
-    with pytest.raises(ArgumentTypeError, match="no URL of a node, such as http://localhost:8081"):
+    with pytest.raises(ArgumentTypeError, match="such as http://localhost:8081"):
         endpoints(text)

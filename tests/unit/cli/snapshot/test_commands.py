@@ -145,7 +145,7 @@ class TestSaveCommand:
             endpoint = f"http://127.0.0.1:{silent.getsockname()[1]}"
             run = kvorum(f"snapshot save {tmp_path}/copy --endpoint {endpoint} --timeout 100ms")
         assert run.code == 5
-        assert "no answer within" in run.err
+        assert "no response within" in run.err
 
 
 class TestStatus:

@@ -46,7 +46,7 @@ def test_a_file_that_was_given_has_to_be_one(tmp_path: Path) -> None:
     with pytest.raises(InvalidRequest, match="cannot be read: No such file"):
         tls_context(HTTPS, tmp_path / "gone.pem", None, None)
     (tmp_path / "other.pem").write_text("no certificate")
-    with pytest.raises(InvalidRequest, match="holds no certificates"):
+    with pytest.raises(InvalidRequest, match="no PEM certificates"):
         tls_context(HTTPS, tmp_path / "other.pem", None, None)
 
 
@@ -56,5 +56,5 @@ def test_a_certificate_of_its_own_needs_its_key(tmp_path: Path) -> None:
     assert tls_context(HTTPS, authority.ca, *alice) is not None
     with pytest.raises(InvalidRequest, match="cannot be used"):
         tls_context(HTTPS, authority.ca, alice.certificate, bob.key)
-    with pytest.raises(InvalidRequest, match="needs its certificate"):
+    with pytest.raises(InvalidRequest, match="without a certificate"):
         tls_context(HTTPS, authority.ca, None, bob.key)

@@ -96,7 +96,7 @@ async def test_whoever_waits_without_an_end_is_told_of_an_outage(
         cluster.is_out = False
         await waiting
     assert "refused" in caplog.messages[0]
-    assert caplog.messages[0].endswith("Asking on")
+    assert caplog.messages[0].endswith("Retrying")
 
 
 async def test_a_waiter_who_is_cancelled_leaves_nothing_behind(cluster: FakeCluster) -> None:
@@ -193,7 +193,7 @@ async def test_holders_of_one_lease_exclude_each_other(kind: str, cluster: FakeC
     async with entered(make_client(kind, cluster)) as client, entered(client.lease(60)) as lease:
         first, second = client.lock("l", lease=lease), client.lock("l", lease=lease.id)
         await settled(first.acquire())
-        with pytest.raises(Taken, match="another holder of the same lease"):
+        with pytest.raises(Taken, match="the same lease"):
             await settled(client.lock("l", lease=lease, wait_s=0.01).acquire())
         waiting = asyncio.create_task(_acquire(second))
         await settled(client.lock("other", lease=lease).acquire())
@@ -233,7 +233,7 @@ async def test_a_block_within_another_one_does_not_get_the_same_lock(
     ):
         enter: Any = stack.enter_context if kind == "sync" else stack.enter_async_context
         await settled(enter(client.lock("l", lease=lease, wait_s=0)))
-        with pytest.raises(Taken, match="another holder of the same lease"):
+        with pytest.raises(Taken, match="the same lease"):
             await settled(enter(client.lock("l", lease=lease, wait_s=0)))
         assert len(cluster.queues["locks/l"]) == 1
 

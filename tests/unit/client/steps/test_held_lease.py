@@ -256,7 +256,7 @@ async def test_what_cannot_be_given_back_is_no_error_of_the_block(
 
         with pytest.raises(ValueError, match="of the block"):
             await fail_within()
-        assert any("was not re" in message for message in caplog.messages)
+        assert any("could not be re" in message for message in caplog.messages)
 
 
 async def test_a_lock_under_a_lease_that_lives_on_says_that_it_was_not_released(
@@ -306,7 +306,7 @@ async def test_a_closed_client_keeps_no_lease_alive(kind: str, cluster: FakeClus
 async def test_a_lease_is_granted_once(kind: str, cluster: FakeCluster) -> None:
     async with entered(make_client(kind, cluster)) as client:
         async with entered(client.lease(3)) as lease:
-            with pytest.raises(RuntimeError, match="make another"):
+            with pytest.raises(RuntimeError, match="create a new one"):
                 await settled(lease.grant())
         with pytest.raises(RuntimeError, match="is over"):
             async with entered(lease):

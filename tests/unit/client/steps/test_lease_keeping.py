@@ -175,7 +175,7 @@ def test_with_a_lease_of_the_callers_it_only_waits() -> None:
 
 def test_it_waits_no_longer_than_it_was_told() -> None:
     cluster = Cluster(WAITS)
-    with pytest.raises(Taken, match="1 stood before"):
+    with pytest.raises(Taken, match="position 1"):
         cluster.run(plan(cluster), 10.0)
     assert 10.0 <= cluster.now_s < 11.0
     assert withdrawn(plan(cluster)) == ["lease_revoke"]
