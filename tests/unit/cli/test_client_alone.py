@@ -23,6 +23,7 @@ OF_STORAGE = (
     FILES,
     f"{FILES}.disk_reader",
     f"{FILES}.file_system",
+    f"{FILES}.linux",
     f"{FILES}.sequential_file",
 )
 LIBRARIES = {"httptools", "httpx", "httpx_sse", "msgspec", "httpcore", "h11", "anyio", "idna",
