@@ -308,7 +308,7 @@ async def test_a_lease_is_granted_once(kind: str, cluster: FakeCluster) -> None:
         async with entered(client.lease(3)) as lease:
             with pytest.raises(RuntimeError, match="create a new one"):
                 await settled(lease.grant())
-        with pytest.raises(RuntimeError, match="is over"):
+        with pytest.raises(RuntimeError, match="closed or revoked"):
             async with entered(lease):
                 pass
 
