@@ -1,4 +1,4 @@
-"""The arguments of the `kvorum` command, and its help."""
+"""The top-level argument parser, and the `help` and `completion` commands."""
 
 import sys
 from argparse import (
@@ -25,40 +25,38 @@ from kvorum.cli.parsers.common import (
     parser_class,
 )
 
-# --- arguments
-
-GROUPS = (
-    data.add_key_commands,
-    data.add_lease_commands,
-    data.add_file_commands,
-    cluster.add_auth_commands,
-    cluster.add_member_commands,
-    cluster.add_rollout_commands,
-    cluster.add_health_commands,
-    cluster.add_selftest_command,
-    node.add_snapshot_commands,
-    node.add_backup_command,
-    node.add_node_commands,
-    node.add_certs_command,
+TOPICS = {
+    "Keys": ("get", "put", "del", "cas", "ls", "txn", "watch", "compact"),
+    "Leases and locks": ("lease", "lock", "elect"),
+    "Import and export": ("import", "export"),
+    "Authentication": ("login", "logout", "auth", "user", "role", "token"),
+    "Cluster": ("status", "check", "selftest", "member", "transfer", "rollout"),
+    "Backup and recovery": ("snapshot", "backup", "recover", "wal-dump"),
+    "Running nodes": ("serve", "dev", "variables", "certs"),
+    "Other": ("completion", "help", "version"),
+}
+"""The commands of each section of `kvorum --help`, in order."""
+NEEDS_SERVER_PACKAGE = frozenset(
+    (*TOPICS["Backup and recovery"], *TOPICS["Running nodes"], "status", "check", "completion")
 )
-"""In the order of the help."""
+"""Commands that do not run with only kvorum-client installed."""
 
 EXAMPLES = """\
 examples:
-  kvorum serve                         start a node here
+  kvorum serve                         start a single node
   kvorum put greeting hello            set a key
   kvorum get greeting                  print its value
-  kvorum ls config/ -o json            list keys, for a program
+  kvorum ls config/ -o json            list keys as JSON
   kvorum watch --prefix config/        print changes as they happen
   kvorum lock backup -- ./backup.sh    run a command while holding a lock
-  kvorum import settings.env           put every key of a file
-  kvorum member list                   who belongs to the cluster
+  kvorum import settings.env           import keys from a file
+  kvorum help put                      show the options of a command
 
 """
 
 
 HELP = """\
-Show the help of a command, as `kvorum COMMAND --help` does.
+Show help for a command. Same as `kvorum COMMAND --help`.
 
 examples:
   kvorum help put
@@ -66,7 +64,7 @@ examples:
 """
 
 VERSION = """\
-Show the version of this program, as `kvorum --version` does.
+Show the kvorum version. Same as `kvorum --version`.
 
 examples:
   kvorum version
@@ -75,41 +73,63 @@ examples:
 RUN_VERSION = ".main:run_version"
 
 
+class _TopicFormatter(RawDescriptionHelpFormatter):
+    """A help formatter that lists the commands by topic."""
+
+    def _format_action(self, action: Action) -> str:
+        if not isinstance(action, _SubParsersAction):
+            return super()._format_action(action)
+        subactions = action._get_subactions()  # noqa: SLF001  # argparse has no public accessor
+        summaries = {command.dest: command.help for command in subactions}
+        lines = []
+        for topic, names in TOPICS.items():
+            lines.append(f"  {topic}")
+            for name in names:
+                marked = f"{name} *" if name in NEEDS_SERVER_PACKAGE else name
+                lines.append(f"    {marked:<14}{summaries[name]}")
+            lines.append("")
+        return "\n".join([*lines, "  * not available in the client-only package, kvorum-client\n"])
+
+
 def make_parser(kind: type[CommandParser] = CommandParser) -> ArgumentParser:
-    """The parser of the whole command line."""
+    """Build the parser for the whole command line."""
     parser = kind(
         prog="kvorum",
+        usage="%(prog)s [options] COMMAND ...",
         description="A Raft-replicated key-value store.",
         epilog=EXAMPLES + EXIT_CODES,
-        formatter_class=RawDescriptionHelpFormatter,
+        formatter_class=_TopicFormatter,
     )
     parser.add_argument("--version", action="store_true", help="show the version and exit")
+    commands = parser.add_subparsers(
+        title="commands", dest="command", metavar="COMMAND", prog=parser.prog
+    )
     add_asking_options(parser, default=None)
-    commands = parser.add_subparsers(dest="command", metavar="COMMAND")
-    for group in GROUPS:
-        group(commands)
+    data.add_commands(commands)
+    cluster.add_commands(commands)
+    node.add_commands(commands)
     _add_help_and_version(commands)
     return parser
 
 
 def _add_help_and_version(commands: Commands) -> None:
     shown = add_command(
-        commands, "help", "show the help of a command", HELP, run=".arguments:run_help"
+        commands, "help", "show help for a command", HELP, run=".arguments:run_help"
     )
     shown.add_argument("words", nargs="*", metavar="COMMAND")
     add_command(commands, "version", "show the version", VERSION, run=RUN_VERSION)
 
 
 def run_help(arguments: Namespace, _console: Console) -> int:
-    """Ends the process, as `--help` does."""
+    """Print the help of a command and exit the process, as `--help` does."""
     make_parser().parse_args([*arguments.words, "--help"])
     return Exit.DONE
 
 
 def parse(argv: Sequence[str] | None, environ: Mapping[str, str]) -> Namespace:
-    """Arguments; exits with 2 if they make no sense.
+    """Parse the command line, or exit with code 2 if it is invalid.
 
-    ``run`` names the code of the command (:func:`kvorum.cli.parsers.common.load`).
+    The ``run`` attribute names the command's function (see :func:`kvorum.cli.parsers.common.load`).
     """
     parser = make_parser(parser_class(sys.argv[1:] if argv is None else argv))
     arguments = parser.parse_args(argv)
@@ -117,16 +137,16 @@ def parse(argv: Sequence[str] | None, environ: Mapping[str, str]) -> Namespace:
         arguments.run = RUN_VERSION
     elif arguments.command is None:
         if arguments.output == "json":
-            parser.error("name a COMMAND")
+            parser.error("a COMMAND is required")
         parser.print_help(sys.stderr)
-        parser.exit(Exit.USAGE, "\nkvorum: name a COMMAND\n")
+        parser.exit(Exit.USAGE, "\nkvorum: a COMMAND is required\n")
     if getattr(arguments, "asks", False):
         _add_cluster(arguments, environ, parser)
     return arguments
 
 
 def _add_cluster(arguments: Namespace, environ: Mapping[str, str], parser: ArgumentParser) -> None:
-    """What no option says of the cluster and of the user comes from ``environ``."""
+    """Fill in the endpoints and credentials that no option sets from the environment."""
     is_named = arguments.endpoint is not None
     if not is_named:
         is_plural = not environ.get("KVORUM_ENDPOINT") and environ.get("KVORUM_ENDPOINTS")
@@ -143,9 +163,10 @@ def _add_cluster(arguments: Namespace, environ: Mapping[str, str], parser: Argum
 
 
 def _add_files(arguments: Namespace, environ: Mapping[str, str]) -> None:
-    """Of certificates. An authority that is not there is left out, as one of SSL_CERT_FILE is.
+    """Fill in the certificate files from the environment.
 
-    A hook of the chart runs before the Secret with it is made, and asks nodes without TLS.
+    A missing KVORUM_CACERT file is ignored, like a missing SSL_CERT_FILE: a Helm hook can run
+    before the Secret exists, against nodes that do not use TLS yet.
     """
     files = {"cacert": "KVORUM_CACERT", "cert_file": "KVORUM_CERT", "key_file": "KVORUM_KEY"}
     for name, variable in files.items():
@@ -156,12 +177,8 @@ def _add_files(arguments: Namespace, environ: Mapping[str, str]) -> None:
             setattr(arguments, name, value)
 
 
-# --- completion:
-# `kvorum completion`: a script for the shell, out of the parser itself.
-
-
 def run_completion(arguments: Namespace, console: Console) -> int:
-    """Prints the script."""
+    """Print a shell completion script generated from the argument parser."""
     import shtab  # noqa: PLC0415  # slow to import, and missing from kvorum-client
 
     completers = {"FILE": shtab.FILE, "DIR": shtab.DIRECTORY, "DATA_DIR": shtab.DIRECTORY}
@@ -174,7 +191,7 @@ def run_completion(arguments: Namespace, console: Console) -> int:
 
 
 def _actions(parser: ArgumentParser) -> Iterator[Action]:
-    """Of the parser and all its subparsers."""
+    """Yield the actions of a parser and of all its subparsers."""
     for action in parser._actions:  # noqa: SLF001  # argparse has no public list of them
         yield action
         if isinstance(action, _SubParsersAction):

@@ -1,4 +1,4 @@
-"""`kvorum auth|user|role|token …`, from arguments to exit code."""
+"""The `auth`, `user`, `role`, `token`, `login` and `logout` commands."""
 
 from argparse import Namespace
 from collections.abc import Sequence
@@ -15,22 +15,24 @@ from kvorum.client import Client
 from kvorum.client.errors import Refused
 from kvorum.client.model import NewToken, Permission, Role, Token, User, UsersMode, Visitor
 
-# --- words:
-# What the commands about users print for people.
+# --- Text output -----------------------------------------------------------------------------
 
 _MODES = {
-    "off": "users do not count: everybody may do everything",
-    "optional": "users are optional: everybody is served, and noted here if that would end",
-    "on": "users count",
+    "off": "authentication is disabled: all clients have full access",
+    "optional": "authentication is optional: all requests are allowed, and violations are listed "
+    "here",
+    "on": "authentication is enabled",
 }
 _DAY_S = 86_400
 
 
 def status_text(found: UsersMode) -> str:
-    """Whether users count; if they are optional, who would be refused."""
+    """Describe the authentication mode, and list the clients that would be rejected."""
     lines = [f"{_MODES[found.mode]} ({counted(found.users, 'user')})"]
     if found.has_open_peers and found.mode != "off":
-        lines.append("whoever reaches the port of the nodes among each other gets around them")
+        lines.append(
+            "warning: the peer port is not authenticated, so it can be used to bypass permissions"
+        )
     if found.visitors:
         rows = [("USER", "ADDRESS", "REQUESTS", "LAST", "REASON")]
         rows += [
@@ -54,7 +56,7 @@ def user_table(users: Sequence[User]) -> str:
 
 
 def role_table(roles: Sequence[Role]) -> str:
-    rows = [("NAME", "MAY")]
+    rows = [("NAME", "PERMISSIONS")]
     rows += [(role.name, "; ".join(_permissions(role))) for role in roles]
     return "\n".join(columns(rows))
 
@@ -65,10 +67,10 @@ def role_text(role: Role) -> str:
 
 def _permissions(role: Role) -> list[str]:
     if role.is_fixed:
-        return ["comes with kvorum"]
+        return ["built-in role"]
     return [
         printable(f"{_VERBS[one.access]} {_describe_keys(one)}") for one in role.permissions
-    ] or ["nothing yet"]
+    ] or ["no permissions"]
 
 
 _VERBS = {"read": "read", "write": "write", "both": "read and write"}
@@ -84,7 +86,7 @@ def _describe_keys(permission: Permission) -> str:
 
 
 def token_table(tokens: Sequence[Token]) -> str:
-    rows = [("ID", "USER", "NAME", "ENDS IN", "LAST USED")]
+    rows = [("ID", "USER", "NAME", "EXPIRES IN", "LAST USED")]
     for token in tokens:
         ends = "never" if token.ends_in_s is None else _time(token.ends_in_s)
         used = "never" if token.unused_s is None else f"{_time(token.unused_s)} ago"
@@ -93,11 +95,11 @@ def token_table(tokens: Sequence[Token]) -> str:
 
 
 def shorter_text(ends_in_s: float, asked_s: float) -> str:
-    """``asked_s`` is infinite for a token that was to last until it is revoked."""
+    """Explain why a token expires early. ``asked_s`` is infinite if no expiry was requested."""
     asked = "never" if asked_s == inf else f"in {_time(asked_s)}"
     return (
-        f"the token ends in {_time(ends_in_s)}, not {asked}: one that is made or renewed by means "
-        "of another token or of a certificate ends no later than that"
+        f"the token expires in {_time(ends_in_s)}, not {asked}: it cannot outlive the token or "
+        "certificate that was used to create or rotate it"
     )
 
 
@@ -108,45 +110,46 @@ def _time(seconds: float) -> str:
     return f"{seconds:.0f}s"
 
 
-# --- commands
-
 _OPEN_PEERS = (
-    "nothing was changed: whoever reaches the port of the nodes among each other would get around "
-    "all users. Set PEER_TLS_MODE=required, or a CLUSTER_SECRET_FILE without a line -, for all "
-    "nodes; or, if only they can reach it, say --open-peers"
+    "authentication was not enabled: the peer port is not authenticated, so it could be used to "
+    "bypass permissions. On all nodes, set PEER_TLS_MODE=required, or a CLUSTER_SECRET_FILE "
+    "without a `-` line. If only the nodes can reach that port, pass --open-peers"
 )
 _ONE_FORMER = (
-    "the secret before the former one was still valid, and has ended now: a token keeps one former "
-    "secret at most. Programs that still have that one need the new one"
+    "an older secret was still valid and has now been revoked, because a token keeps only one "
+    "previous secret. Give the new secret to applications that still use the older one"
 )
 _LASTS_S = 90 * 86_400
-"""Of a token, unless somebody says otherwise."""
+"""The default lifetime of a token."""
 _SPARE_S = 60
-"""So much sooner a token may end without a word: requests take their time."""
+"""How much earlier than requested a token may expire without a warning, to allow for latency."""
 _CURRENT_FIRST = (
-    ": it takes two lines, the current password first, since you came by a token or certificate"
+    ": when you authenticate by token or certificate, give two lines, the current password first"
 )
 
 
-# --- whether users count -------------------------------------------------------------------
+# --- auth ------------------------------------------------------------------------------------
 
 
 @asks
 def run_enable(client: Client, arguments: Namespace, console: Console) -> int:
     if arguments.optional:
-        text = "users are optional: `kvorum auth status` shows who would be refused"
+        text = (
+            "authentication is optional; `kvorum auth status` lists the clients that would "
+            "be rejected"
+        )
         return _done(client.users.set_mode("optional"), arguments, console, text)
     if not arguments.open_peers and client.users.mode().has_open_peers:
         raise failed(_OPEN_PEERS)
     password = arguments.password if arguments.as_user == "root" else None
     password = password or _password(arguments, console, "root")
     done = client.users.set_mode("on", root_password=password)
-    return _done(done, arguments, console, "users count now")
+    return _done(done, arguments, console, "authentication enabled")
 
 
 @asks
 def run_disable(client: Client, arguments: Namespace, console: Console) -> int:
-    text = "users do not count any more: everybody may do anything"
+    text = "authentication disabled: all clients have full access"
     return _done(client.users.set_mode("off"), arguments, console, text)
 
 
@@ -156,7 +159,7 @@ def run_status(client: Client, arguments: Namespace, console: Console) -> int:
     return _done(found, arguments, console, status_text(found), raw=found.mode)
 
 
-# --- users ---------------------------------------------------------------------------------
+# --- user ------------------------------------------------------------------------------------
 
 
 @asks
@@ -179,7 +182,7 @@ def run_set_password(client: Client, arguments: Namespace, console: Console) -> 
         current = _password(arguments, console, name)
     password = _new_password(arguments, console, _CURRENT_FIRST if current else "")
     done = client.users.set_password(name, password, current_password=current)
-    return _done(done, arguments, console, f"{name} has a new password, and has to sign in again")
+    return _done(done, arguments, console, f"changed the password of {name}, who must log in again")
 
 
 @asks
@@ -198,16 +201,16 @@ def run_show_user(client: Client, arguments: Namespace, console: Console) -> int
 @asks
 def run_grant_role(client: Client, arguments: Namespace, console: Console) -> int:
     done = client.users.grant(arguments.name, arguments.role)
-    return _done(done, arguments, console, f"{arguments.name} has the role {arguments.role}")
+    return _done(done, arguments, console, f"granted role {arguments.role} to {arguments.name}")
 
 
 @asks
 def run_revoke_role(client: Client, arguments: Namespace, console: Console) -> int:
     done = client.users.revoke(arguments.name, arguments.role)
-    return _done(done, arguments, console, f"{arguments.name} lacks the role {arguments.role} now")
+    return _done(done, arguments, console, f"revoked role {arguments.role} from {arguments.name}")
 
 
-# --- roles ---------------------------------------------------------------------------------
+# --- role ------------------------------------------------------------------------------------
 
 
 @asks
@@ -256,13 +259,13 @@ class _Keys(TypedDict):
 
 def _keys(arguments: Namespace) -> _Keys:
     if arguments.end is not None and arguments.start is None:
-        raise wrong_usage("--end goes with --start")
+        raise wrong_usage("--end requires --start")
     return _Keys(
         key=arguments.key, prefix=arguments.prefix, start=arguments.start, end=arguments.end
     )
 
 
-# --- tokens --------------------------------------------------------------------------------
+# --- token -----------------------------------------------------------------------------------
 
 
 @asks
@@ -295,16 +298,16 @@ def run_list_tokens(client: Client, arguments: Namespace, console: Console) -> i
 @asks
 def run_revoke_token(client: Client, arguments: Namespace, console: Console) -> int:
     if sum(map(bool, (arguments.id, arguments.owner, arguments.all))) != 1:
-        raise wrong_usage("say which tokens end: an ID, --for USER, or --all")
+        raise wrong_usage("give exactly one of: a token ID, --for USER, or --all")
     tokens = client.users.tokens
     if not arguments.id:
         done = tokens.revoke_all(arguments.owner or "", everybody=arguments.all)
-        return _done(done, arguments, console, "ended")
+        return _done(done, arguments, console, "revoked")
     done = tokens.revoke(arguments.id)
     if done.ended == 0:
-        hint = "`kvorum token list` shows those that there are."
-        raise CommandFailed(Exit.NOT_FOUND, f"there is no token {arguments.id}", hint=hint)
-    text = "ended" if done.ended else "there is no such token any more"
+        hint = "Run `kvorum token list` to see the existing tokens."
+        raise CommandFailed(Exit.NOT_FOUND, f"token not found: {arguments.id}", hint=hint)
+    text = "revoked" if done.ended else "the token no longer exists"
     return _done(done, arguments, console, text)
 
 
@@ -313,25 +316,25 @@ def _whole_seconds(seconds: float | None) -> int | None:
 
 
 def _token(client: Client, token_id: str) -> Token | None:
-    """As it is now, if there is one that the user may see."""
+    """Look up a token among those that the current user may list."""
     own = client.users.me()
     tokens = client.users.tokens.list("" if "root" in own.roles else own.user)
     return next((token for token in tokens if token.id == token_id), None)
 
 
 def _warn_of_end(made: NewToken, asked_s: float, console: Console) -> None:
-    """If it comes sooner than the user thinks."""
+    """Warn if a token expires earlier than requested."""
     if made.ends_in_s is not None and made.ends_in_s < asked_s - _SPARE_S:
         console.warn(f"kvorum: {shorter_text(made.ends_in_s, asked_s)}")
 
 
-# --- parts ---------------------------------------------------------------------------------
+# --- Helpers ---------------------------------------------------------------------------------
 
 
 def _done(
     result: object, arguments: Namespace, console: Console, text: str, *, raw: str | None = None
 ) -> int:
-    """``raw`` None: like ``text``."""
+    """Print a result in the selected format and return 0. ``raw`` defaults to ``text``."""
     console.answer(
         arguments.output, json=json_block(result), raw=text if raw is None else raw, text=text
     )
@@ -339,78 +342,80 @@ def _done(
 
 
 def _needs_current_password(client: Client, arguments: Namespace) -> bool:
-    """Whether somebody who came by a token or certificate changes their own, and is not root."""
+    """Return whether a password change needs the current password.
+
+    It does when a non-root user who authenticated by token or certificate changes their own.
+    """
     if not arguments.token_file and (arguments.as_user or arguments.socket_file):
         return False
     own = client.users.me()
     if own.user != arguments.name or "root" in own.roles:
         return False
     if not client.users.show(own.user).has_password:
-        raise failed(f"{own.user} has no password yet: the first one has to be set by root")
+        raise failed(f"{own.user} has no password yet; only root can set the first one")
     return True
 
 
 def _password(arguments: Namespace, console: Console, user: str) -> str:
-    """Of somebody who is there: from a file, from standard input, or typed."""
+    """Read an existing user's password from the password file, a prompt or standard input."""
     if not arguments.as_user and (file := password_file_of(user, arguments)):
         return first_line(file)
     if console.stdin.isatty():
-        return asked_password(f"Password of {user}: ")
+        return asked_password(f"Password for {user}: ")
     return _line(console)
 
 
 def _new_password(arguments: Namespace, console: Console, advice: str = "") -> str:
-    """From standard input, or typed twice; ``advice`` for who gave too little."""
+    """Prompt twice for a new password, or read it from stdin. ``advice`` extends the error."""
     if not console.stdin.isatty():
         return _line(console, advice)
-    password = asked_password(f"New password of {arguments.name}: ")
-    if asked_password("The same again: ") != password:
-        raise wrong_usage("these were two different passwords; nothing was changed")
+    password = asked_password(f"New password for {arguments.name}: ")
+    if asked_password("Repeat the password: ") != password:
+        raise wrong_usage("the passwords do not match; nothing was changed")
     return password
 
 
 def _line(console: Console, advice: str = "") -> str:
-    """Read as :func:`first_line` reads a file: a program may sign in with the same one."""
+    """Read a password from stdin, decoded like a password file so that one file serves for both."""
     try:
         password = console.stdin.buffer.readline().decode("utf-8-sig").rstrip("\r\n")
     except UnicodeDecodeError as error:
         raise wrong_usage("the password is not UTF-8; nothing was changed") from error
     if not password:
-        raise wrong_usage(f"standard input holds no password{advice}; nothing was changed")
+        raise wrong_usage(f"no password on standard input{advice}; nothing was changed")
     return password
 
 
-# --- login:
-# `kvorum login` and `kvorum logout`.
+# --- login and logout ------------------------------------------------------------------------
 
 
 @reports_errors
 def run_login(arguments: Namespace, console: Console) -> int:
-    """DONE once the token is kept."""
+    """Exchange a password for a token, and save the token for later commands."""
     user = arguments.name or arguments.as_user
     if not user:
-        raise wrong_usage("who are you? kvorum login NAME")
+        raise wrong_usage("a user name is required: kvorum login NAME")
     password = password_of(user, arguments)
     with _client(arguments) as client:
         token = client.users.tokens.login(user, password, name="kvorum login")
     Logins().keep(arguments.endpoint, token.text, arguments.cert_file)
-    console.say(f"signed in as {user}")
+    console.say(f"logged in as {user}")
     other = arguments.password_owner
     if other not in (None, "", user) and not arguments.token_file:
-        console.warn(f"kvorum: commands go on as {other} until you unset KVORUM_USER")
+        console.warn(f"kvorum: commands will run as {other} until you unset KVORUM_USER")
     return Exit.DONE
 
 
 @reports_errors
 def run_logout(arguments: Namespace, console: Console) -> int:
-    """DONE, also if the token had ended by itself."""
+    """Revoke and delete the saved token. Succeed even if it has already expired."""
     logins = Logins()
     token = logins.token(arguments.endpoint)
     if token:
         with _client(arguments, token) as client, suppress(Refused):
             client.users.tokens.logout()
         logins.keep(arguments.endpoint, "")
-    console.say("signed out" if token else "nobody was signed in here")
+    console.say("logged out" if token else "not logged in")
     return Exit.DONE
 
 

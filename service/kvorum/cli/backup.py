@@ -1,4 +1,4 @@
-"""`kvorum backup`: download, load, keep, read back, record, and remove what is too old."""
+"""The `kvorum backup` command: download, verify, store, record, and delete old backups."""
 
 import os
 from argparse import Namespace
@@ -27,20 +27,19 @@ from kvorum.errors import SnapshotDamaged
 from kvorum.sizes import size_text
 from kvorum.storage.files.file_system import OsFileSystem
 
-# --- recent:
-# A download of a backup that holds everything the cluster had acknowledged when it was asked for.
-#
-# Any node may make it. One that lags would hand out the past, so the present revision is read
-# first, linearizably (thesis §6.4), and a backup below it is not taken.
-
 _TRIES = 4
 _REST_S = 1.0
-"""For a node that lagged, before it is asked again."""
+"""How long a lagging node is avoided before it is tried again."""
 
 
 @contextmanager
 def recent_backup(client: Client, timeout_s: float | None) -> Iterator[Backup]:
-    """Opened. Raises ClientError, and CommandFailed if every node that was asked lags."""
+    """Open the download of a backup that contains every write acknowledged so far.
+
+    Any node can serve a backup, including one that lags. So read the current revision linearizably
+    first (thesis §6.4), and reject older backups. Raises ClientError, or CommandFailed if every
+    node tried is lagging.
+    """
     present = client.run(Range(prefix="_backups/", keys_only=True).page("", 1)).revision
     revision, endpoint = 0, ""
     for _ in range(_TRIES):
@@ -52,20 +51,18 @@ def recent_backup(client: Client, timeout_s: float | None) -> Iterator[Backup]:
         client.router.failed(endpoint, client.clock(), _REST_S)
     raise CommandFailed(
         Exit.UNAVAILABLE,
-        f"{endpoint} offers a backup of revision {revision}, but the cluster was at {present} "
-        "when the backup began: the node lags behind (see `kvorum status`). `kvorum snapshot save` "
-        "accepts such a backup",
+        f"{endpoint} offers a backup at revision {revision}, but the cluster was at {present} "
+        "when the backup started: the node is lagging (see `kvorum status`). To accept such a "
+        "backup, use `kvorum snapshot save`",
     )
 
 
-# --- taking
-
 RECORD_KEY = "_backups/last"
-"""What the nodes' metrics read: when, up to which revision, how large, under which name."""
+"""The key with the last backup's time, revision, size and name, which nodes export as metrics."""
 
 
 class Report(Struct, rename="camel"):
-    """What was done, for programs. ``warnings`` say what of it failed; the backup did not."""
+    """The JSON result of a backup. ``warnings`` lists follow-up steps that failed."""
 
     name: str
     location: str
@@ -84,7 +81,7 @@ class Report(Struct, rename="camel"):
     warnings: list[str] = []
 
     def warn(self, text: str) -> None:
-        self.warnings.append(f"the backup is good, but {text}")
+        self.warnings.append(f"the backup succeeded, but {text}")
 
 
 @asks
@@ -115,7 +112,7 @@ def run_backup(client: Client, arguments: Namespace, console: Console) -> int:
     proof = "read back" if report.read_back else "not read back"
     kept = (
         f"{report.location}: {size_text(report.size_bytes)}, {report.keys} keys at revision "
-        f"{report.revision} of cluster {report.cluster_id}; loaded, kept, {proof}"
+        f"{report.revision} of cluster {report.cluster_id}; verified, stored, {proof}"
     )
     console.answer(
         arguments.output,
@@ -130,7 +127,7 @@ def _place(arguments: Namespace, names: Names, began: datetime) -> Place:
     where: Path | S3Location = arguments.destination
     if isinstance(where, S3Location):
         bucket = open_bucket(where, os.environ)
-        from kvorum.cli.backup_s3 import ObjectPlace  # noqa: PLC0415  # needs the extra
+        from kvorum.cli.backup_s3 import ObjectPlace  # noqa: PLC0415  # needs the s3 extra
 
         return ObjectPlace(bucket, reads_back=arguments.read_back)
     if not arguments.read_back:
@@ -146,8 +143,8 @@ def _keep(
     head = backup.head
     if head.size_bytes is None:
         raise failed(
-            f"{head.endpoint} does not send the length of the backup: use the address of a node, "
-            "not of a proxy that removes Content-Length"
+            f"{head.endpoint} did not send the backup's length; connect to a node directly, not "
+            "through a proxy that removes Content-Length"
         )
     size_bytes = head.size_bytes
     try:
@@ -161,11 +158,11 @@ def _keep(
         raise failed(f"the backup from {head.endpoint} is damaged: {damage}") from damage
 
 
-# --- after the backup: a failure here is a warning ---------------------------------------------
+# --- Follow-up steps, whose failures are only warnings ---------------------------------------
 
 
 def _record(client: Client, began: datetime, report: Report) -> None:
-    """The time is that of the beginning: nothing newer is certain to be in it."""
+    """Record the backup in RECORD_KEY with its start time. Later writes may be missing from it."""
     record: Json = {
         "time": int(began.timestamp()),
         "revision": report.revision,
@@ -182,27 +179,29 @@ def _record(client: Client, began: datetime, report: Report) -> None:
 def _remove_surplus(
     place: Place, names: Names, keep: int, earlier: Collection[str], report: Report
 ) -> None:
-    """Only what was there before this one was begun, ``earlier``, may go.
+    """Delete old backups beyond ``keep``, considering only those in ``earlier``.
 
-    Of two that are made at a time and keep one each, both would go otherwise.
+    ``earlier`` was listed before this backup started. Otherwise two concurrent runs with --keep 1
+    could delete each other's backups.
     """
     try:
         found = place.names(names)
     except CommandFailed as failure:
-        report.warn(f"older ones were not removed: {failure}")
+        report.warn(f"old backups were not removed: {failure}")
         return
     old = [name for name in found if name in earlier]
     if fall := names.fall(old, report.name):
         before, lower = fall
         report.warn(
-            f"{lower} has a lower revision than the one before it, {before}: they are of two "
-            "clusters, or overlapped, or a clock was wrong. These two and all older ones stay. "
-            "Give each cluster its own --prefix, or remove by hand what nobody needs"
+            f"{lower} has a lower revision than its predecessor {before}. They may come from "
+            "different clusters or overlapping runs, or a clock was wrong. These two and all "
+            "older backups were kept. Give each cluster its own --prefix, or delete unneeded "
+            "backups manually"
         )
     for name in names.surplus(old, report.name, keep):
         try:
             place.remove(name)
             report.removed.append(name)
         except CommandFailed as failure:
-            report.warn(f"an older one was not removed: {failure}")
+            report.warn(f"an old backup was not removed: {failure}")
     report.kept = names.count(found) - len(report.removed)

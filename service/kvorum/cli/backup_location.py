@@ -1,4 +1,7 @@
-"""Names of backups, and which of them are to be removed."""
+"""Backup names and retention, S3 locations, and S3 settings.
+
+The argument parser imports this module, so it must not import an S3 library.
+"""
 
 import re
 from argparse import ArgumentTypeError
@@ -8,7 +11,7 @@ from urllib.parse import urlsplit
 
 from msgspec import Struct
 
-# --- names
+# --- Names and retention ---------------------------------------------------------------------
 
 PREFIX = "kvorum"
 
@@ -18,55 +21,56 @@ _TIME = "%Y%m%dT%H%M%SZ"
 _SHAPE = re.compile(r"(\d{8}T\d{6}Z)-r(\d+)\.snapshot")
 _UNFINISHED_SHAPE = re.compile(r"(\d{8}T\d{6}Z)\.unfinished")
 _ABANDONED = timedelta(days=1)
-"""No backup takes that long: the command was killed."""
+"""The age at which a temporary file is assumed to be left over from a killed backup."""
 
 
 class Names(Struct, frozen=True):
-    """Those of one series of backups: all that begin with ``prefix``, and are shaped like ours.
+    """The naming scheme and retention rules for one series of backups with a common prefix.
 
-    Without colons, which some file systems refuse; an alphabetical listing is in order.
+    Names sort by time, and have no colons, which some file systems reject.
     """
 
     prefix: str
 
     def finished(self, time: datetime, revision: int) -> str:
-        """``kvorum-20261123T030000Z-r1234.snapshot``."""
+        """Return a backup's name, such as ``kvorum-20261123T030000Z-r1234.snapshot``."""
         return f"{self.prefix}-{time.astimezone(UTC):{_TIME}}-r{revision}.snapshot"
 
     def unfinished(self, time: datetime) -> str:
-        """Of a file that is being written."""
+        """Return the temporary name of a backup that is being written."""
         return f"{self.prefix}-{time.astimezone(UTC):{_TIME}}.unfinished"
 
     @property
     def beginning(self) -> str:
-        """All of them begin like this; other files may too."""
+        """The prefix of all names in the series. Unrelated files may have it too."""
         return f"{self.prefix}-"
 
     def surplus(self, names: Iterable[str], newest: str, keep: int) -> list[str]:
-        """What is there beyond ``keep``, the oldest first; never ``newest``.
+        """Return the backups to delete so that ``keep`` remain, oldest first.
 
-        Nor any up to the one at which revisions :meth:`fall`: they may be another cluster's, and
-        without that one nobody would notice.
+        This never includes ``newest``, nor any backup up to the last drop in revision
+        (:meth:`fall`). Those may belong to another cluster, and deleting them would hide the
+        problem.
         """
         made = self._in_order(names, newest)
         ours = made[_last_fall(made) + 1 :]
         return [name for _, _, name in ours[: max(0, len(ours) - keep)]]
 
     def fall(self, names: Iterable[str], newest: str) -> tuple[str, str] | None:
-        """The last one with a lower revision than the one before it, behind that one.
+        """Return the last two consecutive backups whose revision drops, or None.
 
-        Revisions of one cluster only grow, also when it is restored.
+        The revisions of one cluster only increase, even across a restore.
         """
         made = self._in_order(names, newest)
         last = _last_fall(made)
         return (made[last - 1][2], made[last][2]) if last >= 0 else None
 
     def count(self, names: Iterable[str]) -> int:
-        """How many are ours."""
+        """Count the names that belong to this series."""
         return sum(self._made(name) is not None for name in names)
 
     def abandoned(self, names: Iterable[str], now: datetime) -> list[str]:
-        """Unfinished files of backups that were killed."""
+        """Return the temporary files left by killed backups."""
         return [
             name
             for name in names
@@ -76,9 +80,9 @@ class Names(Struct, frozen=True):
         ]
 
     def _in_order(self, names: Iterable[str], newest: str) -> list[_Made]:
-        """``newest`` was just made, whatever the clocks said at the others.
+        """Sort the series by time, with ``newest`` last regardless of the timestamps.
 
-        Those that are dated after it come first: no clock that is right makes them the newest.
+        Backups dated after ``newest`` come from a wrong clock, and are treated as the oldest.
         """
         made = [made for name in {*names, newest} if (made := self._made(name))]
         last = self._made(newest)
@@ -87,44 +91,43 @@ class Names(Struct, frozen=True):
         )
 
     def _made(self, name: str) -> _Made | None:
-        """Time, revision and the name, so that they are ordered by their times."""
+        """Parse a name to a sortable (time, revision, name), or None if it is not in the series."""
         found = self._matched(_SHAPE, name)
         time = _time(found[1]) if found else None
         return (time, int(found[2]), name) if found and time else None
 
     def _matched(self, shape: re.Pattern[str], name: str) -> re.Match[str] | None:
-        """Behind the beginning."""
+        """Match a pattern against the part of a name after the prefix."""
         if not name.startswith(self.beginning):
             return None
         return shape.fullmatch(name, len(self.beginning))
 
 
 def _last_fall(made: Sequence[_Made]) -> int:
-    """Where a revision is below the one before it; -1: nowhere."""
+    """Return the index of the last backup with a lower revision than its predecessor, or -1."""
     falls = (at for at in range(len(made) - 1, 0, -1) if made[at][1] < made[at - 1][1])
     return next(falls, -1)
 
 
 def _time(text: str) -> datetime | None:
-    """None for the thirteenth month and the like."""
+    """Parse a timestamp. Return None if it is not a valid date."""
     try:
         return datetime.strptime(text, _TIME).replace(tzinfo=UTC)
     except ValueError:
         return None
 
 
-# --- location:
-# Where objects are: ``s3://bucket/path``.
+# --- S3 locations ----------------------------------------------------------------------------
 
 SCHEME = "s3://"
 
 _BUCKET = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{1,61}[A-Za-z0-9]")
 _PATH_BYTES_MAX = 900
-"""S3 allows 1024 of a whole name; a backup's own name needs some of them."""
+"""The longest path. S3 allows 1024 bytes per key, which must include the backup's name."""
 
 
 class S3Location(Struct, frozen=True):
-    """``path`` has no slash at either end; "" is the whole bucket."""
+    """A bucket and a path without leading or trailing slashes. An empty path is the root."""
 
     bucket: str
     path: str = ""
@@ -133,32 +136,33 @@ class S3Location(Struct, frozen=True):
         return f"{SCHEME}{self.bucket}/{self.path}".removesuffix("/")
 
     def within(self, name: str) -> str:
-        """The full name of an object in here."""
+        """Return the full object key for a name in this location."""
         return f"{self.path}/{name}" if self.path else name
 
 
 def is_s3(text: str) -> bool:
-    """Whether it is meant as a location, be it right or wrong."""
+    """Return whether text has the s3:// scheme, even if the rest is invalid."""
     return text.lower().startswith(SCHEME)
 
 
 def parse_location(text: str) -> S3Location:
-    """As argparse wants it."""
+    """Parse ``s3://bucket/path``. Raises ArgumentTypeError."""
     bucket, _, path = text[len(SCHEME) :].partition("/")
-    if "@" in bucket:  # not shown: these may be credentials
+    if "@" in bucket:  # do not echo the text, which may contain credentials
         raise ArgumentTypeError(
-            "credentials do not belong into s3://bucket/path: set AWS_ACCESS_KEY_ID and "
+            "an s3:// URL must not contain credentials; set AWS_ACCESS_KEY_ID and "
             "AWS_SECRET_ACCESS_KEY"
         )
     if not _BUCKET.fullmatch(bucket):
-        raise ArgumentTypeError(f"{text!r} names no bucket, as s3://bucket/path does")
+        raise ArgumentTypeError(f"{text!r} has no valid bucket name; expected s3://bucket/path")
     path = path.strip("/")
     if "//" in path or not path.isprintable() or {"?", "#"} & {*path}:
         raise ArgumentTypeError(
-            f"{text!r} is no s3://bucket/path: parts of it are empty or unprintable"
+            f"{text!r} is not a valid s3://bucket/path: it has an empty segment, ?, # or an "
+            "unprintable character"
         )
     if any(part in (".", "..") for part in path.split("/")):
-        raise ArgumentTypeError(f"{text!r}: an object store knows no directories . and ..")
+        raise ArgumentTypeError(f"{text!r}: an S3 path cannot contain . or .. segments")
     if len(path.encode()) > _PATH_BYTES_MAX:
         raise ArgumentTypeError(
             f"the path in {text[:40]!r}… is longer than {_PATH_BYTES_MAX} bytes"
@@ -166,10 +170,9 @@ def parse_location(text: str) -> S3Location:
     return S3Location(bucket, path)
 
 
-# --- access:
-# How to get at an object store: its endpoint and credentials, from the environment alone.
+# --- S3 settings -----------------------------------------------------------------------------
 #
-# Options would show in process lists and in the history of shells.
+# These come only from the environment. Options would show up in process lists and shell history.
 
 AWS = "s3.amazonaws.com"
 
@@ -178,18 +181,21 @@ _CONTAINER = ("AWS_CONTAINER_CREDENTIALS_FULL_URI", "AWS_CONTAINER_CREDENTIALS_R
 
 
 class Keys(Struct, frozen=True):
-    """Credentials that are known from the start."""
+    """Static S3 credentials."""
 
     access_key: str
     secret_key: str
     session_token: str = ""
 
     def __repr__(self) -> str:
-        return "Keys(…)"  # no log or traceback may tell them
+        return "Keys(…)"  # keep secrets out of logs and tracebacks
 
 
 class Access(Struct, frozen=True):
-    """``host`` with its port; ``region`` "": the store is asked. ``keys`` None: of the role."""
+    """The settings for connecting to an object store. ``host`` includes the port.
+
+    An empty ``region`` is detected from the store. If ``keys`` is None, an IAM role is used.
+    """
 
     host: str
     is_secure: bool
@@ -199,18 +205,18 @@ class Access(Struct, frozen=True):
 
     @property
     def endpoint(self) -> str:
-        """For messages."""
+        """The URL of the store, for messages."""
         return f"{'https' if self.is_secure else 'http'}://{self.host}"
 
 
 def access_of(environ: Mapping[str, str]) -> Access:
-    """Raises ValueError, which says what to set. Blanks around a value are not meant."""
+    """Read the S3 settings from the environment, ignoring whitespace. Raises ValueError."""
     told = {name: value.strip() for name, value in environ.items()}
     endpoint = told.get("S3_ENDPOINT") or f"https://{AWS}"
     host, is_secure = _endpoint(endpoint)
     region = told.get("AWS_REGION") or told.get("AWS_DEFAULT_REGION") or ""
     if not region and host != AWS:
-        region = "us-east-1"  # what stores that have no regions answer to
+        region = "us-east-1"  # the convention for stores without regions
     sts = told.get("AWS_ENDPOINT_URL_STS", "") if told.get(_WEB_IDENTITY) else ""
     return Access(host, is_secure, region, _keys(told), sts)
 
@@ -219,14 +225,16 @@ def _endpoint(text: str) -> tuple[str, bool]:
     try:
         url = urlsplit(text)
         is_url = url.scheme in ("http", "https") and bool(url.hostname) and url.port != 0
-    except ValueError:  # brackets that do not match, a port that is no number
-        raise ValueError("S3_ENDPOINT is no URL, such as https://minio.example:9000") from None
-    if url.username or url.password:  # not shown
-        raise ValueError("S3_ENDPOINT must hold no credentials: set AWS_ACCESS_KEY_ID instead")
+    except ValueError:  # unbalanced brackets or a non-numeric port
+        raise ValueError(
+            "S3_ENDPOINT is not a valid URL, such as https://minio.example:9000"
+        ) from None
+    if url.username or url.password:  # do not echo the URL
+        raise ValueError("S3_ENDPOINT must not contain credentials; set AWS_ACCESS_KEY_ID instead")
     if not is_url or url.path.strip("/") or url.query or url.fragment:
         raise ValueError(
-            f"S3_ENDPOINT is {text!r}, which is no URL such as https://minio.example:9000; "
-            "the bucket belongs into s3://bucket/path"
+            f"S3_ENDPOINT is {text!r}, but must be a URL such as https://minio.example:9000; give "
+            "the bucket as s3://bucket/path"
         )
     return url.netloc, url.scheme == "https"
 
@@ -242,7 +250,7 @@ def _keys(told: Mapping[str, str]) -> Keys | None:
         raise ValueError(f"{there} is set, but {missing} is not")
     if not any(told.get(name) for name in (_WEB_IDENTITY, *_CONTAINER)):
         raise ValueError(
-            "there are no credentials for the object store: set AWS_ACCESS_KEY_ID and "
-            f"AWS_SECRET_ACCESS_KEY, or give the pod a role ({_WEB_IDENTITY})"
+            "no credentials for the object store: set AWS_ACCESS_KEY_ID and "
+            f"AWS_SECRET_ACCESS_KEY, or give the pod an IAM role ({_WEB_IDENTITY})"
         )
     return None

@@ -1,7 +1,7 @@
-"""Backups in an S3-compatible object store.
+"""The backup target for S3-compatible object stores.
 
-The parts of an upload stay invisible until all of them are there, and they are only put together
-when the whole backup was loaded. Nothing is written to a disk here.
+A multipart upload is invisible until it is completed, which happens only after the whole backup has
+been verified. Nothing is written to the local disk.
 """
 
 import hashlib
@@ -21,7 +21,7 @@ _REFUSED = ("AccessDenied", "NoSuchBucket", "InvalidAccessKeyId", "SignatureDoes
 
 
 class ObjectPlace:
-    """``reads_back`` False: only the checksum that the store reports is compared, or the size."""
+    """A backup target in a bucket. Without ``reads_back``, only the ETag or size is verified."""
 
     def __init__(self, bucket: Bucket, *, reads_back: bool) -> None:
         self.doubt = ""
@@ -29,7 +29,7 @@ class ObjectPlace:
         self._reads_back = reads_back
 
     def refuse_early(self, names: Names, *, needs_names: bool) -> None:
-        """As of :class:`Place`. Who may only add objects may not list them either."""
+        """Check access by listing the bucket. A denial is ignored unless names are needed."""
         try:
             self._bucket.names(names.beginning)
         except StoreTrouble as trouble:
@@ -37,7 +37,7 @@ class ObjectPlace:
                 raise
 
     def keep(self, stream: LoadedStream, name: str, tell: Progress) -> Content:
-        """As of :class:`Place`."""
+        """Upload and verify a backup. On failure, delete the object if it may have been created."""
         upload = _Upload(stream, counts_etag=not self._reads_back)
         try:
             etag = self._put(name, upload)
@@ -66,19 +66,16 @@ class ObjectPlace:
         return etag
 
     def names(self, names: Names) -> list[str]:
-        """As of :class:`Place`."""
         return self._bucket.names(names.beginning)
 
     def remove(self, name: str) -> None:
-        """As of :class:`Place`."""
         self._bucket.remove(name)
 
     def shown(self, name: str) -> str:
-        """As of :class:`Place`."""
         return self._bucket.shown(name)
 
     def _refuse_other_facts(self, name: str, content: Content, etag: str, expected: str) -> None:
-        """The checksum came with the answer: who may only add objects may not ask for more."""
+        """Verify an upload by its ETag, which needs no read permission, or else by its size."""
         if _CHECKSUM.fullmatch(etag):
             if etag != expected:
                 raise failed(f"{self.shown(name)} has checksum {etag}, but {expected} was stored")
@@ -95,20 +92,20 @@ class ObjectPlace:
             raise failed(f"{self.shown(name)} {found}, but {content.size_bytes} bytes were stored")
 
     def _discard(self, name: str, reason: BaseException) -> None:
-        """What may be there was not verified."""
+        """Delete an object that may exist but was not verified."""
         try:
             self._bucket.remove(name)
         except StoreTrouble as trouble:
             raise failed(
-                f"{str(reason) or 'interrupted'}. An object that was not verified may be left, "
-                f"because its removal failed too: {trouble}"
+                f"{str(reason) or 'interrupted'}. An unverified object may remain, because "
+                f"deleting it also failed: {trouble}"
             ) from reason
 
 
 class _Upload:
-    """Passes the backup to the library, which aborts its upload on an ``Exception``.
+    """The stream that minio uploads. It turns signals into an exception at the next read.
 
-    KeyboardInterrupt is not one, so signals are raised at the next read.
+    minio aborts a multipart upload on an ``Exception``, but not on KeyboardInterrupt.
     """
 
     def __init__(self, stream: LoadedStream, *, counts_etag: bool) -> None:
@@ -116,7 +113,7 @@ class _Upload:
         self._etag = _Etag() if counts_etag else None
         self._interrupted: Interrupted | None = None
         self.may_be_there = False
-        """Once all was handed over: before, parts cannot have become an object."""
+        """Whether the object may exist, which is possible only after the last byte was read."""
 
     @property
     def etag(self) -> str:
@@ -132,23 +129,23 @@ class _Upload:
         return part
 
     def interrupt(self, number: int, _frame: FrameType | None) -> None:
-        """The second signal is raised at once."""
+        """Record a signal for the next read. A second signal is raised immediately."""
         if self._interrupted is not None:
             raise self._interrupted
         self._interrupted = Interrupted(number)
 
     def check(self) -> None:
-        """Raise a signal that came after the last read."""
+        """Raise the recorded signal, if there is one."""
         if self._interrupted is not None:
             raise self._interrupted
 
 
 class _Stop(Exception):
-    """Ends the upload after a signal."""
+    """The exception that aborts an upload after a signal."""
 
 
 class _Etag:
-    """What an S3 ETag is without encryption: MD5, of several parts that of their MD5s."""
+    """The expected ETag of an unencrypted object: its MD5, or the MD5 of its parts' MD5s."""
 
     def __init__(self) -> None:
         self._parts: list[bytes] = []

@@ -1,4 +1,4 @@
-"""What `kvorum backup` needs of a place where backups are kept."""
+"""The backup target interface, the directory target, and streaming verification of backups."""
 
 import hashlib
 from collections.abc import Iterable, Iterator
@@ -22,15 +22,9 @@ from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc.snapshot import decode_head
 from kvorum.storage.files.file_system import FileSystem
 
-# --- loaded_stream:
-# A backup on its way from a node to where it is kept: loaded while it passes, as a node would.
-#
-# So what is kept is what was loaded, nothing has to be stored meanwhile, and the end is only
-# reached when every block, their order and the hash of the whole state were right.
-
 
 class Content(Struct, frozen=True):
-    """What a backup holds, every byte of it proven; ``sha256`` is that of the file."""
+    """The summary of a fully verified backup. ``sha256`` is the hash of the file."""
 
     size_bytes: int
     sha256: str
@@ -42,21 +36,23 @@ class Content(Struct, frozen=True):
 
 
 class LoadedStream:
-    """What is to be kept, from ``read``; ``revision`` is known at once, ``content`` at the end.
+    """A stream that verifies a backup by loading it, as a node would, while it is being stored.
 
-    Raises SnapshotDamaged and what ``parts`` raise.
+    The stream ends only if every block, their order and the hash of the whole state are correct, so
+    no scratch copy is needed. ``revision`` is available immediately, and ``content`` at the end.
+    Raises SnapshotDamaged and any error from ``parts``.
     """
 
     def __init__(self, name: str, parts: Iterator[bytes], size_bytes: int, tell: Progress) -> None:
-        """``name`` is for messages; ``size_bytes`` is what the sender announced."""
+        """Start loading. ``name`` is for messages, and ``size_bytes`` is the announced size."""
         self._tell = tell
-        self._passed = bytearray()  # on its way from the download to whoever reads
+        self._passed = bytearray()  # downloaded, but not yet returned by read()
         self._download = Download(self._keep(parts), size_bytes)
         self._loading = Loading(self._download, Path(name))
         self._content: Content | None = None
         first = self._loading.step()
         if first is None:
-            raise SnapshotDamaged(f"{name}: it holds no state")
+            raise SnapshotDamaged(f"{name}: it contains no state")
         self.revision = decode_head(first).revision
 
     @property
@@ -65,7 +61,7 @@ class LoadedStream:
         return self._content
 
     def read(self, size_bytes: int, /) -> bytes:
-        """So many bytes, fewer only at the end."""
+        """Read ``size_bytes`` bytes, or fewer at the end of the backup."""
         passed = self._passed
         while len(passed) < size_bytes and self._content is None:
             if self._loading.step() is None:
@@ -106,42 +102,39 @@ class LoadedStream:
         self._loading.close()
 
 
-# --- places
-
-
 class Place(Protocol):
-    """A directory or a path in a bucket. Errors are :class:`CommandFailed`."""
+    """A backup target: a directory, or a path in a bucket. Methods raise CommandFailed."""
 
     doubt: str
-    """What could not be verified of the last one that was kept, and why; "": nothing."""
+    """What could not be verified about the last stored backup and why, or ""."""
 
     def refuse_early(self, names: Names, *, needs_names: bool) -> None:
-        """Raise what can be known to fail before anything is downloaded."""
+        """Check that the target is usable before anything is downloaded."""
         ...
 
     def keep(self, stream: LoadedStream, name: str, tell: Progress) -> Content:
-        """Under this name once it is complete, durable and the same as what was loaded.
+        """Store a backup under ``name`` once it is complete, durable and verified.
 
-        Of one that cannot be kept nothing is left under its name. ``tell`` is told of what was
-        read back.
+        On failure, nothing is left under that name. ``tell`` receives the number of bytes read
+        back.
         """
         ...
 
     def names(self, names: Names) -> list[str]:
-        """Of all that may be backups of this series."""
+        """List the names that start with the series' prefix."""
         ...
 
     def remove(self, name: str) -> None: ...
 
     def shown(self, name: str) -> str:
-        """The place of one backup, as users name it."""
+        """Return the path or URL of a backup, for display."""
         ...
 
 
 def refuse_other_bytes(
     where: str, content: Content, parts: Iterable[bytes], tell: Progress
 ) -> None:
-    """Raise unless ``parts``, read back from ``where``, are what was loaded."""
+    """Raise CommandFailed unless the bytes read back from ``where`` match the verified backup."""
     digest, size_bytes = hashlib.sha256(), 0
     for part in parts:
         digest.update(part)
@@ -149,30 +142,28 @@ def refuse_other_bytes(
         tell(size_bytes)
     if (size_bytes, digest.hexdigest()) != (content.size_bytes, content.sha256):
         raise failed(
-            f"{where} does not hold what was written there: {size_bytes} bytes with other content, "
-            f"{content.size_bytes} were written; something on the way damages data"
+            f"{where} differs from what was written: read back {size_bytes} bytes with a "
+            f"different checksum, but wrote {content.size_bytes}; the storage or network is "
+            "corrupting data"
         )
 
-
-# --- directory:
-# Backups in a directory: a volume, or whatever is mounted there.
 
 _CHUNK_BYTES = 1 << 20
 
 
 class Directory:
-    """Files are for their owner only: they hold whatever the store holds."""
+    """A backup target in a directory. Only the owner can read the files, which hold all data."""
 
     doubt = ""
 
     def __init__(self, fs: FileSystem, path: Path, unfinished: str) -> None:
-        """``unfinished`` is the name that a file has while it is written."""
+        """Create the target. ``unfinished`` is the temporary name of the file being written."""
         self._fs = fs
         self._path = path
         self._unfinished = path / unfinished
 
     def refuse_early(self, names: Names, *, needs_names: bool) -> None:
-        """As of :class:`Place`; also makes room by removing what killed ones left."""
+        """Check that the directory exists, and delete temporary files left by killed backups."""
         del needs_names  # a directory can always be listed
         with self._telling("listed"):
             try:
@@ -184,11 +175,11 @@ class Directory:
                 self._fs.remove(self._path / name)
 
     def keep(self, stream: LoadedStream, name: str, tell: Progress) -> Content:
-        """As of :class:`Place`."""
+        """Write a backup to the temporary file, read it back, and rename it."""
         with self._telling("written"):
             if self._fs.exists(self._unfinished):
                 raise CommandFailed(
-                    Exit.CONFLICT, f"{self._unfinished} exists: is another backup being made?"
+                    Exit.CONFLICT, f"{self._unfinished} exists: is another backup running?"
                 )
             parts = iter(partial(stream.read, _CHUNK_BYTES), b"")
             with written(self._fs, self._path / name, parts, unfinished=self._unfinished):
@@ -198,24 +189,21 @@ class Directory:
         return content
 
     def names(self, names: Names) -> list[str]:
-        """As of :class:`Place`."""
         with self._telling("listed"):
             return [name for name in self._fs.names(self._path) if name.startswith(names.beginning)]
 
     def remove(self, name: str) -> None:
-        """As of :class:`Place`."""
         with self._telling("changed"):
             self._fs.remove(self._path / name)
             self._fs.sync_directory(self._path)
 
     def shown(self, name: str) -> str:
-        """As of :class:`Place`."""
         return str(self._path / name)
 
     def _read(self, size_bytes: int) -> Iterator[bytes]:
         reader = self._fs.open_to_read(self._unfinished)
         try:
-            for offset in range(0, size_bytes + 1, _CHUNK_BYTES):  # + 1: nothing may follow
+            for offset in range(0, size_bytes + 1, _CHUNK_BYTES):  # + 1 detects trailing data
                 yield reader.read(offset, _CHUNK_BYTES)
         finally:
             reader.close()

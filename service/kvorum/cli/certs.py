@@ -1,4 +1,4 @@
-"""`kvorum certs`: the files."""
+"""The `kvorum certs` command: a private CA, and certificates for nodes and users."""
 
 import os
 import re
@@ -32,15 +32,14 @@ from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import CommandFailed, failed, tell_failure, wrong_usage
 from kvorum.cli.output import printable
 
-# --- authority:
-# Certificates that an authority of one's own signs; nothing here touches files.
+# --- Issuing certificates --------------------------------------------------------------------
 
 _AUTHORITY_DAYS: Final = 3650
 _BACKDATED: Final = timedelta(hours=1)
-"""Clocks differ."""
+"""How far the start of validity is backdated to allow for clock skew."""
 
 Extension = tuple[x509.ExtensionType, bool]
-"""And whether it is critical."""
+"""A certificate extension and whether it is critical."""
 
 
 class Pair(NamedTuple):
@@ -59,7 +58,7 @@ class Pair(NamedTuple):
 
 
 def read_pair(certificate_pem: bytes, key_pem: bytes) -> Pair:
-    """Raises ValueError, TypeError too, for what no authority of :func:`new_authority` is."""
+    """Load a CA created by :func:`new_authority`. Raise ValueError or TypeError for other files."""
     key = load_pem_private_key(key_pem, None)
     certificate = x509.load_pem_x509_certificate(certificate_pem)
     if not isinstance(key, EllipticCurvePrivateKey) or certificate.public_key() != key.public_key():
@@ -68,7 +67,7 @@ def read_pair(certificate_pem: bytes, key_pem: bytes) -> Pair:
 
 
 def new_authority(name: str) -> Pair:
-    """It signs itself, and no authorities."""
+    """Create a self-signed CA that cannot sign intermediate CAs."""
     key = generate_private_key(SECP256R1())
     subject = _name(name)
     extensions = [
@@ -79,14 +78,14 @@ def new_authority(name: str) -> Pair:
 
 
 def for_node(authority: Pair, hosts: Sequence[str], days: int) -> Pair:
-    """For clients that reach a node under these names and addresses, and for other nodes."""
+    """Issue a server and client certificate for a node with these host names and IP addresses."""
     names = x509.SubjectAlternativeName([_host(host) for host in hosts])
     usage = [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
     return _issue(authority, "kvorum node", days, [(names, False), _extended(usage)])
 
 
 def for_user(authority: Pair, user: str, days: int) -> Pair:
-    """Its common name is the user."""
+    """Issue a client certificate whose common name is the user name."""
     return _issue(authority, user, days, [_extended([ExtendedKeyUsageOID.CLIENT_AUTH])])
 
 
@@ -154,11 +153,11 @@ def _key_usage(*, signs_others: bool) -> x509.KeyUsage:
     )
 
 
-# --- making
+# --- The command -----------------------------------------------------------------------------
 
 LOCAL: Final = ("localhost", "127.0.0.1", "::1")
 NODES, USERS, NODE = "ca", "users-ca", "tls"
-"""Names of the files."""
+"""The base names of the node CA, user CA and node certificate files."""
 _USER: Final = re.compile(r"[^/\0]{1,60}")
 _HOST: Final = re.compile(r"(\*\.)?[A-Za-z0-9_-]+(\.[A-Za-z0-9_-]+)*|[0-9a-fA-F:.]+")
 _PUBLIC, _SECRET = 0o644, 0o600
@@ -168,7 +167,7 @@ def run_certs(arguments: Namespace, console: Console) -> int:
     directory: Path = Path(arguments.directory)
     try:
         if arguments.user and arguments.host:
-            raise wrong_usage("certificates of users have no --host")
+            raise wrong_usage("--host cannot be combined with --user")
         if arguments.user:
             made = _make_users(directory, arguments.user, arguments.days)
         else:
@@ -184,7 +183,10 @@ def run_certs(arguments: Namespace, console: Console) -> int:
 
 
 def make_node(directory: Path, hosts: Sequence[str], days: int) -> str:
-    """Its own authority if there is none yet; what was made. Raises OSError, CommandFailed."""
+    """Write a node certificate, creating the CA if necessary, and return a summary line.
+
+    Raises OSError or CommandFailed.
+    """
     authority = _authority(directory, NODES, "kvorum authority")
     names = tuple(hosts) or _former_hosts(directory) or _own_hosts()
     certificate = _write(directory, NODE, for_node(authority, names, days))
@@ -194,7 +196,7 @@ def make_node(directory: Path, hosts: Sequence[str], days: int) -> str:
 def _make_users(directory: Path, users: Sequence[str], days: int) -> list[str]:
     for user in users:
         if not _USER.fullmatch(user) or user in (NODES, USERS, NODE, ".", ".."):
-            raise wrong_usage(f"{user!r} cannot be the name of a certificate's file")
+            raise wrong_usage(f"{user!r} cannot be used as a certificate file name")
     authority = _authority(directory, USERS, "kvorum users")
     made = [(user, _write(directory, user, for_user(authority, user, days))) for user in users]
     return [f"{printable(str(path))}: for the user {printable(user)}" for user, path in made]
@@ -204,7 +206,9 @@ def _split(texts: Sequence[str]) -> list[str]:
     hosts = [part.strip() for text in texts for part in text.split(",") if part.strip()]
     for host in hosts:
         if not _HOST.fullmatch(host):
-            raise wrong_usage(f"{host!r} is no host: names and IP addresses are, without a port")
+            raise wrong_usage(
+                f"{host!r} is not a valid host: give a name or IP address without a port"
+            )
     return hosts
 
 
@@ -213,7 +217,7 @@ def _own_hosts() -> tuple[str, ...]:
 
 
 def _former_hosts(directory: Path) -> tuple[str, ...]:
-    """Those of the certificate that is to be renewed; none if there is none."""
+    """Return the hosts of the existing node certificate, if there is one."""
     try:
         former = x509.load_pem_x509_certificate((directory / f"{NODE}.crt").read_bytes())
         names = former.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
@@ -231,15 +235,15 @@ def _authority(directory: Path, name: str, title: str) -> Pair:
     try:
         return read_pair(certificate.read_bytes(), key.read_bytes())
     except FileNotFoundError as error:
-        what = f"{error.filename} is missing, so the authority there cannot sign"
-        raise failed(what, hint="Name another directory, or remove its other file.") from error
+        what = f"{error.filename} is missing, so the CA cannot sign certificates"
+        raise failed(what, hint="Use another directory, or delete the CA's other file.") from error
     except (ValueError, TypeError) as error:
-        what = f"{certificate} and {key} are no authority of this command"
-        raise failed(what, hint="Name another directory, or restore both files.") from error
+        what = f"{certificate} and {key} are not a CA created by `kvorum certs`"
+        raise failed(what, hint="Use another directory, or restore both files.") from error
 
 
 def _write(directory: Path, name: str, pair: Pair) -> Path:
-    """The certificate's file; its key is beside it."""
+    """Write a certificate and its key, and return the certificate's path."""
     directory.mkdir(parents=True, exist_ok=True)
     certificate, key = directory / f"{name}.crt", directory / f"{name}.key"
     _replace(key, pair.key_pem, _SECRET)
@@ -248,9 +252,9 @@ def _write(directory: Path, name: str, pair: Pair) -> Path:
 
 
 def _replace(path: Path, content: bytes, mode: int) -> None:
-    """Whoever reads it finds the old file or the new one, and a key was never readable to all.
+    """Replace a file atomically, without ever making a key world-readable.
 
-    Whoever could read the former file can read the new one: root may renew what nodes own.
+    The owner and group are preserved, so that root can renew files that a node owns.
     """
     unfinished = path.with_name(f".{path.name}.{secrets.token_hex(4)}")
     try:
@@ -266,6 +270,6 @@ def _replace(path: Path, content: bytes, mode: int) -> None:
             os.fsync(file.fileno())
         unfinished.replace(path)
     except BaseException:
-        with suppress(OSError):  # the first error says more
+        with suppress(OSError):  # do not hide the original error
             unfinished.unlink()
         raise

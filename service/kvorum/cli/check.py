@@ -1,6 +1,11 @@
-"""`kvorum check`: measurements, and in words whether they are good enough."""
+"""The `kvorum check` command, which benchmarks a cluster or a disk and rates the results.
+
+Request latencies are measured by this client. Disk and event loop latencies come from the
+difference between each node's metrics before and after the run.
+"""
 
 import asyncio
+import re
 from argparse import Namespace
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from enum import StrEnum
@@ -32,15 +37,14 @@ from kvorum.storage.files.file_system import File, FileSystem, OsFileSystem
 from kvorum.storage.log.record import HEADER_BYTES
 from kvorum.storage.log.segment import RECORDS_OFFSET, SEGMENT_BYTES
 
-# --- check_thresholds:
-# What measurements mean: thresholds, and sentences.
+# --- Thresholds ------------------------------------------------------------------------------
 #
-# The thresholds go with the timing of the examples: BROADCAST_TIME_MS 100, election timeouts from
-# 500 ms. A leader that is held up for that long loses its leadership.
+# They assume the default timing: BROADCAST_TIME_MS of 100 and election timeouts from 500 ms. A
+# leader that stalls for that long loses its leadership.
 
 
 class Level(StrEnum):
-    """``slow`` works, but everybody waits for it; ``unfit`` ends in elections or lost data."""
+    """A rating. ``slow`` adds latency, and ``unfit`` risks elections or data loss."""
 
     FIT = "fit"
     SLOW = "slow"
@@ -48,9 +52,13 @@ class Level(StrEnum):
 
 
 class Threshold(Struct, frozen=True):
-    """Up to ``fit_s`` it is fit, up to ``slow_s`` slow; what follows from either, in words."""
+    """The limits for one measurement: fit up to ``fit_s``, slow up to ``slow_s``, else unfit.
+
+    ``what`` identifies the measurement in JSON output, and ``label`` names it in messages.
+    """
 
     what: str
+    label: str
     fit_s: float
     slow_s: float
     if_slow: str
@@ -64,33 +72,37 @@ class Threshold(Struct, frozen=True):
 
 DISK = Threshold(
     "sync of the log, p99",
+    "WAL fsync p99",
     0.010,
     0.100,
     "every write waits for it",
-    "give the data directory a disk of its own, an SSD if possible",
+    "put the data directory on a dedicated disk, preferably an SSD",
 )
 ROUND = Threshold(
     "round to a majority, median",
+    "median quorum round trip",
     0.010,
     0.100,
     "every write and every linearizable read waits for it",
-    "bring the nodes nearer, or raise BROADCAST_TIME_MS and the election timeouts of all nodes",
+    "move the nodes closer together, or raise BROADCAST_TIME_MS and the election timeouts on all "
+    "nodes",
 )
 LOOP = Threshold(
     "event loop held up, p99",
+    "event loop lag p99",
     0.050,
     0.250,
-    "requests wait for the processor",
-    "the node needs a processor of its own",
+    "requests wait for the CPU",
+    "give the node a dedicated CPU",
 )
 THRESHOLDS = (DISK, ROUND, LOOP)
 
 TOO_QUICK_S = 0.000_020
-"""No medium is that quick: a median below it is that of a cache."""
+"""A median fsync faster than this cannot have reached the storage medium, only a cache."""
 
 
 class Finding(Struct, frozen=True):
-    """One sentence; ``subject`` is a node, a directory or the cluster."""
+    """One rated result. ``subject`` is a node, a directory or the cluster."""
 
     level: Level
     subject: str
@@ -98,29 +110,28 @@ class Finding(Struct, frozen=True):
 
 
 def judged(threshold: Threshold, subject: str, seconds: float) -> Finding:
-    """With the threshold that it was held against."""
+    """Rate a measurement against a threshold, and describe the result."""
     level = threshold.level(seconds)
-    told = "beyond all measure" if seconds == float("inf") else milliseconds_text(seconds)
+    told = ("too high to measure") if seconds == float("inf") else milliseconds_text(seconds)
     limit = f"(fit up to {milliseconds_text(threshold.fit_s)})"
     if level is Level.SLOW:
         limit += f": {threshold.if_slow}"
     elif level is Level.UNFIT:
         limit = f"(unfit above {milliseconds_text(threshold.slow_s)}): {threshold.if_unfit}"
-    return Finding(level, subject, f"{threshold.what} {told} {limit}")
+    return Finding(level, subject, f"{threshold.label} {told} {limit}")
 
 
 def overall(findings: Sequence[Finding]) -> Level:
-    """The worst."""
+    """Return the worst rating among the results."""
     levels = {finding.level for finding in findings}
     return next((each for each in (Level.UNFIT, Level.SLOW) if each in levels), Level.FIT)
 
 
-# --- latencies:
-# How long each of many operations took, and what that amounts to.
+# --- Latency statistics ----------------------------------------------------------------------
 
 
 class Latencies(Struct, frozen=True):
-    """``samples_s`` in ascending order, taken within ``seconds``; ``failed`` are not among them."""
+    """The sorted latencies of the successful operations in a run that took ``seconds``."""
 
     samples_s: tuple[float, ...]
     seconds: float
@@ -139,38 +150,34 @@ class Latencies(Struct, frozen=True):
 
     @property
     def rate(self) -> float:
-        """A second."""
+        """The number of successful operations per second."""
         return self.count / self.seconds if self.seconds else 0.0
 
     def quantile(self, q: float) -> float:
-        """Seconds; the smallest sample that ``q`` of all do not exceed. 0 without any."""
+        """Return a quantile in seconds by the nearest-rank method, or 0 without samples."""
         if not self.samples_s:
             return 0.0
         return self.samples_s[max(0, ceil(q * self.count) - 1)]
 
     def fields(self) -> dict[str, object]:
-        """For programs; milliseconds."""
+        """Return the statistics as JSON fields, with times in milliseconds."""
         named = {"p50Ms": 0.5, "p90Ms": 0.9, "p99Ms": 0.99, "p999Ms": 0.999, "maxMs": 1.0}
         quantiles = {name: round(self.quantile(q) * 1000, 3) for name, q in named.items()}
         told: dict[str, object] = {"count": self.count, "perSecond": round(self.rate, 1)}
         return {**told, **quantiles, "failed": self.failed}
 
 
-# --- load:
-# Load on a cluster for some seconds, and how long it took to serve each request.
-#
-# Everything it writes hangs on one lease: should the check itself be killed, that ends, and the
-# keys with it.
+# --- Load generation -------------------------------------------------------------------------
 
 _PREFIX = "_check"
 _CHANGES_MAX = 1000
 
 Operation = Callable[[int], Awaitable[object]]
-"""Of the n-th of those who work at once."""
+"""One request. The argument is the number of the worker that sends it."""
 
 
 async def repeat(operation: Operation, at_once: int, seconds: float) -> Latencies:
-    """As often as it can be done by so many at once, from one failure to the next attempt too."""
+    """Run an operation in a loop on ``at_once`` workers for ``seconds``, counting failures."""
     samples: list[float] = []
     failed, failure = 0, ""
     start = perf_counter()
@@ -190,7 +197,7 @@ async def repeat(operation: Operation, at_once: int, seconds: float) -> Latencie
 
 
 class Scratch:
-    """Keys of one check, and its lease."""
+    """The benchmark's temporary keys. They share a lease, so they expire if the check is killed."""
 
     def __init__(self, client: AsyncClient, value_bytes: int) -> None:
         self._client = client
@@ -204,7 +211,7 @@ class Scratch:
         await self.put(0)
 
     async def end(self) -> None:
-        """The keys go with the lease."""
+        """Revoke the lease, which deletes the keys."""
         if self._lease:
             await self._client.leases.revoke(self._lease)
 
@@ -215,7 +222,7 @@ class Scratch:
         return await self._client.put(self.key(number), self._value, lease=self._lease)
 
     async def get(self, number: int) -> object:
-        del number  # all read the same
+        del number  # all workers read the same key
         return await self._client.get(self.key(0))
 
     async def get_stale(self, number: int) -> object:
@@ -223,7 +230,7 @@ class Scratch:
         return await self._client.get(self.key(0), stale=True)
 
     async def watch(self, seconds: float) -> Latencies:
-        """From sending a put until it is acknowledged and a watch of its key has told of it."""
+        """Measure the time from sending a put until it is acknowledged and a watch delivers it."""
         samples: list[float] = []
         async with self._client.watch(self.key(0)) as changes:
             start = perf_counter()
@@ -238,20 +245,19 @@ class Scratch:
         return Latencies.of(samples, perf_counter() - start)
 
 
-# --- cluster_check:
-# A cluster, measured from here: its requests by their time, its nodes by their own metrics.
+# --- Cluster benchmark -----------------------------------------------------------------------
 
 READS_LINEARIZABLE, READS_STALE, WATCH = "reads", "stale reads", "change to watch"
 NOT_MEASURED = "not measured"
 _MARGIN_S = 60.0
-"""That scratch keys outlive the check, if nobody deletes them."""
+"""The time added to the lease TTL, so that the temporary keys outlive the check."""
 _LEADER_CHANGES = "kvorum_leader_changes_total"
 
 Tell = Callable[[str], None]
 
 
 class Plan(Struct, frozen=True):
-    """``writers``: one step for each number."""
+    """The benchmark's parameters. There is one write step for each number in ``writers``."""
 
     seconds: float
     writers: tuple[int, ...]
@@ -263,7 +269,7 @@ class Plan(Struct, frozen=True):
 
 
 class NodeReport(Struct, frozen=True):
-    """What a node's own metrics tell of the time of the check."""
+    """One node's metrics over the duration of the check."""
 
     name: str
     endpoint: str
@@ -280,13 +286,13 @@ class ClusterReport(Struct, frozen=True):
     leader_changes: int
     silent: tuple[str, ...]  # endpoints that were not measured, and why
     missing: tuple[str, ...]  # members that were not measured
-    busy: float  # share of the time that this process computed: near 1, it set the pace itself
+    busy: float  # this client's CPU utilization; near 1, it was the bottleneck
 
 
 async def check_cluster(
     client: AsyncClient, look: Callable[[], ClusterSample], plan: Plan, tell: Tell
 ) -> ClusterReport:
-    """Raises ClientError if nobody serves, or the scratch keys cannot be written."""
+    """Run the benchmark. Raise ClientError if the cluster is unavailable or not writable."""
     members = await client.cluster.members()
     before = {node.endpoint: node for node in (await asyncio.to_thread(look)).nodes}
     scratch = Scratch(client, plan.value_bytes)
@@ -317,12 +323,12 @@ async def check_cluster(
 
 
 def _trouble(before: NodeSample, after: NodeSample) -> str:
-    """Why the two looks at an endpoint cannot be compared; "" if they can."""
+    """Return the reason why two samples of an endpoint cannot be compared, or ""."""
     if error := after.error or before.error:
         return error
     if before.name == after.name and _started_s(before) == _started_s(after):
         return ""
-    return "this address leads to several nodes, or the node restarted"
+    return "this address is load-balanced across nodes, or the node restarted"
 
 
 def _started_s(node: NodeSample) -> float | None:
@@ -345,7 +351,18 @@ async def _steps(scratch: Scratch, plan: Plan, tell: Tell) -> Mapping[str, Laten
 
 
 def puts_by(at_once: int) -> str:
+    """Return the name of a write step, which is also its key in JSON output."""
     return "puts, one after the other" if at_once == 1 else f"puts by {at_once} at once"
+
+
+def _label(step: str) -> str:
+    """Return the name of a step for text output."""
+    labels = {
+        puts_by(1): "puts, 1 writer",
+        READS_LINEARIZABLE: "linearizable reads",
+        WATCH: "put to watch event",
+    }
+    return labels.get(step) or re.sub(r"puts by (\d+) at once", r"puts, \1 writers", step)
 
 
 def _node(before: NodeSample, after: NodeSample) -> NodeReport:
@@ -367,34 +384,36 @@ def _growth(before: NodeSample, after: NodeSample) -> int:
 
 
 def findings_of(report: ClusterReport) -> Sequence[Finding]:
-    """Disks, network, processors, and what went wrong on the way."""
+    """Rate the disks, network and CPUs, and report elections and failed requests."""
     nodes = report.nodes
     found = [judged(DISK, f"disk of {n.name}", n.sync_p99_s) for n in nodes if n.sync_p99_s]
     if report.voters > 1:
         found.append(judged(ROUND, "network between nodes", round_s(report.steps)))
     found += [judged(LOOP, f"processor of {n.name}", n.loop_p99_s) for n in nodes if n.loop_p99_s]
     if report.leader_changes:
-        told = "another node came to lead during the check: disk, network or processor stood still"
+        told = "the leader changed during the check: a disk, the network or a CPU stalled"
         found.append(Finding(Level.UNFIT, "cluster", told))
     for name, step in report.steps.items():
         if step.failed:
-            told = f"{step.failed} of {step.failed + step.count} failed in {name}: {step.failure}"
+            told = (
+                f"{step.failed} of {step.failed + step.count} requests failed "
+                f"({_label(name)}): {step.failure}"
+            )
             found.append(Finding(Level.UNFIT, "cluster", told))
     found += [Finding(Level.SLOW, NOT_MEASURED, told) for told in report.silent]
     return found
 
 
 def round_s(steps: Mapping[str, Latencies]) -> float:
-    """What a linearizable read takes longer than a stale one: the leader asks a majority."""
+    """Estimate the quorum round trip as the median linearizable read minus the stale read."""
     asked, local = steps[READS_LINEARIZABLE].quantile(0.5), steps[READS_STALE].quantile(0.5)
     return max(0.0, asked - local)
 
 
-# --- disk:
-# A disk, measured as the log uses it: a write and a sync at a time, into allocated space.
+# --- Disk benchmark --------------------------------------------------------------------------
 
 RECORD_BYTES = 2048
-"""A batch of a dozen small writes."""
+"""The size of each write, about that of a WAL record with a dozen small puts."""
 
 _IN_MEMORY = frozenset({"tmpfs", "ramfs"})
 _REMOTE = frozenset({"nfs", "nfs4", "cifs", "smb3", "9p", "ceph", "glusterfs", "fuse.sshfs"})
@@ -415,7 +434,7 @@ def measure_disk(
     file_system: str,
     clock: Callable[[], float] = perf_counter,
 ) -> DiskReport:
-    """Takes 64 MiB meanwhile, and gives them back. Raises OSError."""
+    """Measure synced writes into a preallocated 64 MiB file, as the WAL does. Raises OSError."""
     path = directory / f"kvorum-check-{token_hex(4)}.tmp"
     file = fs.create(path)
     try:
@@ -449,25 +468,30 @@ def _findings(directory: Path, file_system: str, latencies: Latencies) -> list[F
     found = [judged(DISK, where, latencies.quantile(0.99))]
     median_s = latencies.quantile(0.5)
     if file_system in _IN_MEMORY:
-        told = f"{file_system} is memory: what it holds is gone when the machine stops"
+        told = f"{file_system} is in memory, so its data is lost when the machine stops"
         found.append(Finding(Level.UNFIT, where, told))
     elif median_s < TOO_QUICK_S:
         told = (
-            f"a sync of {milliseconds_text(median_s)} reaches no medium: unless the disk protects "
-            "its cache against loss of power, acknowledged writes can be lost"
+            f"an fsync of {milliseconds_text(median_s)} only reaches a cache: without power-loss "
+            "protection, acknowledged writes can be lost"
         )
         found.append(Finding(Level.SLOW, where, told))
     if file_system in _REMOTE:
-        told = f"{file_system} is a disk of another machine: its syncs and locks have to be real"
+        told = (
+            f"{file_system} is a network file system: make sure that it honors fsync and file locks"
+        )
         found.append(Finding(Level.SLOW, where, told))
     if file_system == "overlay":
-        told = "overlay is a container's own layer: it vanishes with the container; take a volume"
+        told = (
+            "overlay is the container's writable layer and is deleted with the container; "
+            "use a volume"
+        )
         found.append(Finding(Level.SLOW, where, told))
     return found
 
 
 def file_system_of(directory: Path, mounts: str) -> str:
-    """Its type, by the text of /proc/self/mounts; "" if that does not tell."""
+    """Return a directory's file system type from the text of /proc/self/mounts, or ""."""
     best, kind = "", ""
     for line in mounts.splitlines():
         _, point, found, *_ = [*line.split(), "", "", ""]
@@ -477,14 +501,14 @@ def file_system_of(directory: Path, mounts: str) -> str:
     return kind
 
 
-# --- check
+# --- The command -----------------------------------------------------------------------------
 
 _VALUE_BYTES_MAX = 1 << 20
 _WRITERS_MAX = 1000
 _SECONDS_MAX = 600
 _BUSY = 0.7
 _LOOK_S = 5.0
-"""For an endpoint to answer each question about itself."""
+"""The timeout of each status or metrics request."""
 _MOUNTS = Path("/proc/self/mounts")
 
 
@@ -492,7 +516,7 @@ _MOUNTS = Path("/proc/self/mounts")
 def run_check(arguments: Namespace, console: Console) -> int:
     as_json = arguments.output == "json"
     if arguments.seconds > _SECONDS_MAX:
-        raise wrong_usage(f"--seconds: {_SECONDS_MAX} at most for each step")
+        raise wrong_usage(f"--seconds must be at most {_SECONDS_MAX}")
     if arguments.disk is not None:
         report = _disk(OsFileSystem(), arguments.disk, arguments.seconds)
         console.say(json_block(disk_fields(report)) if as_json else disk_words(report))
@@ -511,7 +535,7 @@ def run_check(arguments: Namespace, console: Console) -> int:
 
 
 def exit_of(findings: Sequence[Finding]) -> Exit:
-    """What is slow is fit all the same."""
+    """Return exit code 4 if any result is unfit, otherwise 0."""
     return Exit.CONFLICT if overall(findings) is Level.UNFIT else Exit.DONE
 
 
@@ -519,7 +543,7 @@ def _writers(text: str) -> tuple[int, ...]:
     numbers = [part.strip() for part in text.split(",")]
     if not all(part.isdecimal() and 0 < int(part) <= _WRITERS_MAX for part in numbers):
         raise wrong_usage(
-            f"--writers {text!r} is no list of numbers from 1 to {_WRITERS_MAX}, such as 1,16"
+            f"--writers {text!r} is not a list of numbers from 1 to {_WRITERS_MAX}, such as 1,16"
         )
     return tuple(dict.fromkeys(map(int, numbers)))
 
@@ -527,11 +551,11 @@ def _writers(text: str) -> tuple[int, ...]:
 def _disk(fs: FileSystem, directory: Path, seconds: float) -> DiskReport:
     resolved = directory.resolve()
     if not resolved.is_dir():
-        raise failed(f"{directory} is no directory")
+        raise failed(f"{directory} is not a directory")
     mounts = _MOUNTS.read_text(errors="replace") if _MOUNTS.exists() else ""
     kind = file_system_of(resolved, mounts)
     try:
-        with ending_in_order():  # what was allocated for it is given back
+        with ending_in_order():  # delete the test file on SIGTERM too
             return measure_disk(fs, resolved, seconds, file_system=kind)
     except OSError as error:
         where = error.filename or directory
@@ -541,7 +565,7 @@ def _disk(fs: FileSystem, directory: Path, seconds: float) -> DiskReport:
 async def _cluster(arguments: Namespace, plan: Plan, console: Console) -> ClusterReport:
     def tell(step: str) -> None:
         if console.stderr.isatty():
-            console.warn(f"kvorum: measuring {step} …")
+            console.warn(f"kvorum: measuring {_label(step)} …")
 
     endpoints, timeout_s, access = arguments.endpoint, timeout_of(arguments), access_of(arguments)
     with Client(endpoints, timeout_s=timeout_s, **access) as looking:
@@ -550,30 +574,30 @@ async def _cluster(arguments: Namespace, plan: Plan, console: Console) -> Cluste
             return await check_cluster(client, look, plan, tell)
 
 
-# --- words ---------------------------------------------------------------------------------
+# --- Output ----------------------------------------------------------------------------------
 
-_HEADS = ("", "/S", "P50", "P90", "P99", "MAX")
+_HEADS = ("", "OPS/S", "P50", "P90", "P99", "MAX")
 
 
 def disk_words(report: DiskReport) -> str:
-    what = f"writes of {RECORD_BYTES} bytes, each synced"
+    what = f"synced writes of {RECORD_BYTES} bytes"
     kind = report.file_system or "file system unknown"
     table = columns([_HEADS, _row(what, report.latencies)])
     return "\n".join([f"{report.directory} ({kind})", "", *table, "", *_judgement(report.findings)])
 
 
 def cluster_words(report: ClusterReport, findings: Sequence[Finding]) -> str:
-    table = columns([_HEADS, *(_row(name, step) for name, step in report.steps.items())])
+    table = columns([_HEADS, *(_row(_label(name), step) for name, step in report.steps.items())])
     if report.busy > _BUSY:
         table += [
             "",
-            "This one client set the pace: its processor was busy. The cluster can do more.",
+            "This client's CPU was the bottleneck. The cluster can handle more.",
         ]
     lines = [*table, "", *_judgement(findings, is_partial=bool(report.silent or report.missing))]
     if report.missing:
         lines.append(
-            f"Not measured: {printable(', '.join(report.missing))}. Name the endpoint of each "
-            "member with --endpoint."
+            f"Not measured: {printable(', '.join(report.missing))}. List every member in "
+            "--endpoint."
         )
     return "\n".join(lines)
 
@@ -586,15 +610,15 @@ def _row(name: str, latencies: Latencies) -> tuple[str, ...]:
 def _judgement(findings: Sequence[Finding], *, is_partial: bool = False) -> list[str]:
     lines = [f"{each.level.upper():<6} {each.subject}: {printable(each.text)}" for each in findings]
     verdict = {
-        Level.FIT: "All that was measured is fit." if is_partial else "All of it is fit.",
-        Level.SLOW: "It will do; what is slow sets the pace.",
-        Level.UNFIT: "Not fit as it is: see above.",
+        Level.FIT: "Everything that was measured is fit." if is_partial else "All checks passed.",
+        Level.SLOW: "Usable, but the items marked SLOW limit performance.",
+        Level.UNFIT: "Not fit for production: fix the items marked UNFIT.",
     }
     return [*lines, "", verdict[_level(findings)]]
 
 
 def _level(findings: Sequence[Finding]) -> Level:
-    """Of what was measured."""
+    """Return the overall rating, ignoring endpoints that were not measured."""
     return overall([each for each in findings if each.subject != NOT_MEASURED])
 
 
@@ -631,7 +655,7 @@ def cluster_fields(report: ClusterReport, findings: Sequence[Finding]) -> dict[s
 
 
 def _ms(seconds: float | None) -> float | None:
-    """None also for what lies beyond all measure: JSON has no infinity."""
+    """Convert seconds to milliseconds. Infinity becomes None, because JSON cannot represent it."""
     return None if seconds in (None, float("inf")) else round(seconds * 1000, 3)
 
 

@@ -1,4 +1,4 @@
-"""Every endpoint asked for itself and for what it knows of the others: one look at a cluster."""
+"""Sampling of a cluster's state from all endpoints, for `kvorum status` and `kvorum check`."""
 
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime
@@ -17,15 +17,14 @@ from kvorum.client.model import Member, Members, NodeStatus
 from kvorum.client.request import Call, Response
 from kvorum.client.retry import Router, single_endpoint_router
 
-# --- metrics:
-# What `GET /metrics` says, as far as these commands look at it.
+# --- Metrics ---------------------------------------------------------------------------------
 
 FSYNC = "kvorum_wal_fsync_duration_seconds"
 LOOP_LAG = "kvorum_event_loop_lag_seconds"
 
 
 class Histogram(Struct, frozen=True):
-    """Counts of observations up to each bound; cumulative, the last bound is infinite."""
+    """A Prometheus histogram as (upper bound, cumulative count) pairs. The last bound is +Inf."""
 
     buckets: tuple[tuple[float, float], ...] = ()
 
@@ -34,9 +33,9 @@ class Histogram(Struct, frozen=True):
         return Histogram(tuple((bound, n - earlier.get(bound, 0.0)) for bound, n in self.buckets))
 
     def quantile(self, q: float) -> float | None:
-        """The upper bound of the bucket in which it lies: not less than the truth; None if empty.
+        """Return the upper bound of the bucket that contains a quantile, or None if empty.
 
-        Infinite if it lies beyond all bounds.
+        This never underestimates. It is infinite if the quantile is above all finite bounds.
         """
         total = self.buckets[-1][1] if self.buckets else 0.0
         if not total:
@@ -45,7 +44,7 @@ class Histogram(Struct, frozen=True):
 
 
 class Metrics(Struct, frozen=True):
-    """Values without labels, by name; ``now_s`` is the node's own clock, of the Unix epoch."""
+    """A node's unlabelled metrics by name. ``now_s`` is the node's clock in Unix time."""
 
     values: Mapping[str, float] = {}
     histograms: Mapping[str, Histogram] = {}
@@ -63,7 +62,7 @@ def metrics_call() -> Call[Metrics]:
 
 
 def parse_metrics(answer: Response) -> Metrics:
-    """Raises ValueError for what is no text of metrics."""
+    """Parse a `GET /metrics` response. Raise ValueError if it is not in Prometheus format."""
     values: dict[str, float] = {}
     buckets: dict[str, list[tuple[float, float]]] = {}
     version = ""
@@ -86,7 +85,7 @@ def _samples(text: str) -> Iterator[tuple[str, Mapping[str, str], float]]:
 
 
 def _date(text: str) -> float:
-    """The node's clock rather than ours: an uptime is a difference of its own times."""
+    """Parse the Date header, so that uptime uses the node's clock. Fall back to the local one."""
     try:
         found: datetime = parsedate_to_datetime(text)
     except ValueError:
@@ -94,36 +93,36 @@ def _date(text: str) -> float:
     return found.timestamp()
 
 
-# --- cluster_view
+# --- Samples ---------------------------------------------------------------------------------
 
 
 class Process(Struct, frozen=True):
-    """What runs there.
+    """The state of a node's process.
 
-    ``mismatches``: how often it found the states of nodes to differ since all voters agreed; of
-    releases without ``/cluster/status`` since it started.
+    ``mismatches`` counts state hash mismatches since all voters last agreed. For releases without
+    ``/cluster/status``, it counts them since the process started.
     """
 
     release: str = ""
     uptime_s: float | None = None
     is_serving: bool = True
-    refusal: str = ""  # why it does not serve, if it says so
+    refusal: str = ""  # why it is not serving, if reported
     mismatches: int = 0
     is_disk_stalled: bool = False
 
 
 class NodeSample(NodeStatus, frozen=True):
-    """What one endpoint says, or ``error`` why it says nothing.
+    """The state of one node, or in ``error`` the reason why its endpoint did not respond.
 
-    ``endpoint`` is "" for a member that another one told of. ``metrics`` are there if they were
-    asked for, and of releases without ``/cluster/status``. ``lag``: entries that it has yet to
-    apply of those that were known to be committed before it was asked; None if nobody says so.
+    ``endpoint`` is "" for a member that was reported by another node. ``metrics`` is filled on
+    request, and for releases without ``/cluster/status``. ``lag`` is the number of entries that
+    were committed before the request but not yet applied by this node, or None if unknown.
     """
 
     members: Members | None = None
     metrics: Metrics = Metrics()
     process: Process = Process()
-    former_name: str = ""  # that it had when it was asked before
+    former_name: str = ""  # its name in the previous sample
     security_warnings: tuple[str, ...] = ()
     lag: int | None = None
 
@@ -132,13 +131,13 @@ class NodeSample(NodeStatus, frozen=True):
         return str(self.info.get("nodeId", self.former_name))
 
     def number(self, name: str) -> int:
-        """Of ``info``; 0 if it was not told."""
+        """Return an integer field of ``info``, or 0 if it is missing."""
         value = self.info.get(name, 0)
         return value if isinstance(value, int) else 0
 
 
 class ClusterSample(Struct, frozen=True):
-    """All endpoints at about one time, and members that they told of."""
+    """The state of all endpoints at about the same time, and of the members they reported."""
 
     nodes: tuple[NodeSample, ...]
 
@@ -148,20 +147,20 @@ class ClusterSample(Struct, frozen=True):
 
     @property
     def leader(self) -> NodeSample | None:
-        """Of those known; the one of the latest term if several think that they lead."""
+        """The leader's sample. If several nodes claim to lead, the one with the highest term."""
         leaders = [node for node in self.nodes if node.is_leader]
         return max(leaders, key=lambda node: node.number("currentTerm"), default=None)
 
     @property
     def leader_id(self) -> str:
-        """As the node of the latest term that knows one says, "" if none does."""
+        """The leader's name according to the node with the highest term, or "" if unknown."""
         knowing = [node for node in self.reachable if node.leader_id]
         latest = max(knowing, key=lambda node: node.number("currentTerm"), default=None)
         return latest.leader_id if latest is not None else ""
 
     @property
     def view(self) -> NodeSample | None:
-        """Of those asked the leader, else the one that knows of the most committed entries."""
+        """The endpoint with the best view: the leader, or else the highest commit index."""
         leader = self.leader
         if leader is not None and leader.members is not None:
             return leader
@@ -181,11 +180,12 @@ def take_sample(
     *,
     with_metrics: bool = False,
 ) -> ClusterSample:
-    """Takes as long as the slowest endpoint, ``timeout_s`` at most for each question.
+    """Query all endpoints concurrently, with ``timeout_s`` per request.
 
-    There is one question, and three more ``with_metrics`` or to releases that do not know it.
-    From the sample ``before`` it is known who lives at an endpoint that is silent now. Raises
-    ``NotSignedIn`` or ``PermissionDenied`` if that is why no endpoint tells anything.
+    Each endpoint gets one status request. With ``with_metrics``, or if its release lacks that
+    route, it gets three others. ``before`` supplies the names of endpoints that have stopped
+    responding. Raises NotSignedIn or PermissionDenied if no endpoint responds and one gave that
+    error.
     """
     refusals: list[ClientError] = []
     names = {node.endpoint: node.name for node in before.nodes} if before is not None else {}
@@ -206,7 +206,7 @@ def take_sample(
                 refusals.append(error)
             return [silent(endpoint, error.reasons.get(endpoint, error.detail))]
         except ValueError as error:
-            return [silent(endpoint, f"this is no kvorum node: {error}")]
+            return [silent(endpoint, f"not a kvorum node: {error}")]
 
     answers = client.each(ask, client.router.endpoints)
     sample = ClusterSample(tuple(each_once(node for nodes in answers for node in nodes)))
@@ -230,7 +230,7 @@ def _ask_in_turn(client: Client, timeout_s: float, router: Router) -> NodeSample
 
 
 def told_by(status: ClusterStatus, endpoint: str) -> list[NodeSample]:
-    """The node at ``endpoint``, and the other members that answer it."""
+    """Convert a status response to samples of that node and of the members that it can reach."""
     members = Members(
         cluster_id=status.cluster_id,
         index=0,
@@ -263,11 +263,11 @@ def told_by(status: ClusterStatus, endpoint: str) -> list[NodeSample]:
 
 
 def _outsider(status: ClusterStatus, endpoint: str) -> NodeSample:
-    """A node that was removed, or has yet to be added."""
+    """Return the sample of a node that was removed or has not been added yet."""
     return NodeSample(
         endpoint,
         info={"nodeId": status.node_id, "clusterId": status.cluster_id, "role": "no member"},
-        process=Process(is_serving=False, refusal="it is no member of the cluster"),
+        process=Process(is_serving=False, refusal="it is not a member of the cluster"),
     )
 
 
@@ -284,7 +284,7 @@ def _member(told: MemberStatus, leader_id: str) -> Member:
 
 
 def _info(told: MemberStatus, cluster_id: str) -> Mapping[str, Any]:
-    """As `GET /cluster/info` has it."""
+    """Convert a member's status to the fields of `GET /cluster/info`."""
     return {
         "nodeId": told.name,
         "clusterId": cluster_id,
@@ -308,7 +308,7 @@ def _process(told: MemberStatus) -> Process:
 
 
 def each_once(nodes: Iterable[NodeSample]) -> Iterator[NodeSample]:
-    """All that were asked; of the others one each."""
+    """Yield the nodes that were queried directly, then each other member once."""
     nodes = list(nodes)
     yield from (node for node in nodes if node.endpoint)
     known = {node.name for node in nodes if node.endpoint}

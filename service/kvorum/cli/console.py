@@ -1,4 +1,7 @@
-"""The streams of a command, passed in so that tests can read what it prints."""
+"""Exit codes, and the standard streams of a command.
+
+Commands get their streams as a :class:`Console`, so that tests can capture the output.
+"""
 
 import json
 import os
@@ -10,37 +13,32 @@ from enum import IntEnum
 from io import RawIOBase, TextIOWrapper
 from typing import NamedTuple, TextIO
 
-# --- exit_codes:
-# The exit codes of all commands: what a script may conclude.
-
 
 class Exit(IntEnum):
-    """One number for each thing that a script may want to do next."""
+    """The exit codes of all commands. Each calls for a different reaction from a script."""
 
     DONE = 0
     FAILED = 1
-    """Refused, or broken: somebody has to look."""
+    """The request was rejected or failed, and retrying is unlikely to help."""
     USAGE = 2
     NOT_FOUND = 3
     CONFLICT = 4
-    """The condition does not hold, or somebody else was first."""
+    """A condition was not met, or another client holds the resource."""
     UNAVAILABLE = 5
-    """Nothing was done; it may be tried again."""
+    """Nothing was changed, and the command can be retried."""
     UNKNOWN = 6
-    """A change may or may not have been made."""
+    """The write may or may not have been applied."""
     INTERRUPTED = 130
 
 
 EXIT_CODES = """\
 exit codes:
-  0  done                                4  condition not met, or taken
-  1  refused, or failed in part          5  no node could serve; nothing was done
-  2  wrong usage                         6  a change may or may not have been made
-  3  no such key, lease or name        130  interrupted by Ctrl-C
+  0  success                          4  condition not met, or conflict
+  1  failed, in whole or in part      5  cluster unavailable; nothing was changed
+  2  invalid usage                    6  outcome unknown; the write may have been applied
+  3  key, lease or name not found   130  interrupted by Ctrl-C
 """
 
-
-# --- console
 
 _ESCAPED = "kvorum.escaped"
 
@@ -50,9 +48,10 @@ class Unprintable(Exception):
 
 
 class Console(NamedTuple):
-    """Results go to ``stdout``; questions and errors to ``stderr``.
+    """The standard streams. Results go to ``stdout``, prompts and errors to ``stderr``.
 
-    Methods that print raise BrokenPipeError if the reader is gone, and :class:`Unprintable`.
+    Methods that write to ``stdout`` raise BrokenPipeError if the reader has exited, and
+    :class:`Unprintable` for other write errors.
     """
 
     stdin: TextIO
@@ -64,36 +63,35 @@ class Console(NamedTuple):
             print(text, file=self.stdout)
 
     def say_exactly(self, text: str) -> None:
-        """For values that programs read: nothing, if it cannot be written as it is."""
+        """Print a line without escaping, or raise if stdout's encoding cannot represent it."""
         encoding = self.stdout.encoding or "utf-8"
         try:
             text.encode(encoding)
         except UnicodeEncodeError as error:
             character = text[error.start]
             raise Unprintable(
-                f"{encoding} has no {character!a}; set PYTHONIOENCODING=utf-8, or use -o raw"
+                f"{encoding} cannot encode {character!a}; set PYTHONIOENCODING=utf-8, or use -o raw"
             ) from error
         self.say(text)
 
     def answer(self, output: str | None, *, json: str, raw: str, text: str) -> None:
-        """Prints the form that ``-o`` selects, and flushes it."""
+        """Print and flush the form of a result that ``-o`` selects."""
         self.say({"json": json, "raw": raw}.get(output or "", text))
         self.flush()
 
     def write(self, raw: bytes) -> None:
-        """Bytes as they are, in order with :meth:`say`."""
+        """Write bytes to stdout, after flushing any buffered text."""
         with _printing():
             self.stdout.flush()
             self.stdout.buffer.write(raw)
             self.stdout.buffer.flush()
 
     def flush(self) -> None:
-        """Write what is buffered."""
         with _printing():
             self.stdout.flush()
 
     def tell(self, text: str) -> None:
-        """Report a step of work that continues even if the output cannot be written."""
+        """Print a progress line. A write error does not stop the command."""
         try:
             self.say(text)
             self.flush()
@@ -101,22 +99,22 @@ class Console(NamedTuple):
             _discard(self.stdout)
         except Unprintable as error:
             _discard(self.stdout)
-            self.warn(f"kvorum: standard output cannot be written: {error}; the work goes on")
+            self.warn(f"kvorum: cannot write to standard output: {error}; continuing")
 
     def warn(self, text: str) -> None:
-        """Print to stderr. A failure is ignored: there is nowhere left to report it."""
+        """Print to stderr. Write errors are ignored, because there is nowhere to report them."""
         try:
             print(text, file=self.stderr, flush=True)
         except OSError:
             _discard(self.stderr)
 
     def ask(self, question: str) -> str:
-        """What the user types; "" at the end of input."""
+        """Prompt on stderr and return the reply, or "" at the end of input."""
         print(question, end=" ", file=self.stderr, flush=True)
         return self.stdin.readline().strip()
 
     def settle(self) -> None:
-        """Flush both streams now: at its exit the interpreter would print a failure its own way."""
+        """Flush both streams, so that the interpreter does not report a write error at exit."""
         for stream in (self.stdout, self.stderr):
             try:
                 stream.flush()
@@ -135,9 +133,11 @@ def _printing() -> Iterator[None]:
 
 
 def console_of_process() -> Console:
-    """Closed streams (``>&-``) are opened on /dev/null: no file or socket may get their numbers.
+    """Return a console for this process's standard streams.
 
-    Without a buffer, as by ``python -u``, Python drops what a full disk leaves of a write.
+    Closed streams (``>&-``) are reopened on /dev/null, so that no file or socket takes their
+    descriptors. An unbuffered stdout (``python -u``) gets a buffer, because without one Python
+    silently drops the rest of a partial write to a full disk.
     """
     for number, name in enumerate(("stdin", "stdout", "stderr")):
         if getattr(sys, name) is None:
@@ -149,29 +149,29 @@ def console_of_process() -> Console:
     register_error(_ESCAPED, _escaped)
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, TextIOWrapper) and stream.errors == "strict":
-            stream.reconfigure(errors=_ESCAPED)  # what was done must not look refused
+            stream.reconfigure(errors=_ESCAPED)  # an encoding error must not fail a completed write
     return Console(sys.stdin, sys.stdout, sys.stderr)
 
 
 def _escaped(error: UnicodeError) -> tuple[str, int]:
-    """What the encoding of a stream lacks, as JSON writes it: so JSON stays what it is."""
+    """Replace unencodable characters with JSON escapes, which keeps JSON output valid."""
     if not isinstance(error, UnicodeEncodeError):
         raise error
     return json.dumps(error.object[error.start : error.end])[1:-1], error.end
 
 
 def tell_unprintable(error: Unprintable, console: Console) -> int:
-    """The exit code."""
+    """Report that stdout could not be written, and return the exit code."""
     _discard(console.stdout)
     console.warn(
-        f"kvorum: standard output cannot be written: {error}\n"
+        f"kvorum: cannot write to standard output: {error}\n"
         "  The output is incomplete. If the command changes data, the change may have been made."
     )
     return Exit.FAILED
 
 
 def _discard(stream: TextIO) -> None:
-    """Discard the buffered rest: the interpreter would report it as an error at its exit."""
+    """Redirect a stream to /dev/null, so that flushing it at exit does not fail again."""
     with suppress(OSError, ValueError):
         nowhere = os.open(os.devnull, os.O_WRONLY)
         os.dup2(nowhere, stream.fileno())

@@ -1,6 +1,6 @@
-"""Who the user of a command is: by option, variable, or else an earlier `kvorum login`.
+"""Credentials from options, environment variables, the admin socket or a saved login.
 
-Passwords are never arguments: other users of the machine see those.
+Passwords are never passed as arguments, which other users of the machine can see.
 """
 
 import json
@@ -23,7 +23,7 @@ _THIS_MACHINE = frozenset(("localhost", "127.0.0.1", "::1"))
 
 
 class Credentials(TypedDict, total=False):
-    """What a client says of its user."""
+    """The authentication keyword arguments of a client."""
 
     user: str
     password: str
@@ -33,7 +33,7 @@ class Credentials(TypedDict, total=False):
 
 
 def credentials_of(arguments: Namespace) -> Credentials:
-    """Asks for the password on a terminal, once."""
+    """Return the credentials for a command, prompting for a password at most once."""
     token_file, user = arguments.token_file, arguments.as_user
     if token_file:
         token = first_line(token_file)
@@ -50,7 +50,7 @@ def credentials_of(arguments: Namespace) -> Credentials:
 
 
 def _token_now(file: str) -> str:
-    """Nothing if it cannot be read; a pipe gives its token only once."""
+    """Reread a token file. Return "" if it is unreadable or a pipe, which can be read only once."""
     with suppress(CommandFailed, OSError):
         if Path(file).is_file():
             return first_line(file)
@@ -58,7 +58,7 @@ def _token_now(file: str) -> str:
 
 
 def add_credentials(arguments: Namespace, environ: Mapping[str, str]) -> None:
-    """From variables, if no option says who it is."""
+    """Fill in the user or token file from the environment, unless an option sets one."""
     arguments.password_file = environ.get("KVORUM_PASSWORD_FILE")
     arguments.password_owner = environ.get("KVORUM_USER")
     arguments.password = arguments.socket_file = None
@@ -68,18 +68,19 @@ def add_credentials(arguments: Namespace, environ: Mapping[str, str]) -> None:
 
 
 def _user_of(environ: Mapping[str, str]) -> str | None:
-    """Nobody if the file of the password is not there.
+    """Return KVORUM_USER, or None if KVORUM_PASSWORD_FILE names a missing file.
 
-    A hook of the chart runs before the Secret with it is made, and asks nodes without users.
+    A Helm hook can run before the Secret exists, against nodes that have no users yet.
     """
     file = environ.get("KVORUM_PASSWORD_FILE")
     return environ.get("KVORUM_USER") if not file or Path(file).exists() else None
 
 
 def own_socket(arguments: Namespace, environ: Mapping[str, str]) -> str | None:
-    """Of the node whose settings these are, if nobody else is asked, nor anybody signed in.
+    """Return the path of the admin socket in DATA_DIR if the command should use it.
 
-    It is there once the cluster has users. Nobody signs in or out by it.
+    The socket exists once the cluster has users. It is not used if the command has other
+    credentials, targets another node, or is `login` or `logout`.
     """
     directory = environ.get("DATA_DIR")
     is_somebody = arguments.as_user or arguments.token_file or arguments.is_by_certificate
@@ -92,7 +93,10 @@ def own_socket(arguments: Namespace, environ: Mapping[str, str]) -> str | None:
 
 
 def _names_others(endpoints: Sequence[str], environ: Mapping[str, str]) -> bool:
-    """Another port of this machine may be a tunnel to another cluster."""
+    """Return whether the endpoints may lead to a node other than the local one.
+
+    Another local port counts too, because it may be a tunnel to a different cluster.
+    """
     urls = [urlsplit(endpoint) for endpoint in endpoints]
     if {url.hostname for url in urls} - _THIS_MACHINE:
         return True
@@ -102,31 +106,31 @@ def _names_others(endpoints: Sequence[str], environ: Mapping[str, str]) -> bool:
 
 
 def password_file_of(user: str, arguments: Namespace) -> str | None:
-    """None also if it belongs to another user, whom KVORUM_USER names."""
+    """Return KVORUM_PASSWORD_FILE, unless KVORUM_USER assigns it to a different user."""
     return arguments.password_file if arguments.password_owner in (None, "", user) else None
 
 
 def password_of(user: str, arguments: Namespace) -> str:
-    """From a file, or typed."""
+    """Read a user's password from the password file, or prompt for it."""
     file = password_file_of(user, arguments)
-    return first_line(file) if file else asked_password(f"Password of {user}: ")
+    return first_line(file) if file else asked_password(f"Password for {user}: ")
 
 
 def asked_password(question: str) -> str:
-    """Typed without being shown. Raises ``CommandFailed`` if nobody can be asked."""
+    """Prompt for a password without echo. Raise CommandFailed if there is no terminal."""
     try:
         with Path("/dev/tty").open(encoding="utf-8"):
             return getpass(question)
     except (OSError, EOFError):
         raise wrong_usage(
-            "there is no terminal to ask for the password: name a file with it in "
-            "KVORUM_PASSWORD_FILE, or a token in KVORUM_TOKEN_FILE (if KVORUM_USER is set, the "
-            "file is that user's)"
+            "cannot prompt for a password without a terminal: set KVORUM_PASSWORD_FILE or "
+            "KVORUM_TOKEN_FILE (if KVORUM_USER is set, the password file applies only to that "
+            "user)"
         ) from None
 
 
 def first_line(file: str | Path) -> str:
-    """A secret, without the line's end."""
+    """Read a secret from the first line of a file."""
     try:
         text = Path(file).read_text(encoding="utf-8-sig")
     except (OSError, UnicodeDecodeError) as error:
@@ -135,25 +139,26 @@ def first_line(file: str | Path) -> str:
     secret = text.partition("\n")[0].rstrip("\r")
     if not secret:
         emptied = (
-            ": the shell has emptied it for the output of this command. Write that to another "
-            "file, then rename it"
+            ": the shell truncated it because this command's output is redirected to it. "
+            "Redirect to another file, then rename that"
         )
         raise wrong_usage(f"{file} is empty{emptied if _is_output(Path(file)) else ''}")
     return secret
 
 
 def _is_output(file: Path) -> bool:
-    """Whether standard output goes there."""
+    """Return whether standard output is redirected to this file."""
     with suppress(OSError):
         return file.is_file() and os.path.samestat(file.stat(), os.fstat(1))
     return False
 
 
 class Logins:
-    """Tokens of `kvorum login` by endpoint, in a file that only its owner can read.
+    """The tokens saved by `kvorum login`, by endpoint, in a file that only its owner can read.
 
-    Beside each is the certificate that was shown then. It is for the connection alone, as to a
-    proxy; any other one says who the user is.
+    The client certificate used for the login is saved too. That certificate only secures the
+    connection, for example to a proxy. Any other certificate identifies the user and overrides the
+    token.
     """
 
     def __init__(self) -> None:
@@ -162,9 +167,10 @@ class Logins:
         self._file = config / "kvorum" / "logins.json"
 
     def token(self, endpoints: Sequence[str], cert_file: str | None = None) -> str:
-        """One for all of them, or "": no other node is told it.
+        """Return the token saved for all of the endpoints, or "" if they do not share one.
 
-        With ``cert_file`` only one for which that was shown.
+        This keeps a token from being sent to another cluster. With ``cert_file``, the login must
+        have used the same certificate.
         """
         kept = self._read()
         found = {kept.get(endpoint, "") for endpoint in endpoints}
@@ -175,7 +181,7 @@ class Logins:
         return found.pop() if len(found) == 1 else ""
 
     def keep(self, endpoints: Sequence[str], token: str, cert_file: str | None = None) -> None:
-        """``token`` "": forget the one that there was."""
+        """Save a token for the endpoints. An empty token deletes the saved one."""
         shown = str(Path(cert_file).absolute()) if cert_file and token else ""
         kept = self._read() | dict.fromkeys(endpoints, token)
         kept |= dict.fromkeys(map(_shown_to, endpoints), shown)
@@ -198,12 +204,12 @@ class Logins:
 
 
 def _shown_to(endpoint: str) -> str:
-    """The name of a certificate in the file; earlier releases take it for another endpoint."""
+    """Return the entry name for an endpoint's certificate. Older releases ignore such entries."""
     return f"{endpoint} --cert"
 
 
 def _is_same(file: str, other: str) -> bool:
-    """Also by another path."""
+    """Return whether two paths refer to the same file."""
     try:
         return bool(other) and Path(file).samefile(other)
     except OSError:

@@ -1,4 +1,8 @@
-"""One node as a child process: its own process group, its output in its log file."""
+"""The `kvorum dev` command, which runs a local cluster as child processes.
+
+It finds or generates one env file per node, checks that the ports are free, and starts each node
+with its own log file. A supervisor reports leader changes and exits, and stops all nodes on Ctrl-C.
+"""
 
 import asyncio
 import errno
@@ -27,12 +31,11 @@ from kvorum.client.model import NodeStatus
 from kvorum.errors import ConfigurationError
 from kvorum.settings import Settings, load_settings, split_address
 
-# --- plan:
-# Which nodes to start, how, and where their log lines go.
+# --- Node configuration ----------------------------------------------------------------------
 
 
 class NodePlan(NamedTuple):
-    """One node; ``directory`` is where relative paths of its settings begin."""
+    """How to start one node. Relative paths in its settings are resolved against ``directory``."""
 
     settings: Settings
     env_file: Path
@@ -45,25 +48,25 @@ class NodePlan(NamedTuple):
 
     @property
     def url(self) -> str:
-        """Where clients reach it."""
+        """The URL of the node's REST API."""
         return rest_url(self.settings.rest_address, by_tls=self.settings.tls_mode == "required")
 
     @property
     def authority(self) -> Path | None:
-        """What `kvorum certs` has put beside the node's certificate, if it has one."""
+        """The CA file that `kvorum certs` wrote next to the node's certificate, if any."""
         certificate = self.settings.tls_cert_file
         beside = certificate and certificate.with_name("ca.crt")
         return beside if beside and beside.is_file() else None
 
     @property
     def password_file(self) -> Path | None:
-        """Root's, if the cluster was made with users."""
+        """The file with root's password, if the cluster was created with --users."""
         users = self.settings.auth_setup_dir
         return users / "root" if users and (users / "root").is_file() else None
 
     @property
     def socket_file(self) -> Path:
-        """For whoever owns its data."""
+        """The path of the node's admin socket."""
         return self.directory / self.settings.data_dir / OWNERS_SOCKET
 
     @property
@@ -73,25 +76,25 @@ class NodePlan(NamedTuple):
 
     @property
     def restart_command(self) -> str:
-        """What to type, in any directory, to start this node by hand."""
+        """The shell command that starts this node manually, from any directory."""
         if len(self.command) == 1:
             return shlex.quote(self.command[0])
         return f"kvorum serve --env-file {shlex.quote(str(self.env_file))}"
 
 
 def find_env_files(directory: Path) -> list[Path]:
-    """1.env, 2.env, … 10.env in the order of their numbers."""
+    """Return the files 1.env, 2.env, ... of a directory in numeric order."""
     found = [path for path in directory.glob("*.env") if path.stem.isdecimal()]
     if not found:
         raise ConfigurationError(
-            f"{directory} holds no 1.env, 2.env, …; change the directory, name the files "
-            "(kvorum dev --env-file FILE …), or say how many nodes are to be made up: kvorum dev 3"
+            f"no env files (1.env, 2.env, ...) in {directory}. Create a cluster with `kvorum dev "
+            "3`, pass --env-file FILE, or change to the directory that has them"
         )
     return sorted(found, key=lambda path: int(path.stem))
 
 
 def plan_nodes(env_files: Sequence[Path], environ: Mapping[str, str]) -> list[NodePlan]:
-    """Raises ConfigurationError for a wrong file, or for files that do not fit together."""
+    """Load each node's settings. Raise ConfigurationError if they are invalid or conflict."""
     paths = [path.absolute() for path in env_files]
     nodes = [_plan(path, load_settings(path, environ)) for path in paths]
     _refuse_repeated("SELF_ID", (node.settings.self_id for node in nodes))
@@ -112,28 +115,28 @@ def _refuse_repeated(variable: str, values: Iterable[str]) -> None:
     repeated = sorted(value for value, count in Counter(values).items() if count > 1)
     if repeated:
         raise ConfigurationError(
-            f"{variable} {', '.join(repeated)} belongs to more than one node; each needs its own "
-            "(a variable of the environment overrides every env file)"
+            f"{variable} {', '.join(repeated)} is used by more than one node, but must be unique "
+            "(an environment variable overrides every env file)"
         )
 
 
 def nearby(path: Path) -> Path:
-    """Short, if the user stands above it."""
+    """Return a path relative to the working directory if it is inside it."""
     here = Path.cwd()
     return path.relative_to(here) if path.is_relative_to(here) else path
 
 
-# --- child
+# --- Child processes -------------------------------------------------------------------------
 
 TAIL_LINES = 5
 TAIL_BYTES = 4096
 
 
 class Child:
-    """A started node.
+    """A running node process.
 
-    A group of its own keeps the terminal's Ctrl-C from it: the supervisor decides when
-    it stops, and reaches whatever the script started.
+    It has its own process group, so Ctrl-C in the terminal reaches only the supervisor, and the
+    supervisor's signals reach everything that a start script has spawned.
     """
 
     def __init__(self, plan: NodePlan, process: asyncio.subprocess.Process) -> None:
@@ -143,7 +146,7 @@ class Child:
 
     @classmethod
     async def start(cls, plan: NodePlan, environ: Mapping[str, str]) -> "Child":
-        """The previous run's log is kept beside the new one as ``.log.old``."""
+        """Start a node. The log of its previous run is renamed to ``.log.old``."""
         log_file = plan.log_file
         log_file.parent.mkdir(parents=True, exist_ok=True)
         if log_file.exists():
@@ -169,34 +172,37 @@ class Child:
         return self._process.returncode is None
 
     async def wait(self) -> int:
-        """Exit code; below zero the signal that ended it."""
+        """Wait for the process and return its exit code, or the negated number of its signal."""
         return await self._process.wait()
 
     def send(self, number: signal.Signals) -> None:
-        """To the whole group, if it still runs."""
+        """Send a signal to the node's process group if it is still running."""
         if not self.is_running:
             return
         self.was_signalled = True
-        with suppress(ProcessLookupError):  # it ended, and asyncio does not know yet
+        with suppress(ProcessLookupError):  # it has exited, but asyncio has not noticed yet
             os.killpg(self._process.pid, number)
 
     def how_it_ended(self) -> str:
         code = self._process.returncode or 0
-        return f"was killed by {signal.Signals(-code).name}" if code < 0 else f"exited with {code}"
+        return (
+            f"was killed by {signal.Signals(-code).name}"
+            if code < 0
+            else f"exited with code {code}"
+        )
 
 
 def tail(path: Path) -> list[str]:
-    """The last lines of a log file."""
+    """Return the last lines of a log file."""
     with path.open("rb") as file:
         file.seek(max(0, path.stat().st_size - TAIL_BYTES))
         return file.read().decode(errors="replace").splitlines()[-TAIL_LINES:]
 
 
-# --- generated_cluster:
-# A cluster out of nothing: env files with ports and directories of their own, kept for next time.
+# --- Generated clusters ----------------------------------------------------------------------
 #
-# A member keeps its address and its data, so what was made up once has to stay: it is written
-# down, where it can be read and changed.
+# A member must keep its address and data between runs, so the generated settings are written to env
+# files, where they can also be edited.
 
 DIRECTORY = Path("kvorum-dev")
 
@@ -204,7 +210,7 @@ _PEER_PORT, _REST_PORT, _ETCD_PORT = 8001, 8081, 2379
 _STEP, _ATTEMPTS = 100, 50
 
 _ENV_FILE = """\
-# Node {number} of {size}, made by `kvorum dev {size}`; `kvorum variables` lists what else there is.
+# Node {number} of {size}, created by `kvorum dev {size}`. `kvorum variables` lists all settings.
 SELF_ADDRESS={address}
 SELF_ID=Node-{number}
 OTHER_NODES={others}
@@ -227,7 +233,7 @@ _DAYS = 365
 
 
 class _Addresses(NamedTuple):
-    """Where a node is reached by others, by clients, and by programs made for etcd."""
+    """The peer, REST and etcd API addresses of a node."""
 
     peer: str
     rest: str
@@ -242,18 +248,17 @@ def made_up_files(
     by_tls: bool = False,
     has_users: bool = False,
 ) -> tuple[list[Path], bool]:
-    """The env files of a cluster of ``size`` nodes, and whether they were made just now.
+    """Return the env files for a cluster of ``size`` nodes, and whether they were just created.
 
-    Those that are there already are used again. Ports are those of the examples, or else
-    others that are free. ``by_tls``: with certificates beside them.
-    ``has_users``: it serves root alone, whose password is in ``users/root``. Raises
-    ConfigurationError.
+    Existing files are reused. New ones use the default ports, or others if those are taken.
+    ``by_tls`` adds certificates. ``has_users`` enables authentication, with root's password in
+    ``users/root``. Raises ConfigurationError.
     """
     is_new = not directory.exists() or _is_empty(directory)
     if not is_new:
         return _present(directory, size, by_tls=by_tls, has_users=has_users), False
     addresses = _free_addresses(size, is_taken)
-    # A directory that is there stays: somebody may stand in it, or it is a volume of its own.
+    # Do not replace an existing directory: it may be a mount point or a shell's working directory.
     unfinished = directory / _UNFINISHED if directory.exists() else Path(f"{directory}.tmp")
     try:
         rmtree(unfinished, ignore_errors=True)
@@ -279,12 +284,12 @@ def made_up_files(
             _make_root(unfinished / "users")
         _finish(unfinished, directory)
     except OSError as error:
-        raise ConfigurationError(f"{directory} cannot be made: {error.strerror}") from error
+        raise ConfigurationError(f"{directory} cannot be created: {error.strerror}") from error
     return find_env_files(directory), True
 
 
 def _is_empty(directory: Path) -> bool:
-    """But for what a crash left."""
+    """Return whether a directory is empty, apart from the leftovers of a crashed run."""
     return directory.is_dir() and all(one.name == _UNFINISHED for one in directory.iterdir())
 
 
@@ -292,7 +297,7 @@ def _finish(unfinished: Path, directory: Path) -> None:
     if unfinished.parent != directory:
         unfinished.replace(directory)
         return
-    for made in sorted(unfinished.iterdir(), reverse=True):  # the files that tell of nodes go last
+    for made in sorted(unfinished.iterdir(), reverse=True):  # move the numbered env files last
         made.replace(directory / made.name)
     unfinished.rmdir()
 
@@ -308,17 +313,18 @@ def _present(directory: Path, size: int, *, by_tls: bool, has_users: bool) -> li
     files = find_env_files(directory)
     if len(files) != size:
         raise ConfigurationError(
-            f"{directory} holds a cluster of {len(files)}. Start that with `kvorum dev "
-            f"{len(files)}`, name another directory with --dir, or remove this one and its data"
+            f"{directory} already has a {len(files)}-node cluster. Start it with `kvorum dev "
+            f"{len(files)}`, choose another directory with --dir, or delete this one and its data"
         )
     if by_tls and not (directory / "tls.crt").exists():
         raise ConfigurationError(
-            f"{directory} holds a cluster without certificates: name another directory with --dir"
+            f"{directory} already has a cluster without certificates; choose another directory "
+            "with --dir"
         )
     if has_users and not (directory / "users").exists():
         raise ConfigurationError(
-            f"{directory} holds a cluster without users: name another directory with --dir, or add "
-            "them with `kvorum user add`"
+            f"{directory} already has a cluster without users; choose another directory with "
+            "--dir, or add users with `kvorum user add`"
         )
     return files
 
@@ -337,12 +343,13 @@ def _addresses(size: int, shift: int) -> Iterator[_Addresses]:
         yield _Addresses(*(f"localhost:{port}" for port in ports))
 
 
-# --- ports:
-# Asking before the start whether a port is free: one clear line instead of five logs.
+# --- Port checks -----------------------------------------------------------------------------
+#
+# Checking before the start gives one clear error instead of a failure in each node's log.
 
 
 def ports_in_use(nodes: Sequence[NodePlan]) -> list[str]:
-    """A line for every address that something else listens on."""
+    """Return a message for each configured address that is already in use."""
     return [
         f"port {split_address(address)[1]} is in use ({variable} of {node.env_file.name})"
         for node in nodes
@@ -360,7 +367,7 @@ def _listeners(node: NodePlan) -> Iterator[tuple[str, str]]:
 
 
 def is_taken(address: str) -> bool:
-    """Only EADDRINUSE counts: any other fault the node explains better itself."""
+    """Return whether binding an address fails with EADDRINUSE. The node reports other errors."""
     host, port = split_address(address)
     try:
         places = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)
@@ -379,17 +386,16 @@ def _refuses(family: socket.AddressFamily, place: tuple[object, ...]) -> bool:
     return False
 
 
-# --- leadership:
-# Who leads, as the nodes on this machine say.
+# --- Finding the leader ----------------------------------------------------------------------
 
 ANSWER_TIMEOUT_S = 1.0
 
 
 class Leadership:
-    """Asks each node by the socket in its data directory, as soon as there is one.
+    """A poller that asks the local nodes which of them is the leader.
 
-    It is there once there are users, and lets its owner in whatever became of their passwords.
-    Where none can be, root's first password has to do.
+    It prefers a node's admin socket, which exists once the cluster has users and works after
+    password changes. Without the socket, it uses the REST port with root's initial password.
     """
 
     def __init__(self, nodes: Sequence[NodePlan]) -> None:
@@ -404,9 +410,9 @@ class Leadership:
         await self._stack.aclose()
 
     async def latest(self) -> tuple[int, str] | None:
-        """The latest term in which any node knows of a leader, and that one's name.
+        """Return the highest term with a known leader and that leader's name, or None.
 
-        Nodes that do not answer are no fault: they may be starting or dead.
+        Nodes that do not respond are ignored, because they may be starting or stopped.
         """
         answers = await asyncio.gather(*map(self._ask, self._nodes))
         known = [(node.info["currentTerm"], node.leader_id) for node in answers if node.leader_id]
@@ -424,7 +430,7 @@ class Leadership:
 
 
 def _by_socket(node: NodePlan) -> AsyncClient:
-    """It speaks plain HTTP, whatever the node's port does."""
+    """Return a client for a node's admin socket, which never uses TLS."""
     return AsyncClient(socket_file=socket_path(node.socket_file))
 
 
@@ -434,14 +440,13 @@ def _by_port(node: NodePlan) -> AsyncClient:
     return AsyncClient([node.url], ca_file=node.authority, **root)
 
 
-# --- words:
-# What a new user can do with a cluster that has just come up.
+# --- Welcome message -------------------------------------------------------------------------
 
 _JSON = "-H 'Content-Type: application/json'"
 
 
 def welcome(children: Sequence[Child], leader: str) -> str:
-    """Commands with real addresses, ready to copy into a terminal in any directory."""
+    """Return example commands with the cluster's addresses, ready to paste into any shell."""
     first, other = (children[number % len(children)].plan.url for number in (0, 1))
     every = ",".join(child.plan.url for child in children)
     authority = _typed(children[0].plan.authority) if first.startswith("https:") else ""
@@ -452,44 +457,44 @@ def welcome(children: Sequence[Child], leader: str) -> str:
     logs = _typed(children[0].plan.log_file.parent)
     lines = [
         "",
-        "  For `kvorum put`, `get`, `watch` and the others, in another terminal:",
+        "  To use `kvorum put`, `get` and other commands, run this in another terminal:",
         *_path_lines(),
         f"    export KVORUM_ENDPOINT={every}",
         *([f"    export KVORUM_CACERT={authority}"] if authority else []),
         *([f"    export KVORUM_USER=root KVORUM_PASSWORD_FILE={password}"] if password else []),
         "",
-        "  Write through one node, read through another:",
+        "  Write through one node and read through another:",
         f'    {curl} -X POST {first}/key/greeting {_JSON} -d \'{{"value": "hello"}}\'',
         f"    {curl} {other}/key/greeting",
         "",
-        f"  Look at it in a browser:       {first}/console/",
-        f"  Try every route:               {first}/swagger/index.html",
-        f"  Who leads, and how all are:    kvorum status --endpoint {every}",
-        f"  Metrics:                       {curl} {first}/metrics",
-        f"  Logs:                          tail -f {logs}/*.log",
+        f"  Web console:       {first}/console/",
+        f"  API docs:          {first}/swagger/index.html",
+        f"  Cluster health:    kvorum status --endpoint {every}",
+        f"  Metrics:           {curl} {first}/metrics",
+        f"  Logs:              tail -f {logs}/*.log",
         *_etcd_lines(children),
         *_crash_lines(children, leader),
         "",
-        "  Ctrl-C stops all nodes; their data stays.",
+        "  Press Ctrl-C to stop all nodes. Their data is kept.",
         "",
     ]
     return "\n".join(lines)
 
 
 def _typed(path: Path | None) -> str:
-    """As a shell reads it; "" if there is none."""
+    """Quote a path for the shell, or return "" for None."""
     return shlex.quote(str(path)) if path else ""
 
 
 def _path_lines() -> list[str]:
-    """For a shell that does not find the command, as in a checkout."""
+    """Return a line that extends PATH if `kvorum` is not on it, as in a source checkout."""
     if shutil.which("kvorum"):
         return []
     return [f'    export PATH="{Path(sys.executable).parent}:$PATH"']
 
 
 def _etcd_lines(children: Sequence[Child]) -> list[str]:
-    """For programs made for etcd, if any node serves them."""
+    """Return the line that configures etcdctl, if any node serves the etcd API."""
     served = ",".join(filter(None, (child.plan.settings.etcd_address for child in children)))
     if not served:
         return []
@@ -497,21 +502,20 @@ def _etcd_lines(children: Sequence[Child]) -> list[str]:
     trusted = f" ETCDCTL_CACERT={authority}" if authority else ""
     password = _typed(children[0].plan.password_file)
     user = f' ETCDCTL_USER="root:$(cat {password})"' if password else ""
-    return [f"  Programs made for etcd:        export ETCDCTL_ENDPOINTS={served}{trusted}{user}"]
+    return [f"  etcd clients:      export ETCDCTL_ENDPOINTS={served}{trusted}{user}"]
 
 
 def _crash_lines(children: Sequence[Child], leader: str) -> list[str]:
-    """Nothing is said of a leader that runs elsewhere."""
+    """Return the lines that show how to kill and restart the leader, if it is a child."""
     return [
-        f"  Crash the leader:              kill -9 {child.pid}; then, in a terminal of its own, "
-        f"{child.plan.restart_command}"
+        f"  Crash the leader:  kill -9 {child.pid}\n"
+        f"  Restart it:        {child.plan.restart_command}"
         for child in children
         if child.plan.name == leader and len(children) > 1
     ]
 
 
-# --- supervisor:
-# Starts the nodes, waits for a leader, tells what happens, stops every node.
+# --- Supervisor ------------------------------------------------------------------------------
 
 POLL_S = 0.2
 PATIENCE_S = 30.0
@@ -520,7 +524,7 @@ STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 
 class Supervisor:
-    """Owns the child processes; ``run`` returns only when none of them is left."""
+    """The owner of the node processes. It starts them, reports events, and stops them."""
 
     def __init__(self, nodes: Sequence[NodePlan], environ: Mapping[str, str], out: TextIO) -> None:
         self._nodes = nodes
@@ -530,10 +534,10 @@ class Supervisor:
         self._stop = asyncio.Event()
         self._failed = False
         self._leader: tuple[int, str] | None = None
-        """Term and name."""
+        """The term and name of the last reported leader."""
 
     async def run(self) -> int:
-        """0 if asked to stop, 1 if the nodes did not stay up."""
+        """Run until all nodes have exited. Return 0 after a stop signal, or 1 if they failed."""
         self._handle_signals()
         names = ", ".join(node.name for node in self._nodes)
         self._say(f"starting {names}; waiting for a leader")
@@ -545,8 +549,8 @@ class Supervisor:
                 await self._stop.wait()
                 await self._stop_children()
         finally:
-            self._signal_children(signal.SIGKILL)  # nothing outlives this process
-        self._say("all nodes started here have stopped")
+            self._signal_children(signal.SIGKILL)  # no node may outlive this process
+        self._say("all nodes have stopped")
         return 1 if self._failed else 0
 
     async def _start_children(self) -> Sequence[Child]:
@@ -571,7 +575,7 @@ class Supervisor:
                 loop.add_signal_handler(number, self._on_stop_signal)
 
     def _on_stop_signal(self) -> None:
-        """The first one asks the nodes to stop, the second one makes them."""
+        """Stop the nodes gracefully on the first signal, and kill them on the second."""
         if self._stop.is_set():
             self._signal_children(signal.SIGKILL)
         self._stop.set()
@@ -581,11 +585,13 @@ class Supervisor:
         if child.was_signalled:
             return
         running = sum(other.is_running for other in self._children)
-        self._say(f"{child.plan.name} {child.how_it_ended()}; {running} of {self._size} nodes run")
+        self._say(
+            f"{child.plan.name} {child.how_it_ended()}; {running} of {self._size} nodes are running"
+        )
         for line in tail(child.plan.log_file):
             self._say(f"  {child.plan.name} | {line}")
-        self._say(f"  its log: {nearby(child.plan.log_file)}")
-        self._say(f"  start it again: {child.plan.restart_command}")
+        self._say(f"  log file: {nearby(child.plan.log_file)}")
+        self._say(f"  restart it with: {child.plan.restart_command}")
         hopeless = self._leader is None and running < self._majority
         if (hopeless or not running) and not self._stop.is_set():
             self._fail(f"{self._majority} nodes are needed for a leader; giving up")
@@ -596,11 +602,11 @@ class Supervisor:
 
     @property
     def _majority(self) -> int:
-        """Of the cluster, of which not all members need to be on this machine."""
+        """The cluster's quorum size, counting members that run on other machines."""
         return len(self._nodes[0].settings.members) // 2 + 1
 
     async def _follow_leadership(self) -> None:
-        """Tells of every change of the leader; polls, because nodes do not announce it."""
+        """Poll the nodes and report each change of leader."""
         loop = asyncio.get_running_loop()
         started_s = loop.time()
         complained = False
@@ -619,7 +625,7 @@ class Supervisor:
 
     def _tell_of(self, term: int, leader: str) -> None:
         first, self._leader = self._leader is None, (term, leader)
-        self._say(f"{leader} leads in term {term}")
+        self._say(f"{leader} is the leader in term {term}")
         if first:
             self._print(welcome(self._children, leader))
 
@@ -639,7 +645,9 @@ class Supervisor:
                 await asyncio.gather(*(child.wait() for child in self._children))
         except TimeoutError:
             slow = [child.plan.name for child in self._children if child.is_running]
-            self._say(f"{', '.join(slow)} did not stop within {STOP_TIMEOUT_S:.0f} s: killing")
+            self._say(
+                f"{', '.join(slow)} did not stop within {STOP_TIMEOUT_S:.0f} s; sending SIGKILL"
+            )
             self._signal_children(signal.SIGKILL)
 
     def _signal_children(self, number: signal.Signals) -> None:
@@ -650,16 +658,15 @@ class Supervisor:
         self._print(f"kvorum: {text}")
 
     def _print(self, text: str) -> None:
-        with suppress(OSError):  # the nodes run on, whether anybody can be told or not
+        with suppress(OSError):  # keep the nodes running even if stdout is closed
             print(text, file=self._out, flush=True)
 
 
-# --- command:
-# `kvorum dev`: from env files, or from a mere number of nodes, to a running cluster.
+# --- The command -----------------------------------------------------------------------------
 
 
 def run_dev(arguments: Namespace, console: Console) -> int:
-    """DONE when stopped on request, FAILED when it did not come up, USAGE for wrong settings."""
+    """Run a local cluster. Return 0 when stopped, 1 if it fails, or 2 for invalid settings."""
     try:
         nodes = plan_nodes(_env_files(arguments, console), os.environ)
     except ConfigurationError as error:
@@ -668,29 +675,31 @@ def run_dev(arguments: Namespace, console: Console) -> int:
     busy = ports_in_use(nodes)
     if busy:
         console.warn("\n  ".join(["kvorum: the cluster cannot start:", *busy]))
-        console.warn("Is another cluster running? `ss -ltnp` shows who holds a port.")
+        console.warn("Is another cluster running? `ss -ltnp` shows which process is using a port.")
         return Exit.FAILED
-    # A file of log lines is for reading here, so it is not JSON unless asked for.
+    # Developers read these logs directly, so default to the human-readable format.
     supervisor = Supervisor(nodes, {"LOG_FORMAT": "human", **os.environ}, console.stdout)
     return asyncio.run(supervisor.run())
 
 
 def _env_files(arguments: Namespace, console: Console) -> Sequence[Path]:
-    """Those named or found here, or those of a made-up cluster."""
+    """Return the env files given as options, found in this directory, or generated for N nodes."""
     size, by_tls, has_users = arguments.size, arguments.tls, arguments.users
     if size is None:
         options = {"--tls": by_tls, "--users": has_users, "--dir DIR": arguments.dir}
         for option, given in options.items():
             if given:
                 name = option.partition(" ")[0]
-                raise ConfigurationError(f"{name} is for a made-up cluster: kvorum dev 3 {option}")
+                raise ConfigurationError(
+                    f"{name} requires a number of nodes: kvorum dev 3 {option}"
+                )
         return arguments.env_file or find_env_files(Path.cwd())
     if arguments.env_file:
-        raise ConfigurationError("name either a number of nodes or env files, not both")
+        raise ConfigurationError("give either a number of nodes or env files, not both")
     directory = (arguments.dir or DIRECTORY).absolute()
     files, is_new = made_up_files(directory, size, is_taken, by_tls=by_tls, has_users=has_users)
     if is_new:
-        with suppress(OSError):  # the nodes start, whether anybody can be told or not
+        with suppress(OSError):  # start the nodes even if stdout is closed
             told = f"kvorum: wrote {size} env files to {nearby(directory)}"
             print(told, file=console.stdout, flush=True)
     return files

@@ -1,4 +1,4 @@
-"""A command that ends before it is done: its exit code, and why, in words or as JSON."""
+"""Command errors: their exit codes, hints, and rendering as text or JSON."""
 
 import re
 from collections.abc import Mapping
@@ -21,13 +21,11 @@ from kvorum.client.errors import (
 )
 from kvorum.client.http import UNKNOWN_CA
 
-# --- command_failed
-
 
 class CommandFailed(Exception):
-    """The command ends here; the text says why and what to do. ``fields`` go into the JSON.
+    """An error that ends a command with the exit code ``code``.
 
-    ``hint`` is a second line, for people.
+    ``hint`` is printed as a second line in text output. ``fields`` are added to JSON output.
     """
 
     def __init__(self, code: int, text: str, *, hint: str = "", **fields: object) -> None:
@@ -38,19 +36,22 @@ class CommandFailed(Exception):
 
     @property
     def kind(self) -> str:
-        """The name of its code, in JSON."""
+        """The name of the exit code in JSON output, such as "not-found"."""
         if isinstance(self.code, Exit):
             return self.code.name.lower().replace("_", "-")
         return "other"
 
 
 def failed(text: str, *, hint: str = "") -> CommandFailed:
-    """Refused or broken: somebody has to look."""
+    """Return an error with exit code 1."""
     return CommandFailed(Exit.FAILED, text, hint=hint)
 
 
 def no_directory(path: Path) -> CommandFailed:
-    """It is not made: one that is missing may be a disk that is not mounted."""
+    """Return the error for a missing directory.
+
+    Commands do not create it, because it may be a volume that is not mounted.
+    """
     return failed(f"{path} is not a directory: create it, or mount a volume there")
 
 
@@ -59,7 +60,7 @@ def wrong_usage(text: str) -> CommandFailed:
 
 
 def tell_failure(error: CommandFailed, console: Console, *, as_json: bool) -> int:
-    """On stderr; returns the exit code."""
+    """Print a command error to stderr and return its exit code."""
     if as_json:
         tell_as_json(console, str(error), error.kind, error.code, error.fields)
     else:
@@ -72,13 +73,12 @@ def tell_failure(error: CommandFailed, console: Console, *, as_json: bool) -> in
 def tell_as_json(
     console: Console, text: str, kind: str, code: int, fields: Mapping[str, object]
 ) -> None:
-    """One line on stderr: ``error``, ``kind``, ``exitCode``, and what else there is."""
+    """Print an error to stderr as one JSON line: ``error``, ``kind``, ``exitCode`` and fields."""
     told = {"error": text, "kind": kind, "exitCode": int(code), **fields}
     console.warn(msgspec.json.encode(told).decode())
 
 
-# --- client_failures:
-# Errors of the client as exit codes, and as text or JSON.
+# --- Client errors ---------------------------------------------------------------------------
 
 _CODES: tuple[tuple[type[ClientError], Exit], ...] = (
     (NotFound, Exit.NOT_FOUND),
@@ -90,23 +90,23 @@ _CODES: tuple[tuple[type[ClientError], Exit], ...] = (
 )
 
 _MISSING = frozenset({"user name not found", "role name not found", "token not found"})
-"""Of refused changes of users: what nodes answer 409 to, as etcd does."""
+"""Details of 409 responses that mean "not found". Nodes use 409 for these, as etcd does."""
 
-CACERT_HINT = "Name the authority's certificate with --cacert FILE or KVORUM_CACERT."
+CACERT_HINT = "Pass the CA certificate with --cacert FILE or KVORUM_CACERT."
 
 _HINTS: tuple[tuple[type[ClientError], str], ...] = (
-    (OutcomeUnknown, "Check whether the change was made before you try again."),
+    (OutcomeUnknown, "Check whether the write was applied before you retry."),
     (
         NotSignedIn,
         (
-            "Sign in with `kvorum login NAME` (and the same --cert, if you name one), or name a "
-            "user with --user NAME. `kvorum logout` forgets an earlier login, and lets the owner "
-            "of a node's DATA_DIR in."
+            "Log in with `kvorum login NAME` (with the same --cert, if you use one), or pass "
+            "--user NAME. To use the admin socket in a node's DATA_DIR instead of a saved login, "
+            "run `kvorum logout`."
         ),
     ),
     (
         DeadlineExceeded,
-        "Is a node running there? Name others with --endpoint or KVORUM_ENDPOINT.",
+        "Check that a node is running there, or set --endpoint or KVORUM_ENDPOINT.",
     ),
 )
 
@@ -121,7 +121,7 @@ _FIELDS = (
 
 
 def exit_of(error: ClientError) -> Exit:
-    """The exit code for a script."""
+    """Return the exit code for a client error."""
     if _is_missing(error):
         return Exit.NOT_FOUND
     for kind, code in _CODES:
@@ -137,13 +137,16 @@ def report(
     as_json: bool,
     takes_request_id: bool = False,
 ) -> int:
-    """Tells on stderr; returns the exit code. ``takes_request_id``: the command has the option."""
+    """Print an error to stderr and return its exit code.
+
+    ``takes_request_id`` is true if the command has --request-id, which the hint can then suggest.
+    """
     if isinstance(error, CommandFailed):
         return tell_failure(error, console, as_json=as_json)
     code = exit_of(error)
     if as_json:
         name = (NotFound if _is_missing(error) else type(error)).__name__
-        kind = re.sub(r"(?<!^)(?=[A-Z])", "-", name).lower()  # as "not-found"
+        kind = re.sub(r"(?<!^)(?=[A-Z])", "-", name).lower()  # NotFound becomes "not-found"
         tell_as_json(console, _text(error), kind, code, _fields(error))
         return code
     console.warn(f"kvorum: {_text(error)}")
@@ -152,7 +155,7 @@ def report(
         hint = CACERT_HINT if UNKNOWN_CA in error.reasons.values() else ""
     if takes_request_id and isinstance(error, OutcomeUnknown) and error.request_id:
         hint = (
-            f"Run it again with --request-id {error.request_id}: the change is then made only once."
+            f"Retry with --request-id {error.request_id}, so that the write is applied only once."
         )
     if hint:
         console.warn(f"  {hint}")
@@ -160,26 +163,26 @@ def report(
 
 
 def hint_of(error: ClientError) -> str:
-    """What to do, in words of the command line; "" if the error says it."""
+    """Return advice for a client error in terms of the command line, or "" if there is none."""
     return next((hint for kind, hint in _HINTS if isinstance(error, kind)), "")
 
 
 def failed_in_part(
     error: ClientError, done: str, *, way_on: str, **fields: object
 ) -> CommandFailed:
-    """Of a command of several steps, some of which are ``done``."""
+    """Return the error of a command that failed midway. ``done`` describes the completed steps."""
     code = Exit.UNKNOWN if isinstance(error, OutcomeUnknown) else Exit.FAILED
-    text = _text(error).removesuffix(". Nothing was applied")  # by the last step
+    text = _text(error).removesuffix(". Nothing was applied")  # true only of the last step
     return CommandFailed(code, f"{done}, then: {text}", hint=way_on, **fields, **_fields(error))
 
 
 def _is_revision_known(error: PreconditionFailed) -> bool:
-    """Not of a repeated request whose time is forgotten."""
+    """Return whether the error has the key's revision. A replayed result may no longer have it."""
     return error.problem is None or "modRevision" in error.problem.fields
 
 
 def _is_missing(error: ClientError) -> bool:
-    """A user, a role or a token."""
+    """Return whether the error means that a user, role or token does not exist."""
     problem = error.problem
     return (
         problem is not None and problem.kind == "user-change-refused" and problem.detail in _MISSING
@@ -187,7 +190,7 @@ def _is_missing(error: ClientError) -> bool:
 
 
 def is_nobody_there(error: ClientError) -> bool:
-    """As far as can be told: no endpoint has said anything, or shown a certificate."""
+    """Return whether no endpoint sent a response or presented a certificate."""
     return all(
         why.startswith("cannot be reached") and "certificate" not in why
         for why in error.reasons.values()
@@ -199,18 +202,21 @@ def _text(error: ClientError) -> str:
         return _in_own_words(str(error))
     if isinstance(error, PreconditionFailed):
         if not _is_revision_known(error):
-            return "not done: the key had changed"
+            return "condition not met: the key had changed"
         if not error.mod_revision:
-            return "not done: there is no such key"
-        return f"not done: the key exists, and was last changed at revision {error.mod_revision}"
-    if isinstance(error, OutcomeUnknown):  # what to do is told as a hint
+            return "condition not met: the key does not exist"
+        return (
+            "condition not met: the key exists and was last modified at revision "
+            f"{error.mod_revision}"
+        )
+    if isinstance(error, OutcomeUnknown):  # the hint replaces the client library's advice
         advice = f": repeat it only with request_id={error.request_id!r}"
         return str(error).removesuffix(advice) or type(error).__name__
     return str(error) or type(error).__name__
 
 
 def _in_own_words(text: str) -> str:
-    """Name a request's field as the command line does; fields of a transaction keep their names."""
+    """Replace a leading JSON field name in a validation error with a plain description."""
     for field, name in _FIELDS:
         if text.startswith(f"{field} "):
             return name + text.removeprefix(field)

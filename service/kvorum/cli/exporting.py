@@ -1,4 +1,4 @@
-"""`kvorum export`: keys of one revision into a file, which appears whole or not at all."""
+"""The `kvorum export` command, and the writers for its file formats."""
 
 import os
 import re
@@ -36,8 +36,7 @@ from kvorum.client import Client
 from kvorum.client.model import KeyValue
 from kvorum.storage.files.file_system import OsFileSystem
 
-# --- writing:
-# Keys and values as the lines of a file, in the formats that `formats` reads.
+# --- File formats ----------------------------------------------------------------------------
 
 _NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 _ESCAPED = re.compile(r"[\\']")
@@ -47,7 +46,7 @@ _PLAIN = re.compile(r"[A-Za-z0-9_./:@%+,-]+")
 
 
 def lines_of(items: Iterable[KeyValue], form: str) -> Iterator[str]:
-    """Text, line ends included. Raises :class:`CommandFailed` for what the format cannot say."""
+    """Serialize keys to lines. Raise CommandFailed for a key that the format cannot represent."""
     match form:
         case "json":
             return _object(items)
@@ -61,7 +60,7 @@ def _object(items: Iterable[KeyValue]) -> Iterator[str]:
     between = "{\n"
     for item in items:
         if not item.is_json:
-            raise _cannot_say(item, "json", f"it holds bytes of {item.content_type}")
+            raise _cannot_say(item, "json", f"its value is binary ({item.content_type})")
         yield f"{between}  {json_line(item.key)}: {item.raw.decode()}"
         between = ",\n"
     yield "{}\n" if between == "{\n" else "\n}\n"
@@ -70,20 +69,21 @@ def _object(items: Iterable[KeyValue]) -> Iterator[str]:
 def _assignment(item: KeyValue) -> str:
     if not _NAME.fullmatch(item.key):
         raise _cannot_say(
-            item, "env", "that is no name of a variable (--strip leaves the prefix off)"
+            item, "env", "it is not a valid variable name (--strip removes the prefix)"
         )
     if not item.is_json:
-        raise _cannot_say(item, "env", f"it holds bytes of {item.content_type}")
+        raise _cannot_say(item, "env", f"its value is binary ({item.content_type})")
     text = item.raw.decode()
     value = msgspec.json.decode(item.raw, type=str) if text.startswith('"') else text
     return f"{item.key}={_quoted(value)}\n"
 
 
 def _quoted(text: str) -> str:
-    r"""For python-dotenv and, if possible, for a shell.
+    r"""Quote a value for python-dotenv and, where possible, for a shell too.
 
-    A shell knows no escapes in single quotes, the other one no ``\$`` in double ones. Carriage
-    returns are escaped, which no shell reads: editors and Git add and remove them at line ends.
+    Shells have no escapes in single quotes, and python-dotenv has no ``\$`` in double quotes.
+    Carriage returns are escaped, although shells do not decode that, because editors and Git change
+    them at line ends.
     """
     if _PLAIN.fullmatch(text):
         return text
@@ -95,41 +95,41 @@ def _quoted(text: str) -> str:
 
 
 def _cannot_say(item: KeyValue, form: str, why: str) -> CommandFailed:
-    return failed(f"{printable(item.key)} cannot be written as {form}: {why}. Take jsonl")
+    return failed(f"{printable(item.key)} cannot be written as {form}: {why}. Use --format jsonl")
 
 
-# --- exporting
+# --- The command -----------------------------------------------------------------------------
 
 _OTHERS = frozenset(
     {".yaml", ".yml", ".csv", ".tsv", ".toml", ".ini", ".xml"}
     | {".gz", ".bz2", ".xz", ".zst", ".lz4", ".zip"}
 )
-"""Names of formats that cannot be written."""
+"""File extensions of unsupported formats, which cause a warning."""
 STANDARD_OUTPUTS = (STANDARD_INPUT, "/dev/stdout", "/dev/fd/1")
-"""A shell may have opened it to append, so its file must not be replaced."""
+"""Names for stdout. The shell may have opened it for appending, so it is never replaced."""
 PAGE_S = 60.0
-"""For a page, unless --timeout says otherwise: a node may restart, and the cluster elect."""
+"""The default timeout per page. It is long enough for a node restart and an election."""
 _NAMELESS = "the key is not UTF-8"
 _ETCDS_LEASE = re.compile("[0-9a-f]{16}")
 
 
 @asks
 def run_export(client: Client, arguments: Namespace, console: Console) -> int:
-    """FAILED if keys were left out because they are not UTF-8."""
+    """Export keys. Exit with code 1 if any were skipped because they are not valid UTF-8."""
     if arguments.etcd:
         if not (arguments.prefix or isinstance(arguments.prefix, Everything)):
-            raise wrong_usage("--prefix is empty; leave it out to copy everything")
+            raise wrong_usage("--prefix is empty; omit it to copy all keys")
         return load(".migration:run_to_etcd")(arguments, console)
     if arguments.once or arguments.replace:
-        raise wrong_usage("--once and --replace belong to --to-etcd")
+        raise wrong_usage("--once and --replace require --to-etcd")
     if arguments.strip and not arguments.prefix:
-        raise wrong_usage("--strip needs a --prefix to leave off")
+        raise wrong_usage("--strip requires --prefix")
     selection = _Selection(arguments, console)
     form = arguments.format or format_of(arguments.file)
     if not arguments.format and Path(arguments.file).suffix.lower() in _OTHERS:
         console.warn(
-            f"kvorum: {printable(arguments.file)} gets JSON Lines, whatever its name says; "
-            "--format json or env writes another format"
+            f"kvorum: writing JSON Lines to {printable(arguments.file)} despite its extension; "
+            "use --format json or env for another format"
         )
     revision = arguments.revision or 0
     total = client.count(prefix=arguments.prefix, revision=revision)
@@ -147,7 +147,7 @@ def run_export(client: Client, arguments: Namespace, console: Console) -> int:
 
 
 class _Selection:
-    """Which keys are exported; counts them, and names those that no file can hold."""
+    """A filter that selects the keys to export, and counts and reports the skipped ones."""
 
     def __init__(self, arguments: Namespace, console: Console) -> None:
         self._failures = FailureLines(console, as_json=arguments.output == "json")
@@ -174,7 +174,7 @@ class _Selection:
 
 
 def _is_claim(item: KeyValue) -> bool:
-    """On a lock or an election; clients of etcd have theirs below any name."""
+    """Return whether a key belongs to a lock or election, in kvorum's or etcd's key layout."""
     is_etcds = bool(_ETCDS_LEASE.fullmatch(item.lease)) and item.key.endswith(
         f"/{item.lease.lstrip('0')}"
     )
@@ -184,7 +184,7 @@ def _is_claim(item: KeyValue) -> bool:
 def _write_file(path: Path, lines: Iterable[str]) -> None:
     parts = map(str.encode, lines)
     try:
-        if path.exists() and not path.is_file():  # a pipe, a terminal: nothing to be replaced
+        if path.exists() and not path.is_file():  # a pipe or terminal cannot be replaced
             with path.open("wb") as out:
                 out.writelines(parts)
             return
@@ -196,7 +196,7 @@ def _write_file(path: Path, lines: Iterable[str]) -> None:
 
 
 def _take_after(new: Path, former: Path) -> None:
-    """Owner and rights as before, or as of any new file."""
+    """Copy the owner and mode of the file being replaced, or apply the umask if there is none."""
     try:
         status = former.stat()
     except FileNotFoundError:
@@ -204,13 +204,13 @@ def _take_after(new: Path, former: Path) -> None:
         os.umask(mask)
         new.chmod(0o666 & ~mask)
         return
-    with suppress(PermissionError):  # without the right to change the owner, it stays ours
+    with suppress(PermissionError):  # an unprivileged user keeps ownership
         os.chown(new, status.st_uid, status.st_gid)
     new.chmod(stat.S_IMODE(status.st_mode))
 
 
 def _conclude(selection: _Selection, revision: int, arguments: Namespace, console: Console) -> None:
-    """On stderr if the keys themselves went to standard output."""
+    """Print the summary. It goes to stderr if the keys were written to stdout."""
     say = console.warn if arguments.file in STANDARD_OUTPUTS else console.say
     if arguments.output == "json":
         told = {

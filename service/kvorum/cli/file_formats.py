@@ -1,6 +1,7 @@
-"""Files of keys and values: JSON, JSON lines and env files, read with the lines they stand on.
+"""Readers for the import formats: JSON, JSON Lines and env files.
 
-What is wrong with one entry is an entry too (:class:`Wrong`), so that the others can be used.
+Readers yield an :class:`Entry` for each key and a :class:`Wrong` for each invalid entry, so that
+one bad line does not stop an import. Both carry their line number.
 """
 
 import codecs
@@ -20,15 +21,12 @@ from msgspec import UNSET, Raw, Struct, UnsetType
 from kvorum.cli.values import BYTES_TYPE, as_string, json_text
 from kvorum.client.model import JSON_TYPE
 
-# --- entries:
-# What a file of keys and values consists of.
-
 
 class Entry(NamedTuple):
-    """A key to put; ``raw`` is JSON text if the content type is JSON's.
+    """A key to import. ``raw`` is JSON text if the content type is JSON.
 
-    One that had a lease is left out: without it, it would never expire. So are records of the
-    store itself.
+    Entries with ``had_lease`` are skipped because they would never expire. Entries with
+    ``is_record`` are kvorum's internal keys, and are skipped too.
     """
 
     line: int
@@ -40,19 +38,19 @@ class Entry(NamedTuple):
 
 
 class Wrong(NamedTuple):
-    """A place of the file that cannot be used, and why."""
+    """An invalid entry in a file, with the reason."""
 
     line: int
     reason: str
 
 
 class LeftOut(Struct):
-    """How many keys were left out, and why."""
+    """The number of skipped keys, by reason."""
 
     leased: int = 0
     records: int = 0
     nameless: int = 0
-    """Not UTF-8."""
+    """Keys that are not valid UTF-8."""
 
     @property
     def count(self) -> int:
@@ -60,17 +58,17 @@ class LeftOut(Struct):
 
     @property
     def words(self) -> str:
-        """For the end of the last line; "" if there were none."""
+        """A suffix for the summary line, or "" if no keys were skipped."""
         kinds = {
             "with a lease": self.leased,
-            "of the store's own records": self.records,
+            "internal": self.records,
             "not UTF-8": self.nameless,
         }
-        return "".join(f"; {count} {kind} left out" for kind, count in kinds.items() if count)
+        return "".join(f"; {count} skipped ({kind})" for kind, count in kinds.items() if count)
 
 
 class Unreadable(Exception):
-    """Nothing after this place of the file can be understood."""
+    """A syntax error after which the rest of the file cannot be parsed."""
 
     def __init__(self, line: int, reason: str) -> None:
         super().__init__(f"line {line}: {reason}")
@@ -78,15 +76,15 @@ class Unreadable(Exception):
         self.reason = reason
 
 
-# --- json_entries:
-# Entries as JSON objects of their own: one a line, each over several lines, or all in an array.
+# --- One JSON object per entry ---------------------------------------------------------------
 #
-# That is what `kvorum export`, `ls -o json` and `get -o json` print, and what `jq` makes of it;
-# `consul kv export`, whose entries have ``flags`` and values in Base64; and `etcdctl get -w json`,
-# which has them all in one answer, with keys in Base64 too.
+# Objects may be one per line, span several lines, or form an array. This covers the output of
+# `kvorum export`, `ls -o json` and `get -o json` (also after `jq`); `consul kv export`, which has
+# ``flags`` and Base64 values; and `etcdctl get -w json`, which is one response with Base64 keys and
+# values.
 
 LINE_CHARS_MAX = 16 << 20
-"""An entry that is longer holds no value that any node takes."""
+"""The longest entry to read. No node accepts a value this large."""
 
 _BLANK = re.compile(r"[ \t\r\n]*")
 _STRING = re.compile(r'"[^"\\]*(?:\\.[^"\\]*)*"')
@@ -99,18 +97,19 @@ _PRINTED = _BARE | {
     "modRevision",
     "version",
     "lease",
-    "create_revision",  # of etcd
+    "create_revision",  # etcd's spelling
     "mod_revision",
 }
 _ONLY_PRINTED = {"createRevision", "valueBase64", "keyBase64", "mod_revision"}
-"""Whatever is printed of an entry beyond key and value, one of these is there."""
+"""An exported entry with more than a key and a value has at least one of these fields."""
 _OF_ANSWERS = {"isLeader", "leaderId"}
 ANSWER_REFUSED = (
-    "this is an answer of a node, not an object of keys. `kvorum export` writes files for import"
+    "this is an API response, not an object of keys. Use `kvorum export` to create a file for "
+    "import"
 )
 _NO_VALUES = (
-    "no key has a value: was this printed with --keys-only? If they are to be empty, put them by "
-    "`kvorum put KEY ''`"
+    "no key has a value; was this printed with --keys-only? To store empty values, use `kvorum "
+    "put KEY ''`"
 )
 _HEADER_OF_ETCD = {"cluster_id", "revision"}
 
@@ -139,7 +138,7 @@ class _Header(Struct):
 
 
 class _AnswerOfEtcd(Struct):
-    """To `etcdctl get`; without ``kvs`` if there are no such keys."""
+    """The output of `etcdctl get -w json`. It has no ``kvs`` if no keys matched."""
 
     header: _Header
     kvs: Sequence[Raw] = ()
@@ -151,7 +150,7 @@ _decode_answer_of_node = msgspec.json.Decoder(_AnswerOfNode).decode
 
 
 class Cursor:
-    """A place in a JSON text that only moves forward; ``line`` is the number of its line."""
+    """A forward-only position in JSON text. ``line`` is the current line number."""
 
     def __init__(self, text: str, line: int = 1) -> None:
         self._text = text
@@ -161,9 +160,9 @@ class Cursor:
         self._decoder = json.JSONDecoder()
 
     def peek(self) -> str:
-        """The next character that is not blank; "" at the end."""
+        """Skip whitespace and return the next character, or "" at the end."""
         blank = _BLANK.match(self._text, self._at)
-        assert blank is not None, "it matches nothing at all, too"
+        assert blank is not None, "the pattern also matches an empty string"
         self._move_to(blank.end())
         return self._text[self._at : self._at + 1]
 
@@ -175,21 +174,21 @@ class Cursor:
         return found
 
     def value(self) -> bytes:
-        """The text of any JSON value; ``line`` is the one it begins on until the next move."""
+        """Consume a JSON value and return its text. ``line`` stays at the value's first line."""
         self.peek()
         try:
             _, end = self._decoder.raw_decode(self._text, self._at)
             raw = json_text(self._text[self._at : end])
         except json.JSONDecodeError as error:
             line = self.line + self._text.count("\n", self._counted_to, error.pos)
-            raise Unreadable(line, f"this is not JSON: {error.msg}") from error
+            raise Unreadable(line, f"invalid JSON: {error.msg}") from error
         except (ValueError, RecursionError) as error:
-            raise Unreadable(self.line, f"this is not JSON: {error}") from error
+            raise Unreadable(self.line, f"invalid JSON: {error}") from error
         self._at = end
         return raw
 
     def parts(self, end: str) -> Iterator[int]:
-        """The line of each part up to ``end``; it has to be read before the next one."""
+        """Yield the line of each comma-separated item up to ``end``. The caller consumes each."""
         if self.peek() == end:
             self.expect(end)
             return
@@ -201,7 +200,7 @@ class Cursor:
 
     def end(self, what: str) -> None:
         if found := self.peek():
-            raise Unreadable(self.line, f"there is more after the {what}: {found}")
+            raise Unreadable(self.line, f"unexpected text after the {what}: {found}")
 
     def _move_to(self, place: int) -> None:
         self.line += self._text.count("\n", self._counted_to, place)
@@ -209,7 +208,7 @@ class Cursor:
 
 
 def read_stream(source: TextIO) -> Iterator[Entry | Wrong]:
-    """Line by line, however many there are; only an array is taken into memory whole."""
+    """Read entries line by line. Only a top-level array is loaded into memory as a whole."""
     partial = _PartialEntry()
     is_first = True
     for number, text in _lines(source):
@@ -233,7 +232,7 @@ def read_stream(source: TextIO) -> Iterator[Entry | Wrong]:
 
 
 def read_array(text: str, line: int = 1) -> Iterator[Entry | Wrong]:
-    """``line`` is the number of its first one. Raises :class:`Unreadable`."""
+    """Read a JSON array of entries that starts on ``line``. Raises :class:`Unreadable`."""
     cursor = Cursor(text, line)
     cursor.expect("[")
     for at in cursor.parts("]"):
@@ -242,18 +241,18 @@ def read_array(text: str, line: int = 1) -> Iterator[Entry | Wrong]:
 
 
 class Content(Enum):
-    """What a JSON text holds, whatever the name of its file."""
+    """The kinds of content that a JSON file can have."""
 
     KEYS = "an object, whose members are keys"
     ENTRIES = "entries as `kvorum` or `etcdctl` prints them"
     EITHER = "one key and one value: an entry, or an object of two keys"
-    ANSWER = "an answer of a node"
+    ANSWER = "an API response"
 
 
 def content_of(text: str) -> Content:
-    """By its first value; what is no JSON is for the reader to refuse."""
+    """Classify JSON text by its first value. Invalid JSON is left for the reader to reject."""
     start = _BLANK.match(text)
-    assert start is not None, "it matches nothing at all, too"
+    assert start is not None, "the pattern also matches an empty string"
     try:
         first, end = json.JSONDecoder().raw_decode(text, start.end())
     except (ValueError, RecursionError):
@@ -277,7 +276,7 @@ def _is_entry(members: dict[str, object]) -> bool:
 
 
 class _PartialEntry:
-    """An entry of which more lines may follow."""
+    """A buffer for an entry that spans several lines."""
 
     def __init__(self) -> None:
         self._line = 0
@@ -291,11 +290,11 @@ class _PartialEntry:
 
     @property
     def is_whole(self) -> bool:
-        """Also if it is invalid: more lines could not make an entry of it."""
+        """Whether the entry is complete, or so invalid that more lines cannot complete it."""
         return self._depth <= 0
 
     def add(self, number: int, text: str) -> None:
-        """Raises :class:`Unreadable` if it becomes too long."""
+        """Append a line. Raise :class:`Unreadable` if the entry becomes too long."""
         if self.is_empty:
             self._line = number
         self._texts.append(text)
@@ -304,25 +303,25 @@ class _PartialEntry:
             raise _too_long(self._line)
         bare = _STRING.sub("", text)
         if '"' in bare or (self._depth == 0 and not bare.lstrip().startswith("{")):
-            self._depth = 0  # a string ends on its line
+            self._depth = 0  # a string cannot span lines
         else:
             self._depth += sum(map(bare.count, "{[")) - sum(map(bare.count, "}]"))
 
     def is_cut_by(self, text: str) -> bool:
-        """Whether ``text`` begins another entry, since no object may stand at its place."""
+        """Return whether ``text`` starts a new entry, because no object can continue this one."""
         if self.is_empty or not text.startswith("{"):
             return False
         return self._texts[-1].rstrip()[-1:] not in (":" if self._depth == 1 else "[,:")
 
     def entries(self) -> Sequence[Entry | Wrong]:
-        """More than one only of etcd."""
+        """Parse the buffered text. Only etcdctl output contains more than one entry."""
         text = "".join(self._texts)
         found = _answer_of_etcd(self._line, text)
         return [_entry(self._line, text)] if found is None else found
 
 
 def _lines(source: TextIO) -> Iterator[tuple[int, str]]:
-    """Those that are not blank, with their numbers."""
+    """Yield the non-blank lines with their numbers."""
     number = 0
     while text := source.readline(LINE_CHARS_MAX):
         number += 1
@@ -333,11 +332,11 @@ def _lines(source: TextIO) -> Iterator[tuple[int, str]]:
 
 
 def _too_long(line: int) -> Unreadable:
-    return Unreadable(line, f"it is longer than {LINE_CHARS_MAX >> 20} MiB")
+    return Unreadable(line, f"the entry is longer than {LINE_CHARS_MAX >> 20} MiB")
 
 
 def _answer_of_etcd(line: int, text: str) -> Sequence[Entry | Wrong] | None:
-    """The entries in what `etcdctl get -w json` has printed; None if it is something else."""
+    """Parse the output of `etcdctl get -w json`. Return None if the text is something else."""
     try:
         answer = _decode_answer(text)
     except (ValueError, RecursionError):
@@ -348,20 +347,20 @@ def _answer_of_etcd(line: int, text: str) -> Sequence[Entry | Wrong] | None:
 
 
 def _entry(line: int, text: str) -> Entry | Wrong:
-    """Raises :class:`Unreadable` for an answer of a node: it is no file with one wrong entry."""
+    """Parse one entry. Raise :class:`Unreadable` for an API response, which is the wrong file."""
     try:
         fields = _decode(text.encode())
     except (ValueError, RecursionError) as error:
         with suppress(ValueError, RecursionError):
             _decode_answer_of_node(text)
             raise Unreadable(line, ANSWER_REFUSED) from error
-        return Wrong(line, f"this is no entry: {error}")
+        return Wrong(line, f"invalid entry: {error}")
     if fields.of_etcd is not None:
         return _entry_of_etcd(line, fields)
     if reason := _not_understood(fields):
         return Wrong(line, reason)
     if isinstance(fields.value, Raw):
-        if type(fields.flags) is int:  # of others they are notes
+        if type(fields.flags) is int:  # any other type is not Consul's field
             return _entry_of_consul(line, fields.key, fields.value)
         return Entry(line, fields.key, bytes(fields.value), had_lease=bool(fields.lease))
     assert isinstance(fields.value_base64, bytes)
@@ -371,25 +370,23 @@ def _entry(line: int, text: str) -> Entry | Wrong:
 
 
 def _not_understood(fields: _Fields) -> str:
-    """Why; "" if everything that counts is understood. Other members are only notes."""
+    """Return the reason why an entry cannot be imported, or "". Unknown fields are ignored."""
     if (fields.value is UNSET) == (fields.value_base64 is UNSET):
-        return 'this is no entry: either "value" or "valueBase64" is needed'
+        return 'invalid entry: exactly one of "value" and "valueBase64" is required'
     if fields.key_base64 is not None:
-        return "the key is not UTF-8"  # its text would be the name of another key
+        return "the key is not UTF-8"  # its escaped form would name a different key
     if fields.ttl is not None or fields.ttl_seconds is not None:
-        return "keys that expire cannot be imported: put them by `kvorum put --ttl`"
+        return "keys with a TTL cannot be imported; use `kvorum put --ttl`"
     return ""
 
 
 def _entry_of_etcd(line: int, fields: _Fields) -> Entry | Wrong:
-    """The value keeps its bytes, as in a move. One that is empty is not printed."""
+    """Convert an etcdctl entry, keeping the value's bytes. etcdctl omits empty values."""
     try:
         key = b64decode(fields.key, validate=True).decode()
         raw = b"" if fields.value is UNSET else msgspec.json.decode(fields.value, type=bytes)
     except ValueError:
-        return Wrong(
-            line, "an entry of etcd needs a value in Base64, and a key in UTF-8 and Base64"
-        )
+        return Wrong(line, "an etcd entry needs a Base64 value and a Base64-encoded UTF-8 key")
     try:
         is_json = json_text(raw.decode()) == raw
     except ValueError:
@@ -402,14 +399,16 @@ def _entry_of_consul(line: int, key: str, value: Raw) -> Entry | Wrong:
     try:
         raw = msgspec.json.decode(value, type=bytes)
     except ValueError:
-        return Wrong(line, "an entry with flags is one of Consul, but its value is not Base64")
+        return Wrong(
+            line, "an entry with flags is read as a Consul export, but its value is not Base64"
+        )
     try:
         return Entry(line, key, as_string(raw.decode()))
     except UnicodeDecodeError:
         return Entry(line, key, raw, BYTES_TYPE)
 
 
-# --- formats
+# --- Format detection, JSON objects and env files --------------------------------------------
 
 _OF_SHELLS = "$`"
 _DOUBLE_QUOTED = re.compile(r'[^=]*=[^\S\r\n]*"((?:\\.|[^"\\])*)"', re.DOTALL)
@@ -419,7 +418,7 @@ _JSON_LINES = (".jsonl", ".ndjson")
 
 
 def format_of(name: str) -> str:
-    """By the file's name; "jsonl" if that says nothing."""
+    """Return the format that a file name implies, or "jsonl" by default."""
     path = PurePath(name.lower())
     match path.suffix:
         case ".json":
@@ -432,12 +431,12 @@ def format_of(name: str) -> str:
 
 
 def is_named_by(name: str) -> bool:
-    """Whether the file's name says its format."""
+    """Return whether a file name implies a format."""
     return format_of(name) != "jsonl" or PurePath(name.lower()).suffix in _JSON_LINES
 
 
 def read_entries(source: TextIO, form: str) -> Iterator[Entry | Wrong]:
-    """In the order of the file; raises :class:`Unreadable`."""
+    """Read the entries of a file in order. Raises :class:`Unreadable`."""
     match form:
         case "json":
             return _json_entries(source.read())
@@ -463,20 +462,21 @@ def _json_entries(text: str) -> Iterator[Entry | Wrong]:
 
 
 def _env_entries(text: str) -> Iterator[Entry | Wrong]:
-    r"""Nothing is interpolated; a value is a text, whose own carriage returns stand as ``\r``.
+    r"""Read an env file. All values are strings, and variables are not interpolated.
 
-    Release 0.4.0 wrote them as they are, in lines that end without one.
+    Exports escape carriage returns as ``\r``, but release 0.4.0 wrote them literally. They are
+    therefore removed only if every line ends in one.
     """
-    from dotenv.parser import parse_stream  # noqa: PLC0415  # the client alone has it not
+    from dotenv.parser import parse_stream  # noqa: PLC0415  # not in kvorum-client
 
-    if text.count("\r\n") == text.count("\n"):  # the line ends of Windows
+    if text.count("\r\n") == text.count("\n"):  # Windows line endings
         text = text.replace("\r\n", "\n")
     for binding in parse_stream(StringIO(text)):
         original = binding.original.string
         blank = original[: len(original) - len(original.lstrip())]
         line = binding.original.line + blank.count("\n")
         if binding.error or (binding.key is not None and binding.value is None):
-            yield Wrong(line, f"this is no NAME=value: {original.strip().partition(chr(10))[0]}")
+            yield Wrong(line, f"expected NAME=value: {original.strip().partition(chr(10))[0]}")
         elif binding.key is not None:
             assert binding.value is not None
             value = _as_in_a_shell(original) or binding.value
@@ -484,7 +484,7 @@ def _env_entries(text: str) -> Iterator[Entry | Wrong]:
 
 
 def _as_in_a_shell(assignment: str) -> str:
-    r"""A value in double quotes with an escape that only shells know, such as ``\$``; else ""."""
+    r"""Decode a double-quoted value that has a shell-only escape such as ``\$``, else return ""."""
     quoted = _DOUBLE_QUOTED.match(assignment)
     if quoted is None or not _SHELL_ESCAPE.search(quoted[1]):
         return ""

@@ -1,4 +1,4 @@
-"""`kvorum import`: from a file's lines to keys, with what failed reported line by line."""
+"""The `kvorum import` command: read a file, write it in batches, and resume if interrupted."""
 
 import time
 from argparse import Namespace
@@ -56,16 +56,15 @@ from kvorum.client.txn import key, put
 from kvorum.saved_text import MARK_BYTES, encoding_of
 from kvorum.storage.files.file_system import OsFileSystem
 
-# --- import_source:
-# The input of an import: a file, which can be read twice, or a stream, which cannot.
+# --- Input -----------------------------------------------------------------------------------
 
 CLAIMS = ("_locks/", "_elections/")
-"""Keys of locks and elections: without their leases they would be held for ever."""
+"""Prefixes of lock and election keys. Imported without leases, they would be held forever."""
 RECORDS = ("_backups/", "_moves/")
-"""Keys in which commands note what they did: in another cluster that would be wrong."""
+"""Prefixes of backup and migration records, which are valid only in their own cluster."""
 
 READ_BYTES = 1 << 20
-"""At once: after each read this thread waits for those that put what was read before."""
+"""The read size. It is large because each read makes this thread wait for the writer threads."""
 
 _UNPACKING = {
     b"\x1f\x8b": "zcat",
@@ -74,13 +73,16 @@ _UNPACKING = {
     b"\x28\xb5\x2f\xfd": "zstdcat",
     b"PK\x03\x04": "unzip -p",
 }
-"""By the first bytes of a packed file."""
+"""The decompression command for each magic number."""
 
-_OTHERS = "--format json, jsonl or env says what it is"
+_OTHERS = "set the format with --format json, jsonl or env"
 
 
 class Source:
-    """``form`` None goes by the name, and for JSON by what is in the file."""
+    """The input of an import: a file, which can be reread, or a stream, which cannot.
+
+    If ``form`` is None, the format is detected from the name and, for JSON, from the content.
+    """
 
     def __init__(self, name: str, form: str | None, prefix: str, stdin: TextIO) -> None:
         self.name = name
@@ -88,13 +90,13 @@ class Source:
         self.prefix = prefix
         self.path = Path(name)
         self.is_stream = name == STANDARD_INPUT or self.path.is_fifo() or self.path.is_char_device()
-        """Standard input, or `<(command)` of a shell."""
+        """True for standard input and for process substitution, `<(command)`."""
         self._is_guessed = form is None
         self._is_doubtful = False
         self._stdin = stdin
 
     def entries(self) -> Iterator[Entry | Wrong]:
-        """With the prefix before their keys; raises :class:`CommandFailed`."""
+        """Yield the entries with the prefix applied. Raises :class:`CommandFailed`."""
         with self._open() as raw:
             start = raw.read(MARK_BYTES)
             self._refuse_packed(start)
@@ -108,11 +110,11 @@ class Source:
                 raise failed(f"{self.name} cannot be read as {self.form}: {reason}") from error
 
     def note(self, *, nothing_good: bool) -> str:
-        """What the user should know of how it was understood, once it has been read."""
+        """Return a note on how the format was guessed, or "". Call this after reading."""
         if self._is_doubtful:
             return (
-                f"{self.name} was read as one entry, as `kvorum export` writes it; with --format "
-                "json it is two keys, `key` and `value`"
+                f"{self.name} was read as one entry in the format of `kvorum export`; use "
+                "--format json to read it as two keys, `key` and `value`"
             )
         if nothing_good and self._is_guessed:
             return f"{self.name} was read as {self.form}; {_OTHERS}"
@@ -141,8 +143,8 @@ class Source:
                 form = "" if unpacked == "jsonl" else f" --format {unpacked}"
                 name = "FILE" if self.name == STANDARD_INPUT else quote(self.name)
                 raise failed(
-                    f"{self.name} is packed. Put `{program} {name} |` before this command, and "
-                    f"`-{form}` in place of the file name"
+                    f"{self.name} is compressed. Put `{program} {name} |` before this command, "
+                    f"and replace the file name with `-{form}`"
                 )
 
     @contextmanager
@@ -167,7 +169,7 @@ class Source:
         if key.startswith(CLAIMS):
             return Wrong(
                 entry.line,
-                "claims on locks and elections cannot be imported: they need their lease",
+                "lock and election keys cannot be imported, because they need their lease",
             )
         if key.startswith(RECORDS) and not self.prefix.startswith(RECORDS):
             return entry._replace(is_record=True)
@@ -175,17 +177,17 @@ class Source:
 
 
 def _first_is_valid(entries: Iterator[Entry | Wrong]) -> Iterator[Entry | Wrong]:
-    """Refuse a file at once whose name says no format, and whose first entry is invalid."""
+    """Yield the entries, but reject the whole file if the first one is invalid."""
     for number, entry in enumerate(entries):
         if number == 0 and isinstance(entry, Wrong):
             raise Unreadable(
-                entry.line, f"{entry.reason}. Its name says no format that is known; {_OTHERS}"
+                entry.line, f"{entry.reason}. The file extension is not recognized; {_OTHERS}"
             )
         yield entry
 
 
 class _Rejoined(BufferedIOBase):
-    """What was read already, and then the rest, for :class:`~io.TextIOWrapper`."""
+    """A stream that returns already-read bytes and then the rest of the underlying stream."""
 
     name = ""
 
@@ -201,23 +203,22 @@ class _Rejoined(BufferedIOBase):
         return start + self._rest.read(size)
 
     def read1(self, _size: int = -1, /) -> bytes:
-        """More than is asked for: that is 8 KiB, and all of it is taken."""
+        """Read up to READ_BYTES. TextIOWrapper asks for only 8 KiB, but accepts more."""
         start, self._start = self._start, b""
         return start or self._rest.read1(READ_BYTES)
 
 
-# --- import_state:
-# The position of an interrupted import, in a file beside its input.
+# --- Saved position --------------------------------------------------------------------------
 #
-# Everything before ``done`` is in the store. Batches behind it may be too; they are put again,
-# which changes nothing but their revisions.
+# An interrupted import leaves a state file next to its input. All entries before ``done`` are
+# stored. Later batches may be too; writing them again changes only their revisions.
 
 SUFFIX = ".kvorum-import"
 FAILURES_KEPT = 1000
 
 
 class Failure(Struct, frozen=True, omit_defaults=True):
-    """A line that was not imported."""
+    """A line that was not imported, with the reason."""
 
     line: int
     error: str
@@ -225,7 +226,7 @@ class Failure(Struct, frozen=True, omit_defaults=True):
 
 
 class Job(Struct, frozen=True, rename="camel"):
-    """Which import it is: another file, prefix or cluster makes another one."""
+    """The identity of an import. It can be resumed only if all of these fields match."""
 
     size_bytes: int
     modified_ns: int
@@ -235,7 +236,7 @@ class Job(Struct, frozen=True, rename="camel"):
 
 
 class ImportState(Struct, rename="camel"):
-    """``done`` entries, from the first, are through; ``imported`` of them without failing."""
+    """The progress of an import: the first ``done`` entries have been processed."""
 
     job: Job
     done: int = 0
@@ -250,44 +251,43 @@ def job_of(path: Path, *, prefix: str, form: str, cluster_id: str) -> Job:
 
 
 def load_state(path: Path, job: Job) -> ImportState:
-    """Where to go on; from the start if nothing was interrupted.
+    """Load the saved position, or return a fresh one if there is no state file.
 
-    Raises :class:`CommandFailed` if something else was: skipping its part would lose keys.
+    Raise :class:`CommandFailed` if the file belongs to another import, whose position would skip
+    keys.
     """
     try:
         state = msgspec.json.decode(path.read_bytes(), type=ImportState)
     except FileNotFoundError:
         return ImportState(job)
     except (OSError, msgspec.DecodeError) as error:
-        raise failed(f"{path} cannot be read: {error}. --again imports from the start") from error
+        raise failed(f"{path} cannot be read: {error}. Use --again to start over") from error
     if state.job != job:
         other = "cluster"
         if state.job.cluster_id == job.cluster_id:
             is_same = (state.job.prefix, state.job.form) == (job.prefix, job.form)
             other = "file" if is_same else "prefix or format"
         raise failed(
-            f"{path} belongs to an interrupted import of another {other}"
-            ". --again imports from the start"
+            f"{path} belongs to an interrupted import of another {other}. Use --again to start over"
         )
     return state
 
 
 def save_state(path: Path, state: ImportState) -> None:
-    """At once or not at all. Raises OSError."""
+    """Write the state file atomically. Raises OSError."""
     with written(OsFileSystem(), path, [msgspec.json.encode(state)]):
         pass
 
 
-# --- importer:
-# Puts the entries of a file in batches, several at a time, and counts the results.
+# --- Batches ---------------------------------------------------------------------------------
 
 BATCH_BYTES_MAX = 512 << 10
-"""A batch with more than one entry stays below; nodes take three times as much by default."""
+"""The size limit of a batch of several entries: a third of a node's default request limit."""
 SAVE_EVERY_S = 1.0
 
 
 class Batch(NamedTuple):
-    """Entries with different keys; ``first`` is the number of the first one in the file, from 0."""
+    """Entries with distinct keys. ``first`` is the zero-based position of the first in the file."""
 
     first: int
     entries: tuple[Entry, ...]
@@ -295,12 +295,12 @@ class Batch(NamedTuple):
 
 
 def batches(entries: Iterable[tuple[int, Entry]], count_max: int) -> Iterator[Batch]:
-    """In order. A key that comes again begins a new batch, so that the last one stays."""
+    """Group entries into batches. A repeated key starts a new batch, so its last value wins."""
     waiting: list[Entry] = []
     keys: set[str] = set()
     first = size_bytes = 0
     for number, entry in entries:
-        # On its way to a node, at most: bytes grow by a third in Base64.
+        # An upper bound on the encoded size. Base64 adds a third.
         entry_bytes = len(entry.key) * 4 + len(entry.raw) * 4 // 3 + 100
         is_full = len(waiting) == count_max or size_bytes + entry_bytes > BATCH_BYTES_MAX
         if waiting and (is_full or entry.key in keys):
@@ -316,10 +316,10 @@ def batches(entries: Iterable[tuple[int, Entry]], count_max: int) -> Iterator[Ba
 
 
 class Importer:
-    """Puts batches; ``state`` says at any time what is through.
+    """A writer that sends batches concurrently and tracks their progress in ``state``.
 
-    A batch that shares a key with one that is under way waits for it: the last one wins, as in
-    the file.
+    A batch waits for in-flight batches that share a key with it, so the last value in the file
+    wins.
     """
 
     def __init__(
@@ -341,7 +341,7 @@ class Importer:
         self._submitted = state.done
 
     def run(self, batches: Iterable[Batch], progress: Progress) -> None:
-        """Raises what ended it; ``state`` is saved then, and can be gone on from."""
+        """Write all batches. On any error, save ``state`` for a later resume and re-raise."""
         pool = ThreadPoolExecutor(self._parallel, thread_name_prefix="import")
         try:
             for batch in batches:
@@ -355,7 +355,7 @@ class Importer:
                 self._take_results(progress)
         except BaseException:
             self._save(self.state)
-            self._client.close()  # requests that are under way are abandoned
+            self._client.close()  # abandons in-flight requests
             raise
         finally:
             pool.shutdown(cancel_futures=True)
@@ -377,19 +377,19 @@ class Importer:
             self._saved_s = time.monotonic()
 
     def fail(self, failure: Failure) -> None:
-        """Counts it, tells it and remembers it."""
+        """Count, record and report a failed entry."""
         self.state.failed += 1
         if self.state.failed <= FAILURES_KEPT:
             self.state.failures.append(failure)
         self._tell(failure)
 
     def _put(self, entries: tuple[Entry, ...]) -> list[Failure]:
-        """What was refused; a batch that was is halved, to find out what exactly."""
+        """Write a batch and return its failures. A rejected batch is bisected to find them."""
         try:
             self._client.batch(
                 put(entry.key, entry.raw, content_type=entry.content_type) for entry in entries
             )
-        except (Full, NotSignedIn):  # no entry's own fault
+        except (Full, NotSignedIn):  # not caused by any one entry
             raise
         except Refused as error:
             if len(entries) > 1:
@@ -402,18 +402,18 @@ class Importer:
 OPERATIONS_MAX = 512
 PARALLEL_MAX = 64
 LAST_KEYS = 100
-"""Before the position of an interrupted import: if none of them is left, it starts over."""
+"""How many keys before the saved position are checked. If all are gone, the import restarts."""
 
 
 @reports_errors
 def run_import(arguments: Namespace, console: Console) -> int:
-    """FAILED if something could not be imported."""
+    """Import keys. Exit with code 1 if any entry failed."""
     if arguments.etcd:
         return load(".migration:run_from_etcd")(arguments, console)
     if not arguments.file:
-        raise wrong_usage("name a FILE, - for standard input, or --from-etcd HOST:PORT")
+        raise wrong_usage("give a FILE, - for standard input, or --from-etcd HOST:PORT")
     if arguments.only is not None or arguments.once or arguments.replace:
-        raise wrong_usage("--only, --once and --replace belong to --from-etcd")
+        raise wrong_usage("--only, --once and --replace require --from-etcd")
     return _Import(arguments, console).run()
 
 
@@ -428,15 +428,17 @@ class _Import:
         self._failures = FailureLines(console, as_json=arguments.output == "json")
         self._left_out = LeftOut()
         self._remembered = 0
-        """After how many entries the same command would go on."""
+        """The position saved in the state file, from which a rerun would resume."""
         self._has_complained = False
 
     def run(self) -> int:
         if self._arguments.batch > OPERATIONS_MAX or self._arguments.parallel > PARALLEL_MAX:
-            raise wrong_usage(f"--batch goes up to {OPERATIONS_MAX}, --parallel to {PARALLEL_MAX}")
+            raise wrong_usage(
+                f"--batch must be at most {OPERATIONS_MAX}, and --parallel at most {PARALLEL_MAX}"
+            )
         if self._arguments.dry_run:
             return self._check()
-        # A file that cannot be read to its end is refused before anything is put.
+        # Read the whole file first, so that nothing is written if it has a fatal error.
         total = None if self._source.is_stream else sum(1 for _ in self._source.entries())
         client = Client(
             self._arguments.endpoint,
@@ -474,7 +476,7 @@ class _Import:
         return self._conclude("imported", state.imported, state.failed, state.failures)
 
     def _good(self, importer: Importer) -> Iterator[tuple[int, Entry]]:
-        """Entries that are still to be put, with their numbers; the wrong ones are told."""
+        """Yield the remaining valid entries with their positions, and report invalid ones."""
         done = importer.state.done
         for number, entry in enumerate(self._source.entries()):
             if isinstance(entry, Entry) and self._leaves_out(entry):
@@ -487,7 +489,7 @@ class _Import:
                 yield number, entry
 
     def _leaves_out(self, entry: Entry) -> bool:
-        """Counts it if so."""
+        """Return whether an entry is skipped, and count it if so."""
         self._left_out.leased += entry.had_lease
         self._left_out.records += entry.is_record
         return entry.had_lease or entry.is_record
@@ -516,9 +518,9 @@ class _Import:
         return state
 
     def _is_deleted(self, client: Client, state: ImportState) -> bool:
-        """Whether none of the keys that were put last is left.
+        """Return whether all of the most recently imported keys have been deleted.
 
-        Some may be missing: others may have deleted them.
+        A few missing keys are normal, because other clients may delete them.
         """
         refused = {failure.key for failure in state.failures}
         put = (
@@ -529,7 +531,7 @@ class _Import:
         last = deque((name for name in put if name not in refused), LAST_KEYS)
         try:
             return bool(last) and client.txn(when=[key(name).is_missing for name in last]).succeeded
-        except (InvalidRequest, PermissionDenied):  # who may only write cannot know
+        except (InvalidRequest, PermissionDenied):  # a write-only user cannot check
             return False
 
     def _save(self, state: ImportState) -> None:
@@ -548,7 +550,7 @@ class _Import:
             self._complain("removed", error)
 
     def _complain(self, verb: str, error: OSError) -> None:
-        """Once: the import itself goes on."""
+        """Warn once about a state file error. The import continues."""
         if not self._has_complained:
             self._console.warn(
                 f"kvorum: {self._state_file}, which stores the position of the import, cannot be "

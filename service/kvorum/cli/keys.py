@@ -1,4 +1,4 @@
-"""`kvorum put`, `del`, `cas`, one by one or in a range."""
+"""The `get`, `put`, `del`, `cas`, `ls`, `watch` and `compact` commands."""
 
 import shutil
 from argparse import Namespace
@@ -33,21 +33,21 @@ from kvorum.client.errors import ClientError, NotFound, OutcomeUnknown, ValueMis
 from kvorum.client.model import Event, KeyValue, Written
 from kvorum.client.request import Call, Response, WireKeyValue, decoded
 
-# --- put_del_cas
+# --- put, cas and del ------------------------------------------------------------------------
 
 DELETED_AT_ONCE = 10_000
-"""More than that no node deletes in one step."""
+"""The largest number of keys that a node deletes in one request."""
 
 
 def no_such(key: str, *, hint: str = "") -> CommandFailed:
-    return CommandFailed(Exit.NOT_FOUND, f"there is no key {printable(key)}", hint=hint, key=key)
+    return CommandFailed(Exit.NOT_FOUND, f"key not found: {printable(key)}", hint=hint, key=key)
 
 
 def not_below(key: str) -> str:
-    """A hint for who names ``config/`` as a folder, to a command that has --prefix; else ""."""
+    """Return a hint to use --prefix if the key ends in a slash, else ""."""
     if not key.endswith("/"):
         return ""
-    return f"This is one key; --prefix {printable(key)} means all below it."
+    return f"To select all keys under it, use --prefix {printable(key)}"
 
 
 @asks
@@ -78,7 +78,9 @@ def run_cas(client: Client, arguments: Namespace, console: Console) -> int:
         raise no_such(arguments.key) from error
     except ValueMismatch as error:
         raise CommandFailed(
-            Exit.CONFLICT, f"{printable(arguments.key)} holds another value", key=arguments.key
+            Exit.CONFLICT,
+            f"{printable(arguments.key)} does not have the expected value",
+            key=arguments.key,
         ) from error
     _show_written("put", arguments.key, written, arguments, console)
     return Exit.DONE
@@ -114,22 +116,26 @@ def run_del(client: Client, arguments: Namespace, console: Console) -> int:
         choice is not None for choice in (arguments.prefix, arguments.start, arguments.end)
     )
     if (bool(arguments.keys) + is_range + arguments.all) != 1:
-        raise wrong_usage("name KEYs, or a range (--prefix, or --start and --end), or --all")
+        raise wrong_usage(
+            "give exactly one of: KEY arguments, a range (--prefix, or --start and --end), or --all"
+        )
     if arguments.prefix == "":
-        raise wrong_usage("that would delete every key: say --all if it is meant")
+        raise wrong_usage("an empty --prefix would delete every key; use --all if you intend that")
     if arguments.if_revision is not None and len(arguments.keys) > 1:
-        raise wrong_usage("--if-revision is for one KEY")
+        raise wrong_usage("--if-revision requires a single KEY")
     if arguments.request_id and len(arguments.keys) > 1:
-        raise wrong_usage("--request-id is for one KEY: each has an id of its own")
+        raise wrong_usage(
+            "--request-id requires a single KEY, because each key is a separate request"
+        )
     if arguments.keys:
         return _delete_each(client, arguments, console)
     if arguments.if_revision is not None or arguments.previous:
-        raise wrong_usage("--if-revision and --previous are for single keys")
+        raise wrong_usage("--if-revision and --previous cannot be used with a range")
     return _delete_range(client, arguments, console)
 
 
 def _delete_each(client: Client, arguments: Namespace, console: Console) -> int:
-    """A key that is not there does not keep the others, nor does output that cannot be written."""
+    """Delete keys one by one, continuing after a missing key or an output error."""
     code: int = Exit.DONE
     deleted = 0
     unprintable: Unprintable | None = None
@@ -172,9 +178,9 @@ def _delete_each(client: Client, arguments: Namespace, console: Console) -> int:
 
 def _way_on(key: str, error: ClientError) -> str:
     if isinstance(error, OutcomeUnknown):
-        again = f"Run it again for {printable(key)} alone with --request-id {error.request_id}"
-        return f"{again}, then for the keys after it."
-    return f"Go on with {printable(key)} and the keys after it."
+        again = f"Retry {printable(key)} alone with --request-id {error.request_id}"
+        return f"{again}, then delete the keys after it."
+    return f"Retry with {printable(key)} and the keys after it."
 
 
 def _delete_range(client: Client, arguments: Namespace, console: Console) -> int:
@@ -186,7 +192,7 @@ def _delete_range(client: Client, arguments: Namespace, console: Console) -> int
         "limit": DELETED_AT_ONCE,
     }
     done = client.delete_range(**range_, request_id=arguments.request_id)
-    if not done.more:  # else the rest is deleted now
+    if not done.more:  # otherwise the loop below does change something
         warn_of_replay(done, arguments, console)
     first, deleted = done.revision, done.deleted
     while done.more:
@@ -199,14 +205,14 @@ def _delete_range(client: Client, arguments: Namespace, console: Console) -> int
             raise failed_in_part(
                 error,
                 _deleted(deleted, first, done.revision),
-                way_on=f"{again}: it deletes the rest.",
+                way_on=f"{again} to delete the rest.",
                 deleted=deleted,
                 firstRevision=first,
                 revision=done.revision,
             ) from error
         except KeyboardInterrupt:
             told = _deleted(deleted, first, done.revision)
-            console.warn(f"kvorum: stopped; {told}, and perhaps up to {DELETED_AT_ONCE:,} more")
+            console.warn(f"kvorum: stopped; {told}, and possibly up to {DELETED_AT_ONCE:,} more")
             raise
         deleted += done.deleted
     console.answer(
@@ -223,11 +229,10 @@ def _deleted(count: int, first: int, last: int) -> str:
     return f"deleted {counted(count, 'key')} at {at}"
 
 
-# --- level:
-# `kvorum ls --folders`: the names of one level below a prefix, as a node groups them.
+# --- ls --folders ----------------------------------------------------------------------------
 
 Named = tuple[str, dict[str, object]]
-"""A key, or a folder with its slash; and the same for programs."""
+"""A key or folder name (with its trailing slash), and its JSON fields."""
 
 
 class _Folder(Struct):
@@ -236,7 +241,7 @@ class _Folder(Struct):
 
 
 class _Level(Struct):
-    """A part of a level."""
+    """One page of a directory listing."""
 
     items: tuple[WireKeyValue, ...]
     folders: tuple[_Folder, ...]
@@ -247,7 +252,7 @@ class _Level(Struct):
 def show_level(client: Client, arguments: Namespace, console: Console) -> int:
     chosen = (arguments.start, arguments.end, arguments.revision)
     if chosen != (None, None, None) or arguments.reverse:
-        raise wrong_usage("--folders takes only a PREFIX, --limit and --stale")
+        raise wrong_usage("--folders can be combined only with PREFIX, --limit and --stale")
     for name, fields in islice(_names(client, arguments), arguments.limit):
         if arguments.output == "json":
             console.say(json_line(fields))
@@ -257,7 +262,11 @@ def show_level(client: Client, arguments: Namespace, console: Console) -> int:
 
 
 def say_key(key: str, arguments: Namespace, console: Console) -> None:
-    """On one line; as it is for programs, since joiners are a part of many words."""
+    """Print a key on one line.
+
+    Keys written to a pipe are not escaped unless they contain a line break, because many scripts
+    use unprintable characters such as zero-width joiners.
+    """
     is_plain = key.splitlines() == [key] and not console.stdout.isatty()
     console.say(key if is_plain or arguments.output == "raw" else printable(key))
 
@@ -285,8 +294,9 @@ def _level_call(prefix: str, cursor: str, *, stale: bool) -> Call[_Level]:
     return read_call("range", "/keys", read, query, stale=stale)
 
 
-# --- reading:
-# `kvorum get` and `ls`: keys page by page as they come, so that a million of them need no room.
+# --- get and ls ------------------------------------------------------------------------------
+#
+# Keys are printed page by page, so memory use does not depend on their number.
 
 _CHUNK = 500
 _HEADINGS = ("KEY", "VERSION", "CREATED", "CHANGED", "LEASE", "VALUE")
@@ -295,7 +305,7 @@ _HEADINGS = ("KEY", "VERSION", "CREATED", "CHANGED", "LEASE", "VALUE")
 @asks
 def run_get(client: Client, arguments: Namespace, console: Console) -> int:
     if (arguments.key is None) == (arguments.prefix is None):
-        raise wrong_usage("name a KEY, or --prefix PREFIX")
+        raise wrong_usage("give either a KEY or --prefix PREFIX")
     if arguments.prefix is not None:
         return _get_range(client, arguments, console)
     try:
@@ -316,9 +326,9 @@ def run_get(client: Client, arguments: Namespace, console: Console) -> int:
 
 
 def _get_range(client: Client, arguments: Namespace, console: Console) -> int:
-    """All at one revision; none at all are no failure, as of `ls`."""
+    """Print all keys with a prefix, read at one revision. An empty result is not an error."""
     if arguments.output == "raw":
-        raise wrong_usage("-o raw is for one KEY")
+        raise wrong_usage("-o raw requires a single KEY")
     items = client.range(
         prefix=arguments.prefix, revision=arguments.revision or 0, stale=arguments.stale
     )
@@ -334,7 +344,7 @@ def _get_range(client: Client, arguments: Namespace, console: Console) -> int:
 
 
 def _show_value(item: KeyValue, console: Console) -> None:
-    """Text as it is; a terminal is spared bytes and escapes that it could take for commands."""
+    """Print a value. On a terminal, summarize binary data and escape control characters."""
     is_terminal = console.stdout.isatty()
     if not item.is_json:
         if is_terminal:
@@ -355,10 +365,10 @@ def _show_value(item: KeyValue, console: Console) -> None:
 def run_ls(client: Client, arguments: Namespace, console: Console) -> int:
     if arguments.same_prefix is not None:
         if arguments.prefix is not None:
-            raise wrong_usage("name one PREFIX")
+            raise wrong_usage("give PREFIX as an argument or with --prefix, not both")
         arguments.prefix = arguments.same_prefix
     if arguments.prefix is not None and (arguments.start, arguments.end) != (None, None):
-        raise wrong_usage("name a PREFIX, or --start and --end")
+        raise wrong_usage("give either a PREFIX or --start and --end, not both")
     if arguments.count:
         return _count(client, arguments, console)
     if arguments.folders:
@@ -397,7 +407,7 @@ def _count(client: Client, arguments: Namespace, console: Console) -> int:
 
 
 def _row(item: KeyValue) -> tuple[str, ...]:
-    """The cells under :data:`_HEADINGS`."""
+    """Return a key's table cells, in the order of :data:`_HEADINGS`."""
     return (
         item.key,
         str(item.version),
@@ -409,7 +419,7 @@ def _row(item: KeyValue) -> tuple[str, ...]:
 
 
 def _show_table(items: Iterator[KeyValue], console: Console) -> None:
-    """The columns of the first keys are as wide as theirs; later ones may only be wider."""
+    """Print keys as a table, in chunks. Columns can widen from one chunk to the next."""
     width = shutil.get_terminal_size().columns if console.stdout.isatty() else 0
     widths: tuple[int, ...] = ()
     heading = [_HEADINGS]
@@ -422,20 +432,19 @@ def _show_table(items: Iterator[KeyValue], console: Console) -> None:
 
 
 def _measured(rows: list[tuple[str, ...]], before: tuple[int, ...]) -> tuple[int, ...]:
-    """Of all columns but the last, which nothing follows."""
+    """Return the column widths needed for these rows and earlier ones. The last is not padded."""
     now = [max(width_of(printable(cell)) for cell in column) for column in zip(*rows, strict=True)]
     return (*(max(pair) for pair in zip(now[:-1], before[:-1] or now[:-1], strict=True)), 0)
 
 
-# --- watching:
-# `kvorum watch`: a line a change, until Ctrl-C.
+# --- watch -----------------------------------------------------------------------------------
 
 
 @asks
 def run_watch(client: Client, arguments: Namespace, console: Console) -> int:
     choices = (arguments.key, arguments.prefix, arguments.start or arguments.end)
     if sum(choice is not None for choice in choices) != 1:
-        raise wrong_usage("name a KEY, or --prefix, or --start and --end")
+        raise wrong_usage("give exactly one of: KEY, --prefix, or --start and --end")
     with ending_in_order():
         if hint := not_below(arguments.key or ""):
             _warn_if_missing(client, arguments.key, hint, console)
@@ -446,11 +455,11 @@ def run_watch(client: Client, arguments: Namespace, console: Console) -> int:
 
 
 def _warn_if_missing(client: Client, key: str, hint: str, console: Console) -> None:
-    """Who waits for a folder would wait for ever."""
+    """Warn if a watched key that looks like a prefix does not exist: it may never change."""
     try:
         client.get(key, stale=True)
     except NotFound:
-        console.warn(f"kvorum: there is no key {printable(key)} yet\n  {hint}")
+        console.warn(f"kvorum: key {printable(key)} does not exist yet\n  {hint}")
 
 
 def _events(client: Client, arguments: Namespace) -> Iterator[tuple[int, Event]]:
@@ -505,8 +514,7 @@ def _line(revision: int, event: Event, with_previous: bool) -> str:
     return said
 
 
-# --- compacting:
-# `kvorum compact`.
+# --- compact ---------------------------------------------------------------------------------
 
 
 @asks
@@ -518,6 +526,6 @@ def run_compact(client: Client, arguments: Namespace, console: Console) -> int:
         arguments.output,
         json=json_block({"compactedRevision": oldest}),
         raw=str(oldest),
-        text=f"history begins at revision {oldest} now",
+        text=f"compacted; the oldest available revision is {oldest}",
     )
     return Exit.DONE

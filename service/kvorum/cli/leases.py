@@ -1,4 +1,4 @@
-"""`kvorum elect`: lead until Ctrl-C, or see who leads."""
+"""The `kvorum lease`, `kvorum lock` and `kvorum elect` commands."""
 
 import math
 import os
@@ -24,27 +24,24 @@ from kvorum.client.leasing import Keeper, is_transient, lease_clock
 from kvorum.client.model import Claim, LeaseInfo
 from kvorum.client.sync.connections import Lost
 
-# --- loss:
-# Why a lock or a leadership is lost, in words.
-
 
 def reason_of(lost: Lost) -> str:
     if lost.refusal is None:
-        return "its lease ended, or could not be renewed in time"
+        return "its lease expired, was revoked, or could not be renewed in time"
     return f"its lease was not renewed: {lost.refusal}"
 
 
-# --- electing
+# --- elect -----------------------------------------------------------------------------------
 
 
 @asks
 def run_elect(client: Client, arguments: Namespace, console: Console) -> int:
     if arguments.value is not None and (arguments.observe or arguments.leader):
-        raise wrong_usage("a VALUE is for standing for election only")
+        raise wrong_usage("VALUE cannot be combined with --leader or --observe")
     if arguments.leader:
         leader = client.elections.show(arguments.name).holder
         if leader is None:
-            text = f"nobody leads {printable(arguments.name)}"
+            text = f"election {printable(arguments.name)} has no leader"
             raise CommandFailed(Exit.NOT_FOUND, text)
         _show(leader, arguments, console)
     elif arguments.observe:
@@ -62,7 +59,7 @@ def _show(leader: Claim | None, arguments: Namespace, console: Console) -> None:
         arguments.output,
         json=json_line({"leader": _leader_fields(leader) if leader else None}),
         raw=value,
-        text=f"{printable(value)} leads with token {leader.token}" if leader else "nobody leads",
+        text=f"{printable(value)} leads with token {leader.token}" if leader else "no leader",
     )
 
 
@@ -71,11 +68,11 @@ def _leader_fields(leader: Claim) -> dict[str, object]:
 
 
 def _lead(client: Client, arguments: Namespace, console: Console) -> NoReturn:
-    """Until a signal, or until leadership is lost."""
+    """Campaign, then stay leader until a signal arrives or leadership is lost."""
     lost = Notice()
     word = arguments.value
     value = f"{platform.node()}:{os.getpid()}" if word is None else Raw(from_word(word, arguments))
-    client.elections.show(arguments.name)  # waiting for a cluster out of reach would be in silence
+    client.elections.show(arguments.name)  # fail early if the cluster is unreachable
     with (
         ending_in_order(),
         client.campaign(
@@ -90,18 +87,15 @@ def _lead(client: Client, arguments: Namespace, console: Console) -> NoReturn:
             text=f"leads {printable(arguments.name)} with token {claim.token}; Ctrl-C resigns",
         )
         lost.wait()
-    raise failed(
-        f"does not lead {printable(arguments.name)} any more: {reason_of(leadership.lost)}"
-    )
+    raise failed(f"lost leadership of {printable(arguments.name)}: {reason_of(leadership.lost)}")
 
 
-# --- leases:
-# `kvorum lease grant|keepalive|revoke|list|show`.
+# --- lease -----------------------------------------------------------------------------------
 
 _HEADINGS = ("ID", "TTL", "REMAINING", "KEYS")
 
 _OVERDUE_S = 1.0
-"""Between renewals once the lease may have ended: the cluster may have stood still, too."""
+"""The retry interval once the TTL has passed. The lease may still exist if the cluster stalled."""
 
 
 @asks
@@ -113,7 +107,7 @@ def run_grant(client: Client, arguments: Namespace, console: Console) -> int:
         arguments.output,
         json=json_block({"id": lease.id, "ttlSeconds": lease.ttl_s}),
         raw=lease.id,
-        text=f"lease {lease.id} lasts {_seconds(lease.ttl_s)} from now",
+        text=f"lease {lease.id} expires in {_seconds(lease.ttl_s)}",
     )
     return Exit.DONE
 
@@ -133,19 +127,21 @@ def run_keepalive(client: Client, arguments: Namespace, console: Console) -> int
 
 
 def _revoke_last(client: Client, arguments: Namespace, console: Console) -> None:
-    """A failure does not hide why the command ends."""
+    """Revoke the lease on exit. Only warn on failure, so that the original error is not hidden."""
     try:
         client.leases.revoke(arguments.id)
     except LeaseNotFound:
         return
     except ClientError as error:
-        console.warn(f"kvorum: not revoked, the lease ends after its time to live: {error}")
+        console.warn(
+            f"kvorum: could not revoke the lease, so it will expire after its TTL: {error}"
+        )
 
 
 def _keep_alive(client: Client, arguments: Namespace, console: Console) -> None:
-    """Until a signal, or until the cluster says that the lease has ended.
+    """Renew a lease until a signal arrives or the cluster reports that it has expired.
 
-    As long as it lasts refused tokens and faults are tolerated, and outages for ever.
+    Rejected tokens and server errors are retried until the TTL passes. Outages are retried forever.
     """
     never, sent_s = Notice(), lease_clock()
     lease = client.leases.keep_alive(arguments.id)
@@ -160,7 +156,7 @@ def _keep_alive(client: Client, arguments: Namespace, console: Console) -> None:
             is_over = keeper.has_ended(lease_clock()) and not isinstance(error, DeadlineExceeded)
             if is_over or not is_transient(error):
                 raise
-            console.warn(f"kvorum: not renewed, will try again: {error}")
+            console.warn(f"kvorum: renewal failed, retrying: {error}")
         else:
             keeper.renewed(sent_s, lease.ttl_s)
             if arguments.output == "json":
@@ -172,7 +168,7 @@ def _show_renewed(lease: LeaseInfo, arguments: Namespace, console: Console) -> N
         arguments.output,
         json=json_line(_times(lease)),
         raw=f"{lease.remaining_s:g}",
-        text=f"lease {lease.id} lasts {_seconds(lease.remaining_s)} from now",
+        text=f"lease {lease.id} expires in {_seconds(lease.remaining_s)}",
     )
 
 
@@ -183,7 +179,7 @@ def run_revoke(client: Client, arguments: Namespace, console: Console) -> int:
         arguments.output,
         json=json_block({"id": arguments.id, "deleted": deleted}),
         raw=str(deleted),
-        text=f"lease {arguments.id} has ended; {counted(deleted, 'key')} went with it",
+        text=f"revoked lease {arguments.id}; deleted {counted(deleted, 'key')}",
     )
     return Exit.DONE
 
@@ -230,7 +226,7 @@ def _as_fields(lease: LeaseInfo) -> dict[str, object]:
 
 
 def _times(lease: LeaseInfo) -> dict[str, object]:
-    """All that a node tells of one that it has renewed."""
+    """Return the JSON fields that a renewal response provides."""
     return {"id": lease.id, "ttlSeconds": lease.ttl_s, "remainingSeconds": lease.remaining_s}
 
 
@@ -238,8 +234,7 @@ def _seconds(seconds: float) -> str:
     return f"{seconds:.3f}".rstrip("0").rstrip(".") + " s"
 
 
-# --- locking:
-# `kvorum lock`: a lock around another program, or around nothing until Ctrl-C.
+# --- lock ------------------------------------------------------------------------------------
 
 
 @asks
@@ -256,11 +251,11 @@ def run_lock(client: Client, arguments: Namespace, console: Console) -> int:
 
 def _show_holder(client: Client, arguments: Namespace, console: Console) -> int:
     if arguments.command_line:
-        raise wrong_usage("--show takes no COMMAND")
+        raise wrong_usage("--show cannot be combined with a COMMAND")
     queue = client.locks.show(arguments.name)
     holder, waiting = queue.holder, len(queue.queue)
     if holder is None:
-        raise CommandFailed(Exit.NOT_FOUND, f"nobody holds {printable(arguments.name)}")
+        raise CommandFailed(Exit.NOT_FOUND, f"lock {printable(arguments.name)} is not held")
     held = {"lease": holder.lease, "token": holder.token}
     waits = f"; {waiting}{' or more' * queue.more} waiting" if waiting else ""
     console.answer(
@@ -273,10 +268,14 @@ def _show_holder(client: Client, arguments: Namespace, console: Console) -> int:
 
 
 def _tell_who_holds_it(client: Client, arguments: Namespace, console: Console) -> None:
-    """Raises if the cluster cannot be reached: the command would wait silently for ever."""
+    """Report the current holder on a terminal.
+
+    This also fails early if the cluster is unreachable, where acquiring the lock would wait
+    forever.
+    """
     queue = client.locks.show(arguments.name)
     if queue.holder is not None and console.stderr.isatty():
-        waiting = f"; {len(queue.queue)} wait before" if queue.queue else ""
+        waiting = (f"; {len(queue.queue)} ahead in the queue") if queue.queue else ""
         console.warn(
             f"kvorum: waiting for {printable(arguments.name)}, held by lease "
             f"{queue.holder.lease}{waiting}"
@@ -284,9 +283,9 @@ def _tell_who_holds_it(client: Client, arguments: Namespace, console: Console) -
 
 
 class Holding:
-    """What happens while the lock is held, and when it is lost.
+    """One run of `kvorum lock`: it runs the child process and stops it if the lock is lost.
 
-    :meth:`lose` comes from another thread than :meth:`run`.
+    :meth:`lose` is called from a different thread than :meth:`run`.
     """
 
     def __init__(self, client: Client, arguments: Namespace, console: Console) -> None:
@@ -303,7 +302,7 @@ class Holding:
         self._child: subprocess.Popen[bytes] | None = None
 
     def run(self) -> int:
-        """Exit code."""
+        """Run the command, or wait if there is none, and return the exit code."""
         if not self._arguments.command_line:
             self._show()
             self._lost.wait()
@@ -319,7 +318,7 @@ class Holding:
             self._arguments.output,
             json=json_line({"name": lock.name, "token": lock.token, "lease": lock.lease_id}),
             raw=str(lock.token),
-            text=f"holding {printable(lock.name)} with token {lock.token}; Ctrl-C gives it up",
+            text=f"holding {printable(lock.name)} with token {lock.token}; Ctrl-C releases it",
         )
 
     def _run_command(self) -> int:
@@ -330,7 +329,7 @@ class Holding:
                 self._stop(child)
             code = wait(child, self._forward)
             if self._is_called_off:
-                signals.end_all()  # before somebody else gets the lock
+                signals.end_all()  # before the next holder gets the lock
             return code
 
     def _start(self) -> "subprocess.Popen[bytes]":
@@ -344,17 +343,17 @@ class Holding:
         try:
             return subprocess.Popen(command, env=os.environ | told)  # noqa: S603  # the user's own command
         except OSError as error:
-            code = 127 if isinstance(error, FileNotFoundError) else 126  # as of any shell
+            code = 127 if isinstance(error, FileNotFoundError) else 126  # the codes that shells use
             raise CommandFailed(code, f"{command[0]}: {error.strerror}") from error
 
     def _forward(self, number: int) -> None:
-        assert self._child is not None, "who waits has a child"
+        assert self._child is not None, "signals are forwarded only after the child has started"
         self._is_called_off |= number in (*ENDING, *FROM_TERMINAL)
         if not any(reaches_children(number, stream) for stream in self._console):
             _tell(self._child, number)
 
     def lose(self) -> None:
-        """The lease ended, or may have."""
+        """Handle the loss of the lock, whose lease has expired or may have."""
         self._lost.give()
         if self._arguments.lost == "warn" and self._arguments.command_line:
             self._console.warn(f"kvorum: {self._loss()}")
@@ -369,11 +368,11 @@ class Holding:
         kill.start()
 
     def _loss(self) -> CommandFailed:
-        return failed(f"the lock {printable(self.lock.name)} is lost: {reason_of(self.lock.lost)}")
+        return failed(f"lost the lock {printable(self.lock.name)}: {reason_of(self.lock.lost)}")
 
 
 def _tell(child: "subprocess.Popen[bytes]", number: int) -> None:
     try:
         child.send_signal(number)
     except PermissionError:
-        return  # it runs as another user now (sudo); its end is awaited
+        return  # it now runs as another user (sudo), so wait for it to exit

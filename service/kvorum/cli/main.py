@@ -1,7 +1,7 @@
-"""The `kvorum` command: arguments in, exit code out.
+"""The entry point of the `kvorum` command.
 
-What a command needs is imported when it is chosen, so that `--help` stays quick. What all need
-takes a while, too: it is imported where Ctrl-C is expected.
+All imports of kvorum modules are deferred into :func:`main`, so that Ctrl-C during start-up exits
+cleanly instead of printing a traceback.
 """
 
 import os
@@ -17,9 +17,9 @@ if TYPE_CHECKING:
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Exit code, as :class:`kvorum.cli.console.Exit` and `kvorum --help` list them.
+    """Run the command line and return its exit code (see :class:`kvorum.cli.console.Exit`).
 
-    A command ended by Ctrl-C exits with INTERRUPTED, by another signal with 128 + its number.
+    A command that is stopped by a signal exits with 128 plus the signal number.
     """
     try:
         return _reported(argv)
@@ -30,21 +30,21 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 
 def _reported(argv: Sequence[str] | None) -> int:
-    """The exit code; what no command expects is told here."""
+    """Run the command, and report output errors and missing dependencies."""
     from kvorum.cli.console import Exit, Unprintable, console_of_process, tell_unprintable
 
     console = console_of_process()
     try:
         return _run(argv, console)
-    except BrokenPipeError:  # as `kvorum ls | head`: nobody reads on
+    except BrokenPipeError:  # the reader has exited, as in `kvorum ls | head`
         return Exit.DONE
     except Unprintable as error:
         return tell_unprintable(error, console)
     except ModuleNotFoundError as missing:
-        # The client alone has all commands, but not what those of a node run with.
+        # kvorum-client has the code of all commands, but not the server's dependencies.
         console.warn(
-            f"kvorum: this command needs more than is installed here ({missing.name} is missing): "
-            "install the whole kvorum from its repository, see docs/install.md there"
+            f"kvorum: this command needs the full kvorum package (module {missing.name} is "
+            "missing). Install it from the kvorum repository; see docs/install.md there."
         )
         return Exit.FAILED
     finally:
@@ -52,7 +52,7 @@ def _reported(argv: Sequence[str] | None) -> int:
 
 
 def _run(argv: Sequence[str] | None, console: "Console") -> int:
-    """What it printed has left when it ends: afterwards nobody could tell that it failed."""
+    """Parse and run the command, then flush its output so that a write error can be reported."""
     from kvorum.cli.arguments import parse
     from kvorum.cli.parsers.common import load
 
@@ -60,7 +60,7 @@ def _run(argv: Sequence[str] | None, console: "Console") -> int:
         arguments = parse(argv, os.environ)
         code = load(arguments.run)(arguments, console)
     finally:
-        with suppress(BrokenPipeError):  # whoever read it has what he wanted
+        with suppress(BrokenPipeError):  # the reader has exited
             console.flush()
     return code
 

@@ -1,4 +1,4 @@
-"""`kvorum member list|add|promote|remove` and `kvorum transfer`, from arguments to exit code."""
+"""The `kvorum member` and `kvorum transfer` commands, and the cluster requests they share."""
 
 from argparse import Namespace
 from collections.abc import Callable, Iterator, Sequence
@@ -22,49 +22,48 @@ from kvorum.client.request import Call, Response, decoded
 from kvorum.client.retry import single_endpoint_router
 from kvorum.health_issues import Kind
 
-# --- asking:
-# Asking a cluster about its members: each endpoint once, until one answers.
+# --- Requests --------------------------------------------------------------------------------
 #
-# A change goes to the next endpoint only if the one before certainly did nothing: it could not be
-# reached, or its node said so. Any other failure ends the command, because nobody knows whether the
-# change was made.
+# Each endpoint is tried once, in order. A membership change moves on to the next endpoint only if
+# the previous one certainly did not apply it: it was unreachable, or it said so. Any other failure
+# ends the command, because the outcome is unknown.
 
 T = TypeVar("T")
 
 _CONNECT_S = 5.0
 _READ_S = 5.0
 _CHANGE_S = 60.0
-"""A node gives up before that: REQUEST_TIMEOUT_MS is 5 s, unless it was raised."""
+"""The timeout of a membership change. Nodes time out first, after REQUEST_TIMEOUT_MS (5 s)."""
 
 _NOT_NOW = ("429 ", "503 ")
-"""What a node answers that may do it later."""
+"""The statuses with which a node rejects a request temporarily."""
 _HINT = (
-    "Is a node running there, and is that its REST_ADDRESS? Name others with --endpoint or "
-    "KVORUM_ENDPOINT: URLs, separated by commas, are tried in turn."
+    "Check that a node is running there and that this is its REST_ADDRESS, or set --endpoint or "
+    "KVORUM_ENDPOINT to a comma-separated list of URLs."
 )
 
 
 class Cluster:
-    """A cluster, by some of its nodes. Raises :class:`CommandFailed` for whatever goes wrong.
+    """A client for membership requests that raises :class:`CommandFailed` for every error.
 
-    Each question has connections of its own: behind a Service they may lead to another node.
+    Each request uses new connections, so behind a Service it may reach a different node.
     """
 
     def __init__(
         self, endpoints: Sequence[str], access: Access, timeout_s: float | None = None
     ) -> None:
-        """``timeout_s``: for each endpoint to answer; None: as long as it takes by itself."""
+        """Create a client. ``timeout_s`` applies per endpoint, and defaults by request type."""
         self._endpoints = endpoints
         self._timeout_s = timeout_s
         self._access = access
 
     def ask(self, call: Call[T]) -> tuple[bytes, T]:
-        """The first endpoint's answer that is one: its body, and what that says."""
+        """Send a request and return the first successful response, both raw and decoded."""
         with self._client(_CHANGE_S if call.is_write else _READ_S) as client:
             return client.run(_with_body(call))
 
     def members(self) -> tuple[bytes, Members]:
-        """As the leader sees them, if an endpoint leads; otherwise as the first one does."""
+        """Return the member list from the leader if it is an endpoint, else the first response."""
         call = _with_body(calls.members())
         with self._client(_READ_S) as client:
             first = client.run(call)
@@ -72,7 +71,7 @@ class Cluster:
                 return first
             endpoints = client.router.endpoints
             answered = endpoints.index(client.router.current)
-            for endpoint in endpoints[answered + 1 :]:  # those before it have failed
+            for endpoint in endpoints[answered + 1 :]:  # the earlier ones have failed
                 with suppress(ClientError):
                     other = client.run(call, router=single_endpoint_router(endpoint))
                     if other[1].is_leader:
@@ -110,7 +109,9 @@ def _with_body(call: Call[T]) -> Call[tuple[bytes, T]]:
 
 def _failure(error: ClientError) -> CommandFailed:
     if isinstance(error, OutcomeUnknown):
-        return CommandFailed(Exit.UNKNOWN, f"{error.detail}: `kvorum member list` shows it.")
+        return CommandFailed(
+            Exit.UNKNOWN, f"{error.detail}. Check the result with `kvorum member list`."
+        )
     if isinstance(error, DeadlineExceeded):
         lines = [_refusal(endpoint, reason) for endpoint, reason in error.reasons.items()]
         if UNKNOWN_CA in error.reasons.values():
@@ -124,20 +125,19 @@ def _failure(error: ClientError) -> CommandFailed:
 
 def _refusal(endpoint: str, reason: str) -> str:
     if reason.startswith(_NOT_NOW):
-        return f"{endpoint} cannot do it now: {reason[4:]}"
+        return f"{endpoint} is temporarily unavailable: {reason[4:]}"
     if reason.startswith("cannot be reached"):
         return f"{endpoint} {reason}"
-    return f"{endpoint} did not answer properly: {reason}"
+    return f"request to {endpoint} failed: {reason}"
 
 
-# --- words:
-# What the commands print for people.
+# --- Text output -----------------------------------------------------------------------------
 
 UNKNOWN = "-"
 
 
 def member_table(answer: Members) -> str:
-    """One line a member, and what else there is to know."""
+    """Format the members as a table, followed by notes."""
     rows = [("ID", "NAME", "ROLE", "STATE", "LAG"), *(_row(member) for member in answer.members)]
     return "\n".join([*columns(rows), "", *_remarks(answer)])
 
@@ -158,47 +158,50 @@ def _state(member: Member) -> str:
 def _remarks(answer: Members) -> list[str]:
     remarks = [f"cluster {answer.cluster_id}, members as of log entry {answer.index}"]
     if answer.is_joint:
-        remarks.append("a change of voters is under way")
+        remarks.append("a membership change is in progress")
     if not answer.is_leader:
-        leader = answer.leader_id or "none is known here: see /readyz"
-        remarks.append(f"only the leader ({leader}) knows state and lag; this is another node")
+        leader = answer.leader_id or ("unknown; see /readyz")
+        remarks.append(
+            f"state and lag are known only to the leader ({leader}), and this response is "
+            "from another node"
+        )
     return remarks
 
 
 def described(member: Member) -> str:
-    """Its id, and its name if it has one that is known."""
+    """Return a member's ID, followed by its name if that is known."""
     return f"{member.id} ({member.name})" if member.name else member.id
 
 
 def voters_of(answer: Members) -> str:
-    """How many there are, and how many of them may fail."""
+    """Describe the number of voters and how many of them can fail."""
     count = sum(member.role == "voter" for member in answer.members)
     spare = (count - 1) // 2
     return f"{counted(count, 'voter')}, of which {spare} may fail"
 
 
 def after_adding(member: Member, answer: Members) -> str:
-    """The next steps."""
+    """Return the instructions to print after adding a learner."""
     return (
         f"added {member.id} as a learner\n"
-        f"{_out_of_reach(member, answer)}"
-        f"Now start its node, with SELF_ADDRESS={member.address}, and OTHER_NODES naming the\n"
-        "other members. A node that was removed before sets its old data aside by itself. When\n"
-        f"`member list` shows LAG 0, make it a voter by `member promote {member.address}`,\n"
-        "both with the options of this command."
+        f"{_out_of_reach(member, answer)}Next, start the node with SELF_ADDRESS={member.address} "
+        "and the other members in OTHER_NODES.\n"
+        "A previously removed node moves its old data aside automatically.\n"
+        f"When `kvorum member list` shows LAG 0, run `kvorum member promote {member.address}`.\n"
+        "Use the same connection options for both commands."
     )
 
 
 def _out_of_reach(member: Member, answer: Members) -> str:
-    """What to do if the new node is on another machine, and cannot call the others."""
+    """Return a warning if the new node may be remote while members have loopback addresses."""
     local = [one.address for one in answer.members if _is_local(one.address)]
     if not local or _is_local(member.address):
         return ""
     return (
-        f"Other machines cannot reach {', '.join(local)}. If the new node is on one, it cannot\n"
-        f"join: take it out again by `member remove {member.address}` with the options of this\n"
-        "command, and restore a backup on all machines instead (docs/install.md, Three machines).\n"
-        "Otherwise go on.\n"
+        f"Warning: other machines cannot reach {', '.join(local)}.\n"
+        "A node on another machine cannot join. In that case, run `kvorum member remove "
+        f"{member.address}`\n"
+        "and restore a backup on all machines instead (docs/install.md, Three machines).\n"
     )
 
 
@@ -206,14 +209,14 @@ def _is_local(address: str) -> bool:
     return split_address(address)[0] in ("localhost", "127.0.0.1", "::1")
 
 
-# --- commands
+# --- Commands --------------------------------------------------------------------------------
 
 Work = Callable[[Cluster, Namespace, Console], tuple[bytes, str]]
-"""Gives a node's answer as it came, and in words."""
+"""A command body that returns the node's raw response and a text summary."""
 
 
 def _answers(work: Work) -> Run:
-    """Makes ``work`` a command that prints what it gives."""
+    """Decorate a command so that it receives a :class:`Cluster` and its result is printed."""
 
     @reports_errors
     def run(arguments: Namespace, console: Console) -> int:
@@ -236,7 +239,7 @@ def run_list(cluster: Cluster, _arguments: Namespace, _console: Console) -> tupl
 def run_add(cluster: Cluster, arguments: Namespace, _console: Console) -> tuple[bytes, str]:
     body, members = cluster.ask(calls.add_member(arguments.address))
     if members.member is None:
-        return body, f"{arguments.address} was added, and is gone again"
+        return body, (f"{arguments.address} was added, but has since been removed")
     return body, after_adding(members.member, members)
 
 
@@ -244,28 +247,27 @@ def run_add(cluster: Cluster, arguments: Namespace, _console: Console) -> tuple[
 def run_promote(cluster: Cluster, arguments: Namespace, _console: Console) -> tuple[bytes, str]:
     body, members = cluster.ask(calls.promote_member(arguments.id))
     promoted = described(members.member) if members.member else arguments.id
-    return body, f"{promoted} votes now: {voters_of(members)}"
+    return body, (f"promoted {promoted} to voter: {voters_of(members)}")
 
 
 @_answers
 def run_remove(cluster: Cluster, arguments: Namespace, console: Console) -> tuple[bytes, str]:
     if console.stdin.isatty() and not arguments.yes:
         console.warn(member_table(cluster.members()[1]))
-        question = f"Remove {arguments.id} for good? Its id never comes back. [y/N]"
+        question = f"Permanently remove {arguments.id}? Its ID cannot be reused. [y/N]"
         if console.ask(question).lower() not in ("y", "yes"):
             raise failed("nothing was removed")
     body, members = cluster.ask(calls.remove_member(arguments.id))
-    return body, f"{arguments.id} is removed: {voters_of(members)}"
+    return body, (f"removed {arguments.id}: {voters_of(members)}")
 
 
 @_answers
 def run_transfer(cluster: Cluster, arguments: Namespace, _console: Console) -> tuple[bytes, str]:
     body, leader = cluster.ask(calls.transfer_leadership(arguments.id))
-    return body, f"{leader} leads now"
+    return body, (f"{leader} is now the leader")
 
 
-# --- status_call:
-# `GET /cluster/status`, as far as these commands look at it.
+# --- The fields of `GET /cluster/status` that the commands use -------------------------------
 
 
 class MemberStore(Struct, rename="camel"):
@@ -276,7 +278,7 @@ class MemberStore(Struct, rename="camel"):
 
 
 class MemberStatus(Struct, rename="camel"):
-    """One member; None is what it does not say now."""
+    """The status of one member. A field is None if the member did not report it."""
 
     id: str
     name: str
@@ -314,13 +316,13 @@ class ClusterStatus(Struct, rename="camel"):
 
     @property
     def security_warnings(self) -> tuple[str, ...]:
-        """Return the issues that depend on the nodes' settings, which the CLI cannot see."""
+        """The issues that depend on the nodes' settings, which the CLI cannot see."""
         kinds = (Kind.OPEN_PEERS, Kind.ANONYMOUS_ACCESS)
         return tuple(each.text for each in self.findings if each.kind in kinds)
 
 
 def status_call() -> Call[ClusterStatus | None]:
-    """None: the release is too old for it."""
+    """Build the `GET /cluster/status` request. It returns None if the node's release lacks it."""
 
     def read(answer: Response) -> ClusterStatus | None:
         return decoded(answer, ClusterStatus)

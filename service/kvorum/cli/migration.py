@@ -1,4 +1,8 @@
-"""`kvorum import --from-etcd` and `kvorum export --to-etcd`."""
+"""The `import --from-etcd` and `export --to-etcd` commands.
+
+This module adapts kvorum's client to the ``Store`` interface and reports progress. The algorithm is
+in :mod:`kvorum.cli.migrator`.
+"""
 
 import asyncio
 import re
@@ -55,18 +59,17 @@ from kvorum.etcd.remote.model import (
 )
 from kvorum.etcd.remote.store import EtcdStore
 
-# --- kvorum_store:
-# A kvorum cluster, by its client, as one side of a move.
+# --- kvorum as a source or target ------------------------------------------------------------
 
 PAGE_KEYS: Final = 1000
 TTL_S_MAX: Final = 365 * 24 * 3600.0
 _LAST: Final = "\U0010ffff"
 _SHOWN_BYTE: Final = re.compile(rb"\\x([89a-f][0-9a-f])")
-"""As nodes show what is not UTF-8 in a key."""
+"""The escape that nodes use to display a byte of a key that is not valid UTF-8."""
 
 
 class KvorumStore:
-    """Keys with ``prefix``."""
+    """The keys with a given prefix in a kvorum cluster, as one side of a migration."""
 
     name = "kvorum"
     operations_max = 500
@@ -86,7 +89,7 @@ class KvorumStore:
             return await self._client.count(prefix=self._prefix)
 
     async def revision(self) -> int:
-        """As a page of the keys has it: the user may lack the right to read others."""
+        """Return the current revision, read within the prefix: the user may not read elsewhere."""
         items = self._client.range(start=self._prefix, end=self._end, limit=1, keys_only=True)
         with _translated():
             async for _ in items:
@@ -96,7 +99,7 @@ class KvorumStore:
     async def page(
         self, after: bytes | None = None, *, revision: int = 0, keys_only: bool = False
     ) -> Page:
-        """Behind a key that is not UTF-8 only the listing that found it can go on."""
+        """Return the next page. After a non-UTF-8 key, continue the listing that returned it."""
         if after is None or is_text(after):
             self._listing = self._client.range(
                 start=self._prefix if after is None else after.decode() + "\0",
@@ -131,7 +134,7 @@ class KvorumStore:
         return result.revision if result.succeeded else None
 
     async def changes(self, revision: int) -> AsyncGenerator[Sequence[Change], None]:
-        """The client sees to lost connections."""
+        """Yield the changes from a revision on. The client reconnects automatically."""
         watch = self._client.watch(start=self._prefix, end=self._end, from_revision=revision)
         with _translated():
             async with watch:
@@ -142,7 +145,10 @@ class KvorumStore:
                     yield [Change(change.revision, entries)]
 
     async def _changed(self, event: Event, revision: int) -> Sequence[Entry]:
-        """Watches only show a key that is not UTF-8, by a text that may be another key's name."""
+        """Convert a watch event to entries.
+
+        Watches report a non-UTF-8 key in escaped form, which may also be the name of a real key.
+        """
         name = event.key.encode()
         entry = Entry(name, None, "", revision) if event.item is None else _entry(event.item)
         if not _SHOWN_BYTE.search(name):
@@ -154,7 +160,7 @@ class KvorumStore:
         return [other] if named is not None or event.item is not None else [other, entry]
 
     async def _at(self, name: str, revision: int) -> KeyValue | None:
-        """However long it takes, as the watch itself."""
+        """Read a key at a revision, retrying timeouts indefinitely, as the watch does."""
         while True:
             with suppress(DeadlineExceeded):
                 try:
@@ -174,7 +180,7 @@ class KvorumStore:
             try:
                 await self._client.leases.keep_alive(lease)
             except LeaseNotFound:
-                with suppress(Conflict):  # another part of the move has granted it meanwhile
+                with suppress(Conflict):  # granted concurrently by another task
                     await self._client.leases.grant(min(ttl_s, TTL_S_MAX), lease_id=lease)
                 return True
         return False
@@ -182,7 +188,7 @@ class KvorumStore:
 
 @contextmanager
 def _translated() -> Iterator[None]:
-    """The client's errors as those of a store, but for one that asks the user to sign in."""
+    """Convert client errors to ``Store`` errors. Authentication errors pass through."""
     try:
         yield
     except NotSignedIn:
@@ -202,7 +208,7 @@ def _translated() -> Iterator[None]:
 
 
 def _behind(prefix: str) -> str | None:
-    """The first text behind all that begin with ``prefix``; None: there is none."""
+    """Return the exclusive end of a prefix's range, or None if it is unbounded."""
     stem = prefix.rstrip(_LAST)
     if not stem:
         return None
@@ -215,7 +221,7 @@ def _entry(item: KeyValue) -> Entry:
 
 
 def _shown_bytes(name: bytes) -> bytes:
-    """The key that is shown so; never one that is UTF-8."""
+    """Decode an escaped key to its bytes. The result is never valid UTF-8."""
 
     def byte(shown: re.Match[bytes]) -> bytes:
         return bytes.fromhex(shown[1].decode())
@@ -232,18 +238,18 @@ def _operation(entry: Entry) -> Write:
     return put(name, entry.value, content_type=content_type, lease=entry.lease)
 
 
-# --- commands
+# --- The commands ----------------------------------------------------------------------------
 
 FAILURES_LISTED: Final = 1000
 PRESENT_S: Final = 2.0
-"""How long to ask both stores at the end for what they have."""
+"""The timeout of the final check of both stores after an interrupt."""
 
 
 def run_from_etcd(arguments: Namespace, console: Console) -> int:
     others = (arguments.file, arguments.format, arguments.prefix, arguments.dry_run)
     if any(others) or arguments.again:
         raise wrong_usage(
-            "--from-etcd goes with --only PREFIX, --once and --replace, not with options of files"
+            "--from-etcd accepts --only PREFIX, --once and --replace, but no file options"
         )
     return _Move(arguments, console, arguments.only or "", is_import=True).run()
 
@@ -252,7 +258,7 @@ def run_to_etcd(arguments: Namespace, console: Console) -> int:
     others = (arguments.format, arguments.strip, arguments.leased, arguments.revision)
     if any(others) or arguments.file != "-":
         raise wrong_usage(
-            "--to-etcd goes with --prefix PREFIX, --once and --replace, not with options of files"
+            "--to-etcd accepts --prefix PREFIX, --once and --replace, but no file options"
         )
     return _Move(arguments, console, arguments.prefix, is_import=False).run()
 
@@ -286,7 +292,7 @@ class _Move:
         return Exit.FAILED if self._mover and self._mover.failures else Exit.DONE
 
     async def _until_signal(self) -> None:
-        """SIGTERM and SIGHUP end it as Ctrl-C does, which asyncio sees to."""
+        """Run the migration. SIGTERM and SIGHUP cancel it, as asyncio does for Ctrl-C."""
         loop, task = asyncio.get_running_loop(), asyncio.current_task()
         numbers: list[int] = []
 
@@ -361,7 +367,7 @@ class _Move:
             self._note(f"following {self._names[0]}, up to revision {revision}")
 
     def _conclude(self) -> None:
-        """Nothing, if nothing was begun."""
+        """Print the summary, unless the copy never started."""
         mover = self._mover
         if mover is None or not (mover.revision or mover.keys):
             return
@@ -380,20 +386,23 @@ class _Move:
     def _last_line(self, mover: Mover) -> str:
         source, target = self._names
         if not mover.revision:
-            return f"{target} may lack keys of {source}; the same command goes on"
+            return (
+                f"{target} may be missing keys from {source}; run the same command again to "
+                "continue"
+            )
         line = f"everything up to revision {mover.revision} of {source} is in {target}"
         if mover.failures:
-            line += f", but for {counted(len(mover.failures), 'key')}"
+            line += f", except for {counted(len(mover.failures), 'key')}"
         return line + (f"; {source} is at revision {self._present}" if self._present else "")
 
 
 def _tls_of(arguments: Namespace) -> ssl.SSLContext | None:
-    """For etcd; None where it is reached without. Raises ``InvalidRequest``."""
+    """Return the TLS context for etcd, or None for plain HTTP. Raises InvalidRequest."""
     files = arguments.etcd_cacert, arguments.etcd_cert, arguments.etcd_key
     if arguments.etcd.by_tls:
         return tls_context(("https://",), *files)
     if any(files):
-        raise wrong_usage("certificates for etcd need an address that begins with https://")
+        raise wrong_usage("the etcd certificate options require an https:// address")
     return None
 
 

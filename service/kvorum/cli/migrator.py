@@ -1,4 +1,11 @@
-"""Makes the target's keys those of the source, and keeps them so."""
+"""Live migration of keys between two stores, such as etcd and kvorum.
+
+A migration first copies: it compares the source at one revision with the target, in key order, and
+writes the differences. It then follows the source's changes. If the source compacts a needed
+revision, the target loses writes, or a lease expires only in the target, it copies again.
+
+Source leases are granted in the target under the same IDs, and renewed while they exist.
+"""
 
 import asyncio
 import json
@@ -25,14 +32,13 @@ from kvorum.etcd.remote.model import (
     StoreFailed,
 )
 
-# --- steps:
-# What has to be done at the target, without doing it.
+# --- Planning writes -------------------------------------------------------------------------
 
 MARKS: Final = b"_moves/"
-"""Keys by which moves know their own writes."""
+"""The prefix of marker keys, by which a migration recognizes its own writes."""
 LEFT_OUT: Final = tuple(name.encode() for name in CLAIMS + RECORDS)
 BYTES_MAX: Final = 1 << 20
-"""Of one write, unless a single entry is longer."""
+"""The size limit of one write, unless a single entry is larger."""
 
 
 def size_of(entry: Entry) -> int:
@@ -42,9 +48,9 @@ def size_of(entry: Entry) -> int:
 async def differences(
     source: AsyncIterator[Entry], target: AsyncIterator[Entry]
 ) -> AsyncIterator[Entry]:
-    """What makes the target's keys those of the source; both come in order.
+    """Yield the puts and deletes that make the target equal the source. Both are in key order.
 
-    Keys with a lease are put in any case: the target's may be about to end.
+    Keys with a lease are always written, because the target's lease may be about to expire.
     """
     theirs = await anext(target, None)
     async for ours in source:
@@ -63,7 +69,7 @@ async def differences(
 
 
 def joined(changes: Iterable[Change], operations_max: int) -> Iterator[Change]:
-    """Whole revisions together, as many as fit into one write; of a key the last entry counts."""
+    """Merge whole revisions into changes that fit one write. The last entry for a key wins."""
     waiting: dict[bytes, Entry] = {}
     revision = size = 0
     for change in changes:
@@ -80,7 +86,7 @@ def joined(changes: Iterable[Change], operations_max: int) -> Iterator[Change]:
 
 
 def is_text(key: bytes) -> bool:
-    """Whether kvorum's client can name it."""
+    """Return whether a key is valid UTF-8, which kvorum's client requires."""
     try:
         key.decode()
     except UnicodeDecodeError:
@@ -92,27 +98,29 @@ def is_left_out(entry: Entry) -> bool:
     return entry.key.startswith(LEFT_OUT)
 
 
-# --- leases:
-# Leases of the source, kept at the target under the same ids for as long as they last.
+# --- Leases ----------------------------------------------------------------------------------
 
 T = TypeVar("T")
 R = TypeVar("R")
 
 TURN_S: Final = 0.5
-"""So often it looks which leases are due."""
+"""The interval between checks for leases that are due for renewal."""
 RENEWALS_PER_TTL: Final = 3
 AT_ONCE: Final = 32
-"""Questions: one after the other, thousands of short leases would end before their turn."""
+"""Concurrent lease requests. One at a time, thousands of short leases would expire first."""
 
 
 class _Held(Struct):
     due_s: float
     ends_s: float
-    """At the target, if it is not renewed before."""
+    """When the lease expires in the target unless it is renewed."""
 
 
 class Leases:
-    """``lapsed`` is set when one has ended at the target alone: its keys are missing there."""
+    """A mirror of the source's leases in the target.
+
+    ``lapsed`` is set when a lease has expired only in the target, which has then lost its keys.
+    """
 
     def __init__(self, source: Store, target: Store) -> None:
         self.lapsed = asyncio.Event()
@@ -121,9 +129,10 @@ class Leases:
         self._held: dict[str, _Held] = {}
 
     async def hold(self, entries: Sequence[Entry]) -> Sequence[Entry]:
-        """Grant their leases. A key whose lease has ended comes back as the source has it by now.
+        """Grant the entries' leases in the target, and return the entries to write.
 
-        A program may have put it again under another one, as some do to keep a key alive.
+        An entry whose lease has expired is replaced by the key's current state in the source,
+        because an application may have rewritten it with a new lease.
         """
         leases = dict.fromkeys(entry.lease for entry in entries)
         await self._renew_all([lease for lease in leases if self.lacks(lease)])
@@ -132,11 +141,11 @@ class Leases:
         return [present.get(entry.key, entry) for entry in entries]
 
     def lacks(self, lease: str) -> bool:
-        """Whether no key can be put under it: it is new, or has ended at the source."""
+        """Return whether a lease is not held in the target: it is new, or gone from the source."""
         return bool(lease) and lease not in self._held
 
     def present(self, keys: Sequence[bytes]) -> AsyncIterator[Entry]:
-        """As the source has them by now, with leases that are granted."""
+        """Yield the source's current entries for the keys, granting their leases in the target."""
         return _at_once(self._present, keys)
 
     async def _present(self, key: bytes) -> Entry:
@@ -152,21 +161,21 @@ class Leases:
             seen = entry.lease
 
     def may_have_lapsed(self) -> bool:
-        """Also if nobody has noticed: one that could not be renewed in time may have ended."""
+        """Return whether a lease has expired in the target, or was not renewed in time."""
         now_s = asyncio.get_running_loop().time()
         return self.lapsed.is_set() or any(held.ends_s <= now_s for held in self._held.values())
 
     def forget(self) -> None:
-        """The target says that one has ended, but not which."""
+        """Forget all leases, after the target reports an expired one without naming it."""
         self._held.clear()
 
     async def keep(self) -> None:
-        """For ever."""
+        """Renew leases as they become due, until cancelled."""
         clock = asyncio.get_running_loop().time
         while True:
             await asyncio.sleep(TURN_S)
             due = [lease for lease, held in self._held.items() if held.due_s <= clock()]
-            with suppress(OutOfReach):  # whoever copies tells; a lease that ended meanwhile lapses
+            with suppress(OutOfReach):  # the copy task reports outages
                 await self._renew_all(due)
 
     async def _renew_all(self, leases: Sequence[str]) -> None:
@@ -186,7 +195,7 @@ class Leases:
 
 
 async def _at_once(ask: Callable[[T], Awaitable[R]], about: Sequence[T]) -> AsyncIterator[R]:
-    """Raises the first error as soon as nothing is under way any more."""
+    """Run ``ask`` on the items in concurrent groups. Raise an error once its group has finished."""
     for start in range(0, len(about), AT_ONCE):
         some = about[start : start + AT_ONCE]
         for answer in await asyncio.gather(*map(ask, some), return_exceptions=True):
@@ -195,54 +204,54 @@ async def _at_once(ask: Callable[[T], Awaitable[R]], about: Sequence[T]) -> Asyn
             yield answer
 
 
-# --- writer:
-# Writes to the target: one after the other, each only if nobody else moves keys there.
+# --- Writing to the target -------------------------------------------------------------------
 #
-# Every write puts the mark of this move too, under the condition that it is as the last write left
-# it. So a write whose outcome is unknown can be repeated, and none comes late.
+# Writes are sequential. Each one also updates the migration's marker key, on condition that the
+# marker is unchanged since the previous write. A write with an unknown outcome can therefore be
+# retried, a delayed write cannot apply late, and a concurrent migration is detected.
 
 
 class WentBack(Exception):
-    """The target was restored from an earlier state."""
+    """The target was restored to an earlier state."""
 
 
 class Writer:
-    """Gathers entries and puts them; ``failures`` has the keys that the target refuses."""
+    """A buffered writer for the target. ``failures`` maps rejected keys to the reason."""
 
     def __init__(
         self, target: Store, mark: bytes, leases: Leases, tell: Callable[[bytes, str], None]
     ) -> None:
         self.failures: dict[bytes, str] = {}
         self.marked_revision = 0
-        """The target's, at which the last write of this move was made; 0: there was none."""
+        """The target revision of this migration's last write, or 0 if there was none."""
         self._target = target
         self._mark: Final = mark
         self._leases = leases
         self._tell = tell
         self._run = uuid4().hex
-        self._is_let_in = False  # else everything may be refused: that ends the move
+        self._is_let_in = False  # until a write succeeds, a rejection may be fatal
         self._number = 0
         self._waiting: list[Entry] = []
         self._surplus: set[bytes] = set()
-        """Keys among them that the target has, and that are to be deleted."""
+        """The buffered keys that exist only in the target and must be deleted."""
         self._size = 0
 
     async def begin(self) -> None:
-        """Take over from an earlier run, or from where an error ended this one."""
+        """Discard the buffer and read the marker, to resume after an earlier run or an error."""
         self.clear()
         found = await self._target.get(self._mark)
         self.marked_revision = found.revision if found else 0
 
     def clear(self) -> None:
-        """Forget what was added since the last write."""
+        """Discard the buffered entries."""
         self._waiting, self._size = [], 0
         self._surplus.clear()
 
     async def add(self, entry: Entry, *, is_surplus: bool = False) -> None:
-        """It is written at the next :meth:`flush`, or before if there are too many.
+        """Buffer an entry for the next :meth:`flush`, writing the buffer first if it is full.
 
-        ``is_surplus``: the target has the key, and the source does not. Other keys that are not
-        UTF-8 are refused here: one of the two stores cannot name them.
+        ``is_surplus`` marks a key that exists only in the target. Any other key that is not UTF-8
+        is rejected, because one of the two stores cannot address it.
         """
         if not (is_surplus or is_text(entry.key)):
             self._refused(entry, "the key is not UTF-8")
@@ -257,11 +266,11 @@ class Writer:
         self._size += size
 
     async def flush(self, revision: int) -> None:
-        """Afterwards the target has everything up to this revision of the source."""
+        """Write the buffer, and record that the target is complete up to this source revision."""
         await self._write_waiting(revision)
 
     async def mark(self) -> Entry:
-        """As the target has it. Raises :class:`WentBack` if that is an earlier state."""
+        """Read the marker key. Raise :class:`WentBack` if it is older than the last write."""
         found = await self._target.get(self._mark)
         if found is None or found.revision < self.marked_revision:
             raise WentBack
@@ -272,13 +281,15 @@ class Writer:
         self.clear()
 
     async def _write(self, entries: Sequence[Entry], revision: int) -> None:
-        """If they are refused, in halves, to find out which one it is."""
+        """Write entries. If they are rejected, bisect them to find the offending ones."""
         try:
             await self._put(entries, revision)
         except RefusedWrite as refusal:
             if not entries:
                 name = self._target.name
-                raise StoreFailed(f"{name} refuses the move's own key: {refusal}") from refusal
+                raise StoreFailed(
+                    f"{name} rejected the migration's marker key: {refusal}"
+                ) from refusal
             if len(entries) > 1:
                 middle = len(entries) // 2
                 await self._write(entries[:middle], 0)
@@ -293,7 +304,7 @@ class Writer:
 
     def _refused(self, entry: Entry, reason: str) -> None:
         is_there = entry.key in self._surplus
-        if entry.value is None and not is_there:  # what cannot be put there is not there
+        if entry.value is None and not is_there:  # a key that cannot be written needs no deletion
             self.failures.pop(entry.key, None)
             return
         if entry.key not in self.failures:
@@ -311,38 +322,40 @@ class Writer:
                 return
             found = await self.mark()
             if self._run.encode() not in (found.value or b""):
-                raise StoreFailed(f"another move writes to {self._target.name}: end one of them")
+                raise StoreFailed(
+                    f"another migration is writing to {self._target.name}; stop one of them"
+                )
             self.marked_revision = found.revision
-            if found.value == value:  # an earlier attempt was made after all
+            if found.value == value:  # an earlier attempt was applied after all
                 return
 
 
-# --- mover
+# --- The migration loop ----------------------------------------------------------------------
 
 COPIES_MAX: Final = 5
-"""In a row that did not come to their end."""
+"""The number of consecutive incomplete copies after which the migration fails."""
 PAUSE_S: Final = 0.5
-"""Between two attempts."""
+"""The delay between retries."""
 
 
 class Telling(NamedTuple):
-    """How a move tells what it does."""
+    """The callbacks through which a migration reports its progress."""
 
     note: Callable[[str], None]
     failure: Callable[[bytes, str], None]
     copying: Callable[[int], AbstractContextManager[Progress]]
     copied: Callable[[], None]
     reached: Callable[[int], None]
-    """A revision of the source."""
+    """Called with each source revision that the target has reached."""
 
 
 class Mover:
-    """``revision``: the target has everything up to this one of the source; 0: not yet."""
+    """One migration. The target is complete up to source revision ``revision`` (0: not yet)."""
 
     def __init__(self, source: Store, target: Store, mark: bytes, telling: Telling) -> None:
         self.revision = 0
         self.keys = 0
-        """Of the source, when it was copied."""
+        """The number of source keys read by the latest copy."""
         self._source = source
         self._target = target
         self._telling = telling
@@ -354,13 +367,13 @@ class Mover:
         return self._writer.failures
 
     async def run(self, *, follows: bool, replaces: bool) -> None:
-        """Until the copy is done, or for ever."""
+        """Copy the keys. If ``follows`` is set, then mirror changes until cancelled."""
         working = asyncio.create_task(self._work(follows=follows, replaces=replaces))
         keeping = asyncio.create_task(self._leases.keep())
         await _first_of(working, keeping)
 
     async def confirm(self) -> None:
-        """``revision`` is 0 afterwards unless the target shows that it still has all of that."""
+        """Reset ``revision`` to 0 unless the target verifiably still has all that was written."""
         revision, self.revision = self.revision, 0
         if self._leases.may_have_lapsed():
             return
@@ -385,16 +398,16 @@ class Mover:
                     following = asyncio.create_task(self._patiently(self._follow))
                     lapsed = asyncio.create_task(self._leases.lapsed.wait())
                     await _first_of(following, lapsed)
-                reason = f"a lease has ended in {self._target.name} alone"
+                reason = f"a lease expired in {self._target.name} only"
             except Forgotten:
-                reason = f"{self._source.name} has compacted revisions that are needed"
+                reason = f"{self._source.name} compacted revisions that are still needed"
             except WentBack:
-                reason = f"{self._target.name} has lost what was written there"
+                reason = f"{self._target.name} has lost migrated data"
             except LeaseEnded:
                 self._leases.forget()
-                reason = f"a lease has ended in {self._target.name} alone"
+                reason = f"a lease expired in {self._target.name} only"
             if copies >= COPIES_MAX:
-                raise StoreFailed(f"{reason}, {copies} times before the copy was done")
+                raise StoreFailed(f"{reason}; giving up after {copies} incomplete copies")
             replaces = False
             self._telling.note(f"{reason}: comparing all keys again")
 
@@ -418,7 +431,7 @@ class Mover:
         self.revision = first.revision
 
     async def _put_again(self, leased: dict[bytes, str], revision: int) -> None:
-        """Keys whose lease has ended during the copy: the source may have them under another."""
+        """Recopy keys whose lease expired during the copy. They may have a new lease by now."""
         while ended := [key for key, lease in leased.items() if self._leases.lacks(lease)]:
             async for entry in self._leases.present(ended):
                 await self._writer.add(entry)
@@ -426,16 +439,16 @@ class Mover:
             await self._writer.flush(revision)
 
     async def _refuse_other_keys(self) -> None:
-        """Whoever uses the target already must not lose what he has written."""
+        """Fail if the target has keys written by another client, which a copy would overwrite."""
         async for entry in _present(self._target, keys_only=True):
             if entry.revision > self._writer.marked_revision:
-                await self._writer.begin()  # a write that was given up may have come late
+                await self._writer.begin()  # an abandoned write may have been applied late
             if entry.revision > self._writer.marked_revision:
                 name = entry.key.decode(errors="backslashreplace")
                 raise StoreFailed(
-                    f"{self._target.name} has keys that this move did not write, such as {name}. "
-                    f"With --replace they become those of {self._source.name}, and keys that it "
-                    "does not have are deleted"
+                    f"{self._target.name} has keys that this migration did not write, such as "
+                    f"{name}. Use --replace to overwrite them and to delete the keys that "
+                    f"{self._source.name} does not have"
                 )
 
     async def _copied(self, first: Page, told: Progress) -> AsyncIterator[Entry]:
@@ -448,7 +461,9 @@ class Mover:
         async with aclosing(self._source.changes(self.revision + 1)) as found:
             async for changes in found:
                 for change in joined(changes, self._target.operations_max):
-                    if change.entries:  # not if it was left out: two moves would never rest
+                    if (
+                        change.entries
+                    ):  # skip marker-only changes, or opposite migrations would loop
                         await self._patiently(partial(self._apply, change))
                     self.revision = change.revision
                     self._telling.reached(change.revision)
@@ -460,14 +475,14 @@ class Mover:
         await self._writer.flush(change.revision)
 
     async def _patiently(self, step: Callable[[], Awaitable[None]]) -> None:
-        """However long it takes until the stores can be reached."""
+        """Run a step, retrying for as long as a store is unreachable."""
         is_lost = False
         while True:
             try:
                 await step()
             except OutOfReach as error:
                 if not is_lost:
-                    self._telling.note(f"{error}; trying again")
+                    self._telling.note(f"{error}; retrying")
                 is_lost = True
                 await asyncio.sleep(PAUSE_S)
             else:
@@ -475,7 +490,7 @@ class Mover:
 
 
 async def _first_of(*tasks: "asyncio.Task[object]") -> None:
-    """Ends with the first one, and as it does; the others are cancelled."""
+    """Wait for the first task to finish, cancel the others, and raise its error if it failed."""
     try:
         done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
     finally:
@@ -487,7 +502,7 @@ async def _first_of(*tasks: "asyncio.Task[object]") -> None:
 
 
 async def _present(store: Store, *, keys_only: bool = False) -> AsyncIterator[Entry]:
-    """Each page as of its own moment: nobody else writes there."""
+    """Yield a store's current entries. Pages may differ in revision: there is no other writer."""
     first = await store.page(keys_only=keys_only)
     async for entry in _entries(store, first, keys_only=keys_only):
         yield entry

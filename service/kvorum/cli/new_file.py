@@ -1,8 +1,8 @@
-"""Files that commands write: whole and durable under their names, or not there at all.
+"""Atomic, durable file writes.
 
-A file is written, synced and checked under a temporary name, then renamed. So a reader finds the
-old file or the complete new one, however a command ends. Only SIGKILL or a crash of the machine can
-leave a temporary file, whose name ends in :data:`UNFINISHED`.
+A file is written, synced and verified under a temporary name, then renamed, so a reader sees either
+the old file or the complete new one. Only SIGKILL or a machine crash can leave the temporary file
+behind. Its name ends in :data:`UNFINISHED`.
 """
 
 import errno
@@ -20,17 +20,17 @@ UNFINISHED = ".unfinished"
 
 _WRITE_BYTES = 1 << 18
 _NAME_BYTES_MAX = 255
-"""Of Linux's usual file systems."""
+"""The longest file name on common Linux file systems."""
 
 
 @contextmanager
 def written(
     fs: FileSystem, path: Path, parts: Iterable[bytes], *, unfinished: Path | None = None
 ) -> Iterator[Path]:
-    """``parts`` become the file ``path`` when the body ends, which may first read what is there.
+    """Write ``parts`` to a temporary file, yield its path, and rename it to ``path`` on exit.
 
-    The body gets the name that all of it has until then, durable already. If anything fails,
-    ``path`` stays as it was and nothing is left beside it. Raises OSError and what ``parts`` raise.
+    The temporary file is already synced, so the block can verify it. On any error it is deleted and
+    ``path`` is unchanged. Raises OSError and any error from ``parts``.
     """
     unfinished = unfinished or path.with_name(unfinished_name(path.name))
     try:
@@ -38,26 +38,26 @@ def written(
         yield unfinished
         fs.rename(unfinished, path)
     except BaseException:
-        with suppress(OSError):  # the first error says more
+        with suppress(OSError):  # do not hide the original error
             if fs.exists(unfinished):
                 fs.remove(unfinished)
         raise
     try:
         fs.sync_directory(path.parent)
     except OSError as error:
-        if error.errno != errno.EINVAL:  # some file systems of networks sync no directories
+        if error.errno != errno.EINVAL:  # some network file systems cannot sync a directory
             raise
 
 
 def behind_links(path: Path) -> Path:
-    """The file itself, so that a link to it stays one. Raises OSError if it leads in circles."""
+    """Resolve symbolic links, so that the rename replaces the target. Raise OSError on a loop."""
     with suppress(FileNotFoundError):
         path.stat()
     return Path(os.path.realpath(path))
 
 
 def unfinished_name(name: str) -> str:
-    """No other command has the same, even if it writes the same file at the same time."""
+    """Return a random temporary name, so that concurrent writers of one file do not collide."""
     end = f".{secrets.token_hex(4)}{UNFINISHED}"
     return os.fsdecode(os.fsencode(name)[: _NAME_BYTES_MAX - len(end)]) + end
 
@@ -73,7 +73,7 @@ def _write(fs: FileSystem, path: Path, parts: Iterable[bytes]) -> None:
 
 
 def gathered(parts: Iterable[bytes]) -> Iterator[bytes]:
-    """The same bytes in fewer parts, to save system calls."""
+    """Join small chunks into larger ones to save system calls."""
     waiting = bytearray()
     for part in parts:
         waiting += part
@@ -85,7 +85,7 @@ def gathered(parts: Iterable[bytes]) -> Iterator[bytes]:
 
 
 def cannot_write(path: Path, error: OSError) -> CommandFailed:
-    """What the disk said about ``path``, and what to do."""
+    """Return the error for a failed write to ``path``, with advice for common causes."""
     return failed(
         f"{path} cannot be written: {error.strerror or error}", hint=_advice(path, error.errno)
     )
@@ -95,13 +95,13 @@ def _advice(path: Path, number: int | None) -> str:
     match number:
         case errno.ENOSPC | errno.EDQUOT:
             return (
-                "There is no room left, and nothing was changed there. Make room, or name a place "
-                "on another disk."
+                "The disk is full, and nothing on it was changed. Free up space, or write to "
+                "another disk."
             )
         case errno.EFBIG:
-            return "Files may not be that large there, or in this shell (`ulimit -f` shows it)."
+            return "The file exceeds the size limit of the file system or of `ulimit -f`."
         case errno.EROFS:
-            return "That disk is read-only: name a place on another one."
+            return "The file system is read-only. Write to another one."
         case errno.EACCES | errno.EPERM:
             return f"You need permission to create files in {path.parent}."
         case _:

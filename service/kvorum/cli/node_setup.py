@@ -1,4 +1,4 @@
-"""`kvorum serve`: one node in the foreground, from its settings to its exit code."""
+"""Node start-up for `kvorum serve`: load the settings, configure logging and run the node."""
 
 import logging
 import re
@@ -20,16 +20,16 @@ from kvorum.telemetry.logs import configure_logs
 
 _WELCOME = """\
 kvorum: node {name}
-  clients      {url}  (in a browser: {url}/swagger/index.html)
-  other nodes  {peers}
+  clients      {url}  (API docs: {url}/swagger/index.html)
+  peers        {peers}
   data         {data_dir}
   try          kvorum put greeting hello{endpoint}
                kvorum get greeting{endpoint}
-  stop         Ctrl-C; the data stays
+  stop         Ctrl-C (the data is kept)
 """
 _NAME_CHARACTERS_MAX = 64
 _USUAL_URL = "http://localhost:8081"
-"""The default endpoint of the other commands."""
+"""The default endpoint of the client commands."""
 _log = logging.getLogger("kvorum.node")
 
 
@@ -40,7 +40,7 @@ def serve(
     run: Callable[[Settings], int],
     stderr: TextIO,
 ) -> int:
-    """Exit code of the node; a failed start explains itself on ``stderr``, if it can in the log."""
+    """Run a node and return its exit code. Start-up errors go to the log once it is configured."""
     try:
         _require_linux()
         settings = node_settings(env_file, environ)
@@ -66,26 +66,26 @@ def serve(
 
 
 _SLOW_CHECKSUMS = (
-    "google-crc32c was installed without its part in C: checksums take so much longer that "
-    "large writes can cost a leader its lead. Use a Linux with glibc, or the container image"
+    "google-crc32c was installed without its C extension. Checksums are so slow that large "
+    "writes can trigger an election. Use a Linux with glibc, or the container image"
 )
 
 
 def _require_linux() -> None:
     if sys.platform != "linux":
         raise StartError(
-            "nodes run on Linux only: elsewhere use the container image (`make image`). The client "
-            "and the commands that ask a cluster work here"
+            "nodes run on Linux only; on other systems, use the container image (`make image`). "
+            "The client library and client commands work here"
         )
 
 
 def node_settings(env_file: Path | None, environ: Mapping[str, str]) -> Settings:
-    """As a node on this host gets them: without any, it is a single one. ConfigurationError."""
+    """Load a node's settings, which default to a single-node cluster. Raises ConfigurationError."""
     return load_settings(env_file, environ, name_in=node_name)
 
 
 def _welcome(settings: Settings) -> str:
-    """First steps for the user of a single node."""
+    """Return the getting-started banner for a single node."""
     url = rest_url(settings.rest_address, by_tls=settings.tls_mode == "required")
     return _WELCOME.format(
         name=settings.self_id,
@@ -97,19 +97,18 @@ def _welcome(settings: Settings) -> str:
 
 
 def node_name(data_dir: Path) -> str:
-    """For a node without SELF_ID: as its data says or, before its first start, like the host.
+    """Return the default SELF_ID: the name in the data directory, or else the host name.
 
-    So a laptop that is called otherwise in another network, or a container that gets a new
-    name whenever it starts, keeps its data.
+    Preferring the stored name lets a laptop or container keep its data when its host name changes.
     """
     try:
         return read_identity(OsFileSystem(), data_dir).node_id
-    except (OSError, DataDirectoryError):  # whoever opens it says what is wrong with it
+    except (OSError, DataDirectoryError):  # reported later, when the node opens the directory
         return name_of_host(socket.gethostname())
 
 
 def name_of_host(host_name: str) -> str:
-    """The first part of the host's name, as far as it can be a node's."""
+    """Convert the first label of a host name to a valid node name."""
     first = host_name.partition(".")[0]
     name = re.sub(r"[^A-Za-z0-9_-]+", "-", first).strip("-")[:_NAME_CHARACTERS_MAX]
     return name or "node"

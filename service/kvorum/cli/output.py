@@ -1,6 +1,6 @@
-"""What commands print: JSON for programs, aligned columns for people, bytes as they are.
+"""Output formatting: JSON, aligned tables, and progress reports.
 
-Stored text is not sent to a terminal as it is: control characters are shown as escapes.
+Control characters in stored text are escaped before they reach a terminal.
 """
 
 import time
@@ -19,14 +19,12 @@ import msgspec
 from kvorum.cli.console import Console
 from kvorum.client.model import KeyValue
 
-# --- output
-
 ELLIPSIS = "…"
 _KEPT = frozenset("\n\t")
 
 
 def printable(text: str, *, keep: frozenset[str] = frozenset()) -> str:
-    r"""Control characters, other line ends and halves of pairs as escapes such as ``\x1b``."""
+    r"""Replace control characters, line separators and surrogates with escapes such as ``\x1b``."""
     if text.isprintable():
         return text
     return "".join(
@@ -38,17 +36,17 @@ def printable(text: str, *, keep: frozenset[str] = frozenset()) -> str:
 
 
 def printable_lines(text: str) -> str:
-    """The same, with its lines and tabs left."""
+    """Escape unprintable characters, but keep newlines and tabs."""
     return printable(text, keep=_KEPT)
 
 
 def counted(count: int, noun: str, nouns: str = "") -> str:
-    """``1 key``, ``2 keys``."""
+    """Format a count with its noun, such as ``1 key`` or ``2 keys``."""
     return f"{count} {noun if count == 1 else nouns or f'{noun}s'}"
 
 
 def width_of(text: str) -> int:
-    """In cells of a terminal: Chinese characters take two, accents of their own none."""
+    """Return the width in terminal cells. Wide characters take two, combining marks none."""
     return len(text) if text.isascii() else sum(map(_cells, text))
 
 
@@ -59,7 +57,7 @@ def _cells(char: str) -> int:
 
 
 def shortened(text: str, width: int) -> str:
-    """At most ``width`` cells of a terminal."""
+    """Truncate text to ``width`` terminal cells, ending with an ellipsis if it is cut."""
     if width_of(text) <= width:
         return text
     ends = accumulate(map(_cells, text))
@@ -67,7 +65,7 @@ def shortened(text: str, width: int) -> str:
 
 
 def columns(rows: Iterable[Sequence[str]], widths: Sequence[int] = ()) -> list[str]:
-    """Rows as aligned lines, each column at least as wide as ``widths`` says."""
+    """Format rows as aligned lines. ``widths`` gives the minimum width of each column."""
     table = [[printable(cell) for cell in row] for row in rows]
     if not table:
         return []
@@ -81,24 +79,25 @@ def _padded(cell: str, width: int) -> str:
 
 
 def json_line(value: object) -> str:
-    """On one line, for programs that read line by line, even if a stored value has several."""
+    """Encode a value as one line of JSON, even if it contains stored multi-line JSON."""
     return _on_one_line(msgspec.json.encode(value)).decode()
 
 
 def _on_one_line(raw: bytes) -> bytes:
-    """JSON of several lines without the white space between its parts; nothing else changes."""
+    """Remove the whitespace between the tokens of multi-line JSON."""
     return msgspec.json.format(raw, indent=-1) if b"\n" in raw or b"\r" in raw else raw
 
 
 def json_block(value: object) -> str:
-    """Indented, so that people can read it too."""
+    """Encode a value as indented JSON."""
     return msgspec.json.format(msgspec.json.encode(value), indent=2).decode()
 
 
 def value_fields(item: KeyValue) -> dict[str, object]:
-    """``value``, or ``valueBase64`` and ``contentType``; nothing if it was not asked for.
+    """Return the JSON fields for a value: ``value``, or ``valueBase64`` and ``contentType``.
 
-    JSON is passed on unchanged, so numbers keep all their digits.
+    The result is empty for a keys-only read. JSON is passed through unparsed, so numbers keep all
+    their digits.
     """
     if item.is_json:
         return {"value": msgspec.Raw(item.raw)} if item.raw else {}
@@ -106,7 +105,7 @@ def value_fields(item: KeyValue) -> dict[str, object]:
 
 
 def as_fields(item: KeyValue) -> dict[str, object]:
-    """A key in the form of the REST answers."""
+    """Return a key's JSON fields, named as in REST responses."""
     fields: dict[str, object] = {
         "key": item.key,
         **({} if item.key_bytes is None else {"keyBase64": item.key_bytes}),
@@ -119,7 +118,7 @@ def as_fields(item: KeyValue) -> dict[str, object]:
 
 
 def value_text(item: KeyValue) -> str:
-    """The value on one line: JSON as it is kept, bytes described."""
+    """Return a value as text: JSON on one line, UTF-8 as it is, or a summary of binary data."""
     if item.is_json:
         return _on_one_line(item.raw).decode(errors="replace")
     try:
@@ -129,18 +128,17 @@ def value_text(item: KeyValue) -> str:
     return text
 
 
-# --- notice:
-# What the main thread waits for while Ctrl-C may come at any moment.
+# --- Interruptible waits ---------------------------------------------------------------------
 
 _TURN_S: Final = 0.2
-"""A signal that comes right before a wait blocks is seen when it ends, so none is longer."""
+"""The longest single wait. A signal that arrives just before a wait is handled after it."""
 
 
 class Notice:
-    """As a ``threading.Event`` whose wait can always be interrupted.
+    """A replacement for ``threading.Event`` whose wait is safe to interrupt with Ctrl-C.
 
-    An Event's cannot: a signal right before it blocks ends as "release unlocked lock", or leaves a
-    lock taken. Each notice ends one wait.
+    If a signal arrives just before ``Event.wait`` blocks, it can fail with "release unlocked lock"
+    or leave a lock held. Each notification ends one wait.
     """
 
     def __init__(self) -> None:
@@ -148,12 +146,12 @@ class Notice:
         self._waits = SimpleQueue[None]()
 
     def give(self) -> None:
-        """From any thread."""
+        """Set the flag and end one wait. Any thread may call this."""
         self.is_given = True
         self._waits.put(None)
 
     def wait(self, timeout_s: float | None = None) -> bool:
-        """False if nobody gave it within that time."""
+        """Wait for a notification. Return False on timeout."""
         end_s = inf if timeout_s is None else monotonic() + timeout_s
         while True:
             left_s = max(0.0, end_s - monotonic())
@@ -166,8 +164,7 @@ class Notice:
                 return True
 
 
-# --- progress:
-# How far an import or export is, and what failed in it; on stderr.
+# --- Progress and failure reports on stderr --------------------------------------------------
 
 LINES_EVERY_S = 5.0
 FAILURES_TOLD = 100
@@ -176,17 +173,17 @@ T = TypeVar("T")
 
 
 Progress = Callable[[int], None]
-"""Told after each step how many are done by now."""
+"""A callback that receives the total amount of work done so far."""
 
 
 @contextmanager
 def progress(console: Console, what: str, total: int | None) -> Iterator[Progress]:
-    """A bar on a terminal, else a line now and then. ``total`` None: nobody knows."""
-    if not console.stderr.isatty() or find_spec("rich") is None:  # the client alone has no rich
+    """Show a progress bar on a terminal, or periodic lines elsewhere. ``total`` may be unknown."""
+    if not console.stderr.isatty() or find_spec("rich") is None:  # kvorum-client lacks rich
         yield _Lines(console, what, total, time.monotonic)
         return
-    from rich.console import Console as RichConsole  # noqa: PLC0415  # slow, and seldom needed
-    from rich.progress import Progress as RichProgress  # noqa: PLC0415  # as above
+    from rich.console import Console as RichConsole  # noqa: PLC0415  # slow to import
+    from rich.progress import Progress as RichProgress  # noqa: PLC0415
 
     with RichProgress(console=RichConsole(file=console.stderr), transient=True) as bar:
         task = bar.add_task(what, total=total)
@@ -195,9 +192,9 @@ def progress(console: Console, what: str, total: int | None) -> Iterator[Progres
 
 @contextmanager
 def made_by_node(console: Console, backup: AbstractContextManager[T]) -> Iterator[T]:
-    """As ``with backup``, with a bar that moves on a terminal until that is entered."""
+    """Enter a backup download, showing a progress bar while the node takes its snapshot."""
     with ExitStack() as stack:
-        with progress(console, "a node makes it", None):
+        with progress(console, "taking a snapshot", None):
             inner = stack.enter_context(backup)
         yield inner
 
@@ -220,7 +217,7 @@ class _Lines:
 
 
 class FailureLines:
-    """A line for each failure, up to a number: who has thousands of them knows by then."""
+    """A reporter that prints one line per failure, up to a limit."""
 
     def __init__(self, console: Console, *, as_json: bool) -> None:
         self._console = console
@@ -228,12 +225,12 @@ class FailureLines:
         self._count = 0
 
     def tell(self, fields: object, text: str) -> None:
-        """``fields`` are for programs."""
+        """Print a failure: ``fields`` in JSON mode, otherwise ``text``."""
         self._count += 1
         if self._count <= FAILURES_TOLD:
             self._console.warn(json_line(fields) if self._as_json else f"kvorum: {text}")
 
     def tell_rest(self) -> None:
-        """How many more there were."""
+        """Print how many failures were not shown."""
         if self._count > FAILURES_TOLD and not self._as_json:
             self._console.warn(f"kvorum: and {self._count - FAILURES_TOLD} more")

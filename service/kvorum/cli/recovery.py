@@ -1,4 +1,4 @@
-"""`kvorum snapshot restore`: one node of a new cluster, from a backup and the node's settings."""
+"""The `snapshot restore` and `recover` commands, which create a new cluster from old data."""
 
 import os
 import secrets
@@ -26,20 +26,20 @@ from kvorum.storage.directory.state_mark import wrong_state_at
 from kvorum.storage.files.file_system import FileSystem
 from kvorum.storage.files.for_owner import OwnersFileSystem
 
-# --- restoring
+# --- snapshot restore ------------------------------------------------------------------------
 
 _UID_BYTES = 8
 _CHANCE_BITS = 32
 _SAME_RESTORE_US = 3600 * 1_000_000
-"""A restore of all nodes is hardly under way for longer than that."""
+"""The age above which a restore ID is probably being reused by mistake."""
 _OPTIONS = {
     "SELF_ID": "self_id",
     "SELF_ADDRESS": "self_address",
     "OTHER_NODES": "other_nodes",
 }
 _USERS = """\
-{} came along. Passwords and tokens that were revoked since the backup are valid again. Once the
-cluster runs, `kvorum token revoke --all` ends all tokens."""
+Restored {}. Passwords and tokens that were revoked since the backup are valid again.
+Once the cluster is running, you can revoke all tokens with `kvorum token revoke --all`."""
 
 
 @reports_errors
@@ -55,22 +55,23 @@ def run_restore(arguments: Namespace, console: Console) -> int:
     age_us = now_us - restore_id.time_us
     if age_us > _SAME_RESTORE_US:
         console.warn(
-            f"kvorum: restore id {restore_id.text} is {age_us // 60_000_000} minutes old. It is "
-            "only for the other nodes of the same restore. To restore the backup once more, run "
-            "the first node without --restore-id; otherwise revision numbers repeat"
+            f"kvorum: restore ID {restore_id.text} is {age_us // 60_000_000} minutes old. Use it "
+            "only for the other nodes of the same restore. To restore the backup again, run the "
+            "first node without --restore-id; otherwise revision numbers repeat"
         )
     backup = source_of(arguments.file, os.environ)
     restored = _restored(backup, settings, arguments, restore_id, console)
     if restored.revision == restored.former_revision + arguments.bump_revision:
         console.warn(
-            f"kvorum: revision {restored.former_revision} of the backup, raised by "
-            f"{arguments.bump_revision}, is above the time of the restore: if this backup is "
-            "restored a second time, use another --bump-revision; otherwise revision numbers repeat"
+            f"kvorum: the backup's revision {restored.former_revision} plus "
+            f"{arguments.bump_revision} exceeds the revision derived from the restore time. If "
+            "you restore this backup again, use a different --bump-revision; otherwise revision "
+            "numbers repeat"
         )
     if restored.user_count and restored.is_open:
         console.warn(
-            "kvorum: everybody may read and write until you run `kvorum auth enable`, as when the "
-            "backup was made"
+            "kvorum: authentication is not enforced, as it was not when the backup was taken. "
+            "All clients have full access until you run `kvorum auth enable`"
         )
     console.say(
         json_block(_fields(restored, settings))
@@ -81,7 +82,7 @@ def run_restore(arguments: Namespace, console: Console) -> int:
 
 
 def _environ(arguments: Namespace, environ: Mapping[str, str]) -> dict[str, str]:
-    """The environment, with what the options say in its place."""
+    """Return the environment with the settings given as options applied."""
     told = {name: getattr(arguments, option) for name, option in _OPTIONS.items()}
     given = {name: value for name, value in told.items() if value is not None}
     if arguments.data_dir is not None:
@@ -96,7 +97,7 @@ def _restored(
     restore_id: RestoreId,
     console: Console,
 ) -> Restored:
-    """If it fails, nothing is there that could be started."""
+    """Restore the backup into the data directory. After a failure, no node can start from it."""
     with backup.reading(), progress(console, "loading", 100) as tell:
         return restore_backup(
             OwnersFileSystem(),
@@ -116,7 +117,7 @@ def _restored(
 
 
 def _command(backup: Source, arguments: Namespace, restore_id: RestoreId) -> str:
-    """For each further node, but for its own settings."""
+    """Return the restore command for the remaining nodes, without their settings."""
     bump = arguments.bump_revision
     options = [] if bump == BUMP else ["--bump-revision", str(bump)]
     options += ["--without-users"] if arguments.without_users else []
@@ -161,37 +162,37 @@ def _words(restored: Restored, settings: Settings, command: str) -> str:
     return "\n".join(lines)
 
 
-# --- recover:
-# `kvorum recover`: a new cluster out of one survivor's data, when a majority is lost for good.
+# --- recover ---------------------------------------------------------------------------------
 #
-# Unsafe by nature: nobody can know what the lost nodes had acknowledged. So it explains itself
-# first, and does nothing before somebody has typed the node's name or said ``--yes``.
+# Recovery is inherently unsafe, because it cannot know which writes the lost nodes acknowledged.
+# The command prints the risks, and changes nothing until the operator confirms.
 
 _WARNING = """\
-kvorum: UNSAFE. This creates a new cluster of one node from the data of {node} alone:
+kvorum: UNSAFE. This creates a new single-node cluster from only the data of {node}:
   {directory}
-Do it only if a majority of the voters of cluster {cluster} is lost for good,
+
+Continue only if a majority of the voters of cluster {cluster} is permanently lost,
 so that the cluster can never accept a write again.
 
   May be lost        acknowledged writes that {node} had not received
-  May be applied     writes that were answered with 504, or not at all
-  May come again     revisions of lost writes, for other data: ETags, fencing tokens and watches
-                     of clients may then mislead
-  Must stay stopped  all other nodes of the old cluster, for good: their data cannot be merged
+  May be applied     writes that got a 504 response, or no response
+  May be reused      the revisions of lost writes, which can invalidate clients' ETags,
+                     fencing tokens and watches
+  Must stay stopped  all other nodes of the old cluster: their data cannot be merged
 
-If several nodes survived, take the one whose log reaches furthest, and copy its directory first;
-docs/membership.md describes how.
+If several nodes survived, use the one with the most up-to-date log, and copy its directory first.
+See docs/membership.md for the procedure.
 """
 
 _AFTERWARDS = """\
-Start this node as before: it leads a cluster of one. Keep the others stopped for now: with
-empty data directories they could form a cluster of their own. Then add them one by one:
+Start this node as usual: it will lead a single-node cluster. Keep the others stopped for now,
+because with empty data directories they could form a separate cluster. Then add each of them:
   kvorum member add HOST:PORT       (its SELF_ADDRESS)
   empty its data directory, and only then start it
   kvorum member promote HOST:PORT
-If clients rely on revisions (ETags, fencing tokens, watches), do not let them in yet: start this
-node, run `kvorum snapshot save`, stop it, and restore that backup on all nodes with
-`kvorum snapshot restore`. Its revisions are greater than any before."""
+If clients rely on revisions (ETags, fencing tokens, watches), keep them disconnected for now. Start
+this node, run `kvorum snapshot save`, stop it, and run `kvorum snapshot restore` for all nodes.
+The restored cluster's revisions are higher than any earlier ones."""
 
 
 def run_recover(arguments: Namespace, console: Console) -> int:
@@ -199,10 +200,10 @@ def run_recover(arguments: Namespace, console: Console) -> int:
 
 
 def recover(fs: FileSystem, data_dir: Path, *, confirmed: bool, console: Console) -> int:
-    """Exit code: 0 done, 1 not possible, 2 not confirmed."""
+    """Turn a data directory into a single-node cluster. Return 0, 1 (failed) or 2 (declined)."""
     try:
         identity = _identity(fs, data_dir)
-        lock_directory(fs, data_dir).close()  # nobody is asked about a node that still runs
+        lock_directory(fs, data_dir).close()  # fail before prompting if the node is running
         console.warn(
             _WARNING.format(node=identity.node_id, directory=data_dir, cluster=identity.cluster_id)
         )
@@ -216,7 +217,7 @@ def recover(fs: FileSystem, data_dir: Path, *, confirmed: bool, console: Console
     except OSError as error:
         file = error.filename or data_dir
         console.warn(
-            f"kvorum: {file} cannot be used: {error.strerror}. Mend that, and run it again."
+            f"kvorum: {file} cannot be used: {error.strerror}. Fix that and run the command again."
         )
         return Exit.FAILED
     for warning in report.warnings:
@@ -230,7 +231,7 @@ def _identity(fs: FileSystem, data_dir: Path) -> Identity | FormerIdentity:
         return read_identity(fs, data_dir)
     except OSError as error:
         raise StartError(
-            f"{data_dir} is no data directory of a node: {IDENTITY}: {error.strerror}"
+            f"{data_dir} is not a kvorum data directory: {IDENTITY}: {error.strerror}"
         ) from error
 
 
@@ -243,7 +244,7 @@ def _warn_of_wrong_state(
     if wrong_at is not None:
         console.warn(
             f"kvorum: WRONG DATA: the state of {identity.node_id} differed from the majority's at "
-            f"entry {wrong_at}. Prefer the data of another node, if there are any.\n"
+            f"entry {wrong_at}. Use another node's data if you can.\n"
         )
 
 
@@ -251,7 +252,7 @@ def _confirms(name: str, console: Console) -> bool:
     if not console.stdin.isatty():
         console.warn("kvorum: nothing was changed; without a terminal, confirm with --yes")
         return False
-    if console.ask(f"Type the node's name, {name}, to go on:") != name:
+    if console.ask(f"Type the node's name, {name}, to continue:") != name:
         console.warn("kvorum: nothing was changed: that is not the name of the node")
         return False
     return True

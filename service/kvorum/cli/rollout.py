@@ -1,4 +1,9 @@
-"""`kvorum rollout before` and `kvorum rollout after`, from arguments to exit code."""
+"""The `kvorum rollout before` and `kvorum rollout after` commands.
+
+A rollout is a reconciliation loop: read the leader's view of the members, take the next step that
+:mod:`kvorum.cli.rollout_plan` derives from it, and repeat until done or timed out. Rejections, lost
+connections and unknown outcomes need no special handling, because the next read shows the result.
+"""
 
 from argparse import Namespace
 from collections.abc import Callable, Mapping, Sequence
@@ -45,25 +50,19 @@ from kvorum.client import calls
 from kvorum.client.model import Members
 from kvorum.client.request import Call
 
-# --- leader_view:
-# Asking the leader through whatever endpoint there is.
-#
-# Only the leader knows who is active and how far everybody is. So whoever answers says who leads,
-# and that one is asked at its own address.
-
 T = TypeVar("T")
 
 _DIRECT_S = 2.0
 
 
 class LeaderView:
-    """:meth:`look` for the leader's own view, :meth:`change` for what any node takes.
+    """A client that finds the leader through any endpoint. Methods raise CommandFailed.
 
-    All of it raises :class:`CommandFailed`.
+    Only the leader knows which members are active and how far they lag, so it is queried directly.
     """
 
     def __init__(self, endpoints: Sequence[str], rest_port: int, access: Access) -> None:
-        """Members are asked as ``endpoints`` are, by TLS or not: there may be both."""
+        """Create a client. Members are contacted with the URL schemes used in ``endpoints``."""
         self._cluster = Cluster(endpoints, access)
         self._rest_port = rest_port
         self._schemes = dict.fromkeys(endpoint.partition(":")[0] for endpoint in endpoints)
@@ -73,37 +72,38 @@ class LeaderView:
         return self._cluster.ask(call)[1]
 
     def look(self) -> Members:
-        """UNAVAILABLE: try again in a moment."""
+        """Return the leader's own member list. An UNAVAILABLE error can be retried."""
         _, members = self._cluster.members()
         if members.is_leader:
             return members
         leader = next((member for member in members.members if member.is_leader), None)
         if leader is None:
-            raise CommandFailed(Exit.UNAVAILABLE, "nobody leads: a majority of the voters is down")
+            raise CommandFailed(Exit.UNAVAILABLE, "no leader: a majority of the voters is down")
         if "socket_file" in self._access:
-            raise _lone_socket(f"{short_name(leader.address)} leads")
+            raise _lone_socket(f"{short_name(leader.address)} is the leader")
         endpoints = self._endpoints_of(leader.address)
         try:
             _, own = Cluster(endpoints, self._access, _DIRECT_S).members()
         except CommandFailed as error:
-            told = f"the leader does not answer: {error}"
+            told = f"the leader is not responding: {error}"
             raise CommandFailed(Exit.UNAVAILABLE, told) from error
         if own.cluster_id != members.cluster_id or not own.is_leader:
-            raise CommandFailed(Exit.UNAVAILABLE, f"{endpoints[0]} does not lead (any more)")
+            raise CommandFailed(Exit.UNAVAILABLE, f"{endpoints[0]} is not the leader")
         return own
 
     def troubles(self) -> Mapping[str, str]:
-        """What members say that is wrong with themselves, by their ids; a leader knows none of it.
+        """Return the problems that members report about themselves, by member ID.
 
-        Releases that are too old for it say nothing.
+        The leader's member list does not show these. Releases without ``/cluster/status`` report
+        none.
         """
         _, status = self._cluster.ask(status_call())
         told = {}
         for member in status.members if status else ():
             if member.refusal:
-                told[member.id] = f"refuses requests: {member.refusal}"
+                told[member.id] = f"rejects requests: {member.refusal}"
             elif member.is_disk_stalled:
-                told[member.id] = "waits for its disk, which does not answer"
+                told[member.id] = "has a stalled disk"
         return told
 
     def format_level(self) -> int:
@@ -113,9 +113,9 @@ class LeaderView:
         return level if isinstance(level, int) else 0
 
     def drain(self, address: str, member: str, seconds: float) -> None:
-        """Let the node at ``address`` send clients elsewhere."""
+        """Make the node at ``address`` report that it is not ready, so that clients move away."""
         if "socket_file" in self._access:
-            raise _lone_socket(f"{short_name(address)} leaves")
+            raise _lone_socket(f"{short_name(address)} must be drained")
         nearest = Cluster(self._endpoints_of(address), self._access, _DIRECT_S)
         nearest.ask(calls.drain_member(member, seconds))
 
@@ -126,13 +126,9 @@ class LeaderView:
 
 def _lone_socket(why: str) -> CommandFailed:
     return failed(
-        f"{why}: name a user who may ask it, with --user NAME. The socket in DATA_DIR, which lets "
-        "you in without one, leads to this node alone"
+        f"{why}, but the admin socket in DATA_DIR reaches only the local node. Pass --user NAME "
+        "to contact other nodes"
     )
-
-
-# --- progress_lines:
-# What a rollout says while it goes on: a line a step, with the time; or an object a line.
 
 
 def _now() -> datetime:
@@ -140,7 +136,7 @@ def _now() -> datetime:
 
 
 class ProgressLines:
-    """Each line leaves at once: pods' logs are read while they run."""
+    """A printer for timestamped progress lines. It flushes each, for `kubectl logs -f`."""
 
     def __init__(
         self,
@@ -157,7 +153,7 @@ class ProgressLines:
         self._begun_s = clock()
 
     def tell(self, step: str, text: str, **fields: object) -> None:
-        """``step`` and ``fields`` are for programs."""
+        """Print one step. ``step`` and ``fields`` appear only in JSON output."""
         if self._as_json:
             self._console.tell(json_line({**self._times(), "step": step, "text": text, **fields}))
         else:
@@ -169,33 +165,31 @@ class ProgressLines:
         return {"time": at, "elapsedSeconds": round(self._clock() - self._begun_s, 3)}
 
 
-# --- carrying:
-# A rollout, carried out: look, do the next step, look again; until it is done or time is up.
-#
-# Refusals, broken connections and outcomes that nobody knows are all met alike: another look
-# shows what is so, and the next step follows from that.
+# --- The reconciliation loop -----------------------------------------------------------------
 
 REFUSED = "refused"
 _PAUSE_S = 0.3
 _QUIET_S = 1.0
-"""A trouble that passes sooner is none: a new leader has to hear from everybody first."""
+"""Problems that last less than this are not reported, such as those just after an election."""
 _TELL_EVERY_S = 5.0
 _SHOWN_MAX = 400
 _DRAINED_FOR_S = 60.0
-"""Longer than the wait: for removing them. If that does not come to pass, they are ready again."""
+"""How long a drain outlasts the wait. A node that is not removed by then becomes ready again."""
 
 Plan = Callable[[View], Step]
 Action = Lead | RemoveMember | AddMember | LetVote
 
 
 class Limits(Struct, frozen=True):
-    """``patience_s`` is for what will hardly pass by itself. ``way_out`` is told at its end.
+    """The time limits of a rollout, and the advice to print when one is exceeded.
 
-    After that ``no_cluster`` is told if nobody could be asked.
+    ``patience_s`` limits problems that are unlikely to resolve themselves, and ``unreached_s`` an
+    unreachable cluster. ``way_out`` is printed after a timeout, followed by ``no_cluster`` if the
+    cluster was unreachable.
 
-    ``steady_s``: how long nothing may be in the way before anything is done. A leader takes a
-    node that died a moment ago for active until an election timeout is over. ``drain_s``: how
-    long clients may take to hear that a node which is to be removed is not ready any more.
+    ``steady_s`` is how long the cluster must be healthy before any change, because a leader
+    considers a dead node active for an election timeout. ``drain_s`` is how long clients may take
+    to notice that a node is not ready.
     """
 
     timeout_s: float
@@ -208,7 +202,7 @@ class Limits(Struct, frozen=True):
 
 
 class _Trouble(Struct):
-    """What is in the way now, since when, and when it was last told."""
+    """The problem that currently blocks the rollout, when it began, and when it was reported."""
 
     kind: str
     since_s: float
@@ -216,7 +210,7 @@ class _Trouble(Struct):
 
 
 class Rollout:
-    """One run of a command."""
+    """One run of the reconciliation loop for one set of nodes."""
 
     def __init__(
         self,
@@ -242,17 +236,17 @@ class Rollout:
         self._steady_s = clock() + limits.steady_s
         self._trouble: _Trouble | None = None
         self._changes = 0
-        self._drained: set[str] = set()  # members that were told, or could not be
+        self._drained: set[str] = set()  # members for which a drain was attempted
 
     def carry_out(self, plan: Plan, *, removes: bool) -> None:
-        """Raises :class:`CommandFailed` if it does not come to its end."""
+        """Take the plan's steps until it finishes. Raise CommandFailed if it cannot."""
         view = self._look()
         self._progress.tell("begin", beginning(view))
         for remark in remarks(view, removes=removes):
             self._progress.tell("note", remark)
         while not (isinstance(step := plan(view), Finished) and self._is_steady):
             if not isinstance(step, Wait) and self._trouble and self._trouble.kind != REFUSED:
-                self._trouble = None  # it has passed, and the next one is another one
+                self._trouble = None  # resolved, so the next problem gets its own timeout
             match step:
                 case Refuse():
                     raise failed(step.why)
@@ -266,7 +260,7 @@ class Rollout:
                 case _:
                     self._pause(_PAUSE_S)
             view = self._look()
-        assert isinstance(step, Finished), "the loop ends with nothing else"
+        assert isinstance(step, Finished), "the loop exits only when finished"
         self._progress.tell("done", step.told)
 
     @property
@@ -274,10 +268,10 @@ class Rollout:
         return self._clock() >= self._steady_s
 
     def _settle(self, seconds: float) -> None:
-        """Nothing is done for so long from now on."""
+        """Postpone all changes for at least this long."""
         self._steady_s = max(self._steady_s, self._clock() + seconds)
 
-    # --- looking and waiting -----------------------------------------------------------
+    # --- Polling and waiting -----------------------------------------------------------------
 
     def _look(self) -> View:
         while True:
@@ -289,7 +283,7 @@ class Rollout:
                 if error.code != Exit.UNAVAILABLE:
                     raise
                 told = paragraphs(
-                    f"the cluster could not be asked: {error}",
+                    f"the cluster is unavailable: {error}",
                     NOBODY,
                     NO_SUCH_NAME,
                     self._so_far(),
@@ -310,7 +304,7 @@ class Rollout:
         self._hold("waiting", step.why, patience_s, failed(told))
 
     def _hold(self, kind: str, why: str, patience_s: float, failure: CommandFailed) -> None:
-        """A pause, told now and then; raises ``failure`` when time is up."""
+        """Pause and periodically report why. Raise ``failure`` once the time limit is reached."""
         now_s = self._clock()
         if self._trouble is None or self._trouble.kind != kind:
             self._trouble = _Trouble(kind, now_s, now_s + _QUIET_S - _TELL_EVERY_S)
@@ -325,12 +319,12 @@ class Rollout:
     def _so_far(self) -> str:
         if not self._changes:
             return "Nothing was changed."
-        return "What was done so far is kept."
+        return "The changes made so far remain in effect."
 
-    # --- doing -------------------------------------------------------------------------
+    # --- Changes -----------------------------------------------------------------------------
 
     def _do(self, step: Action) -> None:
-        """What fails is tried again, if the next look still asks for it."""
+        """Take a step. After a failure, the loop retries it if the plan still calls for it."""
         try:
             kind, told, member = self._change(step)
         except CommandFailed as error:
@@ -342,26 +336,30 @@ class Rollout:
         self._trouble = None
 
     def _change(self, step: Action) -> tuple[str, str, str]:
-        """What is to be told of it: for programs, in words, and of which member."""
+        """Send a membership change, and return its step name, description and member ID."""
         match step:
             case Lead(seat):
                 self._cluster.change(calls.transfer_leadership(seat.member.id))
-                return "lead", f"{seat.name} leads now", seat.member.id
+                return "lead", (f"{seat.name} is now the leader"), seat.member.id
             case RemoveMember(seat):
                 members = self._cluster.change(calls.remove_member(seat.member.id))
-                return "remove", f"{seat.name} is removed: {voters_of(members)}", seat.member.id
+                return "remove", (f"removed {seat.name}: {voters_of(members)}"), seat.member.id
             case AddMember(address):
                 added = self._cluster.change(calls.add_member(address)).member
                 named = added.id if added else address
-                return "add", f"{short_name(address)} is added as a learner: {named}", named
+                return "add", (f"added {short_name(address)} as a learner: {named}"), named
             case LetVote(seat):
                 members = self._cluster.change(calls.promote_member(seat.member.id))
-                return "promote", f"{seat.name} votes now: {voters_of(members)}", seat.member.id
+                return (
+                    "promote",
+                    (f"promoted {seat.name} to voter: {voters_of(members)}"),
+                    seat.member.id,
+                )
             case _:
                 assert_never(step)
 
     def _drain(self, seats: Sequence[Seat]) -> bool:
-        """Whether nodes were told just now to send clients elsewhere: so these need time."""
+        """Drain the active members not yet drained. Return True if the caller must now wait."""
         if not self._limits.drain_s:
             return False
         new = [seat for seat in seats if seat.member.active and seat.member.id not in self._drained]
@@ -373,12 +371,12 @@ class Rollout:
                 self._cluster.drain(address, member, self._limits.drain_s + _DRAINED_FOR_S)
             except CommandFailed as error:
                 why = _on_one_line(str(error))
-                self._progress.tell("note", f"{seat.name} cannot be told to leave: {why}")
+                self._progress.tell("note", f"{seat.name} could not be drained: {why}")
             else:
                 told.append(seat.name)
         if told:
-            wait = f"{self._limits.drain_s:g} s until nobody asks them any more"
-            self._progress.tell("drain", f"{', '.join(told)}: not ready from now on; {wait}")
+            wait = f"waiting {self._limits.drain_s:g} s for clients to move away"
+            self._progress.tell("drain", f"draining {', '.join(told)}; {wait}")
         return bool(told)
 
 
@@ -386,22 +384,22 @@ def _on_one_line(text: str) -> str:
     return shortened("; ".join(line.strip() for line in text.splitlines()), _SHOWN_MAX)
 
 
-# --- commands
+# --- The commands ----------------------------------------------------------------------------
 
 BEFORE_S, AFTER_S = 60.0, 240.0
-"""Unless --timeout says otherwise; helm gives a hook five minutes, unless told otherwise."""
+"""The default timeouts. They stay below Helm's default of five minutes per hook."""
 
 _PATIENCE_S = 10.0
-"""For a voter that is not well: one that restarts is back by then."""
+"""How long to wait for an unhealthy voter. It is enough for a restart."""
 _UNREACHED_S = 15.0
-"""For a cluster that cannot be asked: an election takes a second or two."""
+"""How long to wait for an unavailable cluster. An election takes a second or two."""
 
 _STEADY_S = 2.0
 
 
 @reports_errors
 def run_before(arguments: Namespace, console: Console) -> int:
-    """DONE: the pods may be changed."""
+    """Prepare the cluster for a change of pods. Exit code 0 means that they can be changed."""
     plan = partial(next_before, may_move_lead=not arguments.no_lead, force=arguments.force)
     timeout_s = arguments.timeout or BEFORE_S
     limits = Limits(
@@ -418,7 +416,7 @@ def run_before(arguments: Namespace, console: Console) -> int:
 
 @reports_errors
 def run_after(arguments: Namespace, console: Console) -> int:
-    """DONE: all nodes vote and have caught up."""
+    """Wait until all nodes are voters that have caught up, promoting learners as needed."""
     timeout_s = arguments.timeout or AFTER_S
     limits = Limits(timeout_s, patience_s=timeout_s, unreached_s=timeout_s, way_out=AGAIN)
     return _run(arguments, console, next_after, limits, removes=False)
@@ -445,16 +443,16 @@ def _run(
 def _checked(arguments: Namespace) -> Ordinals:
     if not 1 <= arguments.replicas <= REPLICAS_MAX:
         raise wrong_usage(
-            f"--replicas {arguments.replicas}: give a number from 1 to {REPLICAS_MAX}; a cluster "
-            "that is to be gone is uninstalled, its members need not be removed"
+            f"--replicas {arguments.replicas}: give a number from 1 to {REPLICAS_MAX}; to delete "
+            "a cluster, uninstall it without removing its members"
         )
     return _pattern("--members", arguments.members, arguments.replicas)
 
 
 def _checked_readers(arguments: Namespace) -> Ordinals | None:
-    """None if none are to be looked after."""
+    """Validate the read replica options and return their pattern, or None if not given."""
     if (arguments.read_members is None) != (arguments.read_replicas is None):
-        raise wrong_usage("--read-replicas and --read-members belong together")
+        raise wrong_usage("--read-replicas and --read-members must be given together")
     if arguments.read_members is None:
         return None
     if not 0 <= arguments.read_replicas <= REPLICAS_MAX:
@@ -467,7 +465,7 @@ def _checked_readers(arguments: Namespace) -> Ordinals | None:
 def _pattern(option: str, pattern: str, replicas: int) -> Ordinals:
     try:
         ordinals = Ordinals.of(pattern)
-        ordinals.address(replicas - 1)  # as of localhost:910{}, whose ports end at 9109
+        ordinals.address(replicas - 1)  # may be invalid even if node 0's is valid
     except ValueError as error:
         raise wrong_usage(
             f"{option} {error}; an example: 'kv-{{}}.kv-headless.default.svc.cluster.local:8001'"

@@ -1,7 +1,7 @@
-"""The next step of a rollout, from nothing but what the leader says of the members now.
+"""The planning of rollouts: pure functions from the leader's current view to the next step.
 
-So a command that was interrupted anywhere goes on when it is run again, and what somebody else
-did meanwhile is taken into account.
+No state is kept between steps, so an interrupted rollout resumes when it is run again, and
+concurrent changes are taken into account.
 """
 
 import re
@@ -14,37 +14,40 @@ from kvorum.cli.members import voters_of
 from kvorum.client.model import Member, Members
 from kvorum.mvcc.format_level import NEWEST_LEVEL
 
-# --- ordinals:
-# The nodes of a StatefulSet by their numbers: from a pattern of addresses, and back.
+# --- StatefulSet ordinals --------------------------------------------------------------------
 
 PLACE = "{}"
 REPLICAS_MAX = 99
-"""A larger number is taken for a mistake."""
+"""The largest replica count. A larger one is assumed to be a mistake."""
 
 
 class Ordinals(Struct, frozen=True):
-    """Node ``n`` has the peer address ``pattern`` with n in each place of ``{}``."""
+    """A mapping between ordinals and peer addresses: each ``{}`` in ``pattern`` is the ordinal."""
 
     pattern: str
 
     @classmethod
     def of(cls, pattern: str) -> "Ordinals":
-        """Raises ValueError with a reason fit for the user."""
+        """Validate a pattern. Raise ValueError with a message for the user."""
         if PLACE not in pattern:
-            raise ValueError(f"{pattern!r} has no {PLACE} in the place of a node's number")
+            raise ValueError(f"{pattern!r} has no {PLACE} placeholder for the node's number")
         if PLACE in pattern.partition("[")[2].partition("]")[0]:
-            raise ValueError(f"{pattern!r} numbers IPv6 addresses, which have several spellings")
+            raise ValueError(
+                f"{pattern!r} has a placeholder in an IPv6 address, which has no unique spelling"
+            )
         host, _ = split_address(pattern.replace(PLACE, "0"))
         if is_wildcard(host):
-            raise ValueError(f"{pattern!r} is no address that other nodes can dial")
+            raise ValueError(
+                f"{pattern!r} is a wildcard address, which other nodes cannot connect to"
+            )
         return cls(pattern)
 
     def address(self, number: int) -> str:
-        """In the one spelling that members have."""
+        """Return the canonical peer address of a node."""
         return canonical_address(self.pattern.replace(PLACE, str(number)))
 
     def number(self, address: str) -> int | None:
-        """None for a node that is none of these."""
+        """Return the ordinal of an address, or None if it does not match the pattern."""
         before, *places = map(re.escape, self.pattern.split(PLACE))
         first, *others = places
         again = "".join(rf"\1{part}" for part in others)
@@ -55,7 +58,7 @@ class Ordinals(Struct, frozen=True):
 
 
 def pod_of(address: str) -> tuple[str, str] | None:
-    """Name and namespace of the pod; None if it is no address of a pod's own DNS record."""
+    """Return the pod name and namespace of an address, or None if it is not a pod's DNS name."""
     pod, _, rest = split_address(address)[0].partition(".")
     labels = rest.split(".")
     if len(labels) < 3 or labels[2] != "svc":
@@ -64,22 +67,21 @@ def pod_of(address: str) -> tuple[str, str] | None:
 
 
 def short_name(address: str) -> str:
-    """A pod's name, or the address as it is."""
+    """Return the pod name of an address, or the address itself outside Kubernetes."""
     pod = pod_of(address)
     return address if pod is None else pod[0]
 
 
-# --- view:
-# The cluster as its leader sees it, by the numbers of the nodes.
+# --- The leader's view of the cluster --------------------------------------------------------
 
 LAG_MAX = 64
-"""Entries; a node that lacks more is not ready for clients either."""
+"""The lag, in entries, above which a node is unhealthy. It also fails its readiness probe."""
 
 
 class Seat(Struct, frozen=True):
-    """A member, and which node of the set it is; None: it is none of them.
+    """A member and its ordinal, which is None if it is not part of the StatefulSet.
 
-    ``trouble``: what it says that is wrong with it.
+    ``trouble`` is the problem that the member reports about itself, if any.
     """
 
     number: int | None
@@ -92,9 +94,9 @@ class Seat(Struct, frozen=True):
 
     @property
     def is_well(self) -> bool:
-        """It answers, serves, and holds nearly everything.
+        """Whether the member responds, serves requests and has caught up.
 
-        A new leader holds each for active at first.
+        A new leader initially marks every member as active, so a match index is required too.
         """
         member = self.member
         is_heard = bool(member.active and member.match_index)
@@ -102,26 +104,27 @@ class Seat(Struct, frozen=True):
 
     @property
     def name(self) -> str:
-        """For people, in few words."""
+        """The pod name or address, for messages."""
         return short_name(self.member.address)
 
     @property
     def ailment(self) -> str:
-        """What is wrong with it."""
+        """A description of why the member is unhealthy."""
         member = self.member
         if not member.active:
-            return f"{self.name} does not answer"
+            return f"{self.name} is not responding"
         if not member.match_index:
-            return f"{self.name} has not been heard yet"
+            return f"{self.name} has not responded to the leader yet"
         if self.trouble:
             return f"{self.name} {self.trouble}"
-        return f"{self.name} lacks {member.lag:,} entries"
+        return f"{self.name} is {member.lag:,} entries behind"
 
 
 class View(Struct, frozen=True):
-    """``answer`` must be the leader's own. ``beside``: other nodes that are looked after, too.
+    """The leader's member list, combined with the desired number of replicas.
 
-    ``troubles``: what members say that is wrong with them, by their ids.
+    ``beside`` is the other set of nodes in the rollout (voters or read replicas). ``troubles`` maps
+    member IDs to self-reported problems.
     """
 
     ordinals: Ordinals
@@ -143,18 +146,18 @@ class View(Struct, frozen=True):
         return next((seat for seat in self.seats if seat.member.is_leader), None)
 
     def leaves(self, seat: Seat) -> bool:
-        """Its pod is about to go."""
+        """Return whether a member's pod will be removed by the scale-down."""
         return seat.number is not None and seat.number >= self.replicas
 
     @property
     def staying(self) -> Sequence[Seat]:
-        """By number; those of no number last."""
+        """The members that remain, by ordinal, followed by those outside the StatefulSet."""
         stay = [seat for seat in self.seats if not self.leaves(seat)]
         return sorted(stay, key=lambda s: self.replicas if s.number is None else s.number)
 
     @property
     def leaving(self) -> Sequence[Seat]:
-        """The highest first."""
+        """The members to remove, highest ordinal first."""
         leave = [seat for seat in self.seats if self.leaves(seat)]
         return sorted(leave, key=lambda s: s.number or 0, reverse=True)
 
@@ -170,21 +173,21 @@ class View(Struct, frozen=True):
 
     @property
     def wanted(self) -> Sequence[Seat]:
-        """Those of the nodes that are to be there which are members."""
+        """The remaining members that belong to the StatefulSet."""
         return [seat for seat in self.staying if seat.number is not None]
 
     @property
     def missing(self) -> Sequence[str]:
-        """Addresses of nodes that are to be there and are no members, in order."""
+        """The addresses of the desired nodes that are not members yet, by ordinal."""
         here = {seat.number for seat in self.wanted}
         return [self.ordinals.address(n) for n in range(self.replicas) if n not in here]
 
 
-# --- planning
+# --- Steps -----------------------------------------------------------------------------------
 
 
 class Lead(Struct, frozen=True):
-    """Let this voter lead."""
+    """A step that transfers leadership to a voter."""
 
     seat: Seat
 
@@ -198,21 +201,21 @@ class AddMember(Struct, frozen=True):
 
 
 class LetVote(Struct, frozen=True):
-    """Make this learner a voter."""
+    """A step that promotes a learner to a voter."""
 
     seat: Seat
 
 
 class Wait(Struct, frozen=True):
-    """Look again in a moment. ``is_patient``: for as long as the command has time."""
+    """A step that polls again shortly. If ``is_patient``, it may repeat until the timeout."""
 
     why: str
-    pods: tuple[Seat, ...] = ()  # who is waited for
+    pods: tuple[Seat, ...] = ()  # the members being waited for
     is_patient: bool = True
 
 
 class Refuse(Struct, frozen=True):
-    """It would do harm; the text says why and what to do."""
+    """A step that aborts an unsafe rollout. ``why`` gives the reason and what to do."""
 
     why: str
 
@@ -225,11 +228,11 @@ Step = Lead | RemoveMember | AddMember | LetVote | Wait | Refuse | Finished
 
 
 _SAFE_VOTERS = 3
-"""With fewer, writes wait while one of them restarts."""
+"""The fewest voters with which writes continue while one of them restarts."""
 
 
 def next_before(view: View, *, may_move_lead: bool, force: bool) -> Step:
-    """Before pods change: all well, the right one leads, members leave and come."""
+    """Return the next step before pods change: check health, move leadership, remove, add."""
     return (
         _unreadable_format(view)
         or _untouchable(view)
@@ -237,12 +240,12 @@ def next_before(view: View, *, may_move_lead: bool, force: bool) -> Step:
         or _unfinished(view)
         or _leading(view, may_move_lead=may_move_lead)
         or _leave_and_come(view)
-        or Finished(f"the pods may change now: {voters_of(view.answer)}{_not_well(view)}")
+        or Finished(f"the pods can now be changed: {voters_of(view.answer)}{_not_well(view)}")
     )
 
 
 def next_after(view: View) -> Step:
-    """After pods changed: everybody is there, has caught up, and votes."""
+    """Return the next step after pods have changed: add missing nodes and promote learners."""
     if untouchable := _untouchable(view):
         return untouchable
     if view.missing:
@@ -254,11 +257,13 @@ def next_after(view: View) -> Step:
     unwell = [seat for seat in view.wanted if not (seat.is_voter and seat.is_well)]
     if unwell:
         return _wait_for(unwell)
-    return Finished(f"all {view.replicas} vote and have caught up: {voters_of(view.answer)}")
+    return Finished(
+        f"all {view.replicas} nodes are voters and have caught up: {voters_of(view.answer)}"
+    )
 
 
 def next_of_readers(view: View) -> Step:
-    """Read replicas add themselves as they start; those that are to go are removed here."""
+    """Return the next step for read replicas. They join by themselves, so this only removes."""
     if view.leaving:
         return RemoveMember(view.leaving[0])
     return Finished(f"read replicas: {', '.join(seat.name for seat in view.wanted) or 'none'}")
@@ -276,47 +281,51 @@ def _unreadable_format(view: View) -> Refuse | None:
 
 
 def _untouchable(view: View) -> Step | None:
-    """Whether nobody can be changed now, whatever is wanted."""
+    """Return a step if no change is possible: no member matches, or a change is in progress."""
     if any(seat.number is not None for seat in view.seats):
-        return Wait("a change of voters is under way") if view.answer.is_joint else None
+        return Wait("a membership change is in progress") if view.answer.is_joint else None
     there = ", ".join(seat.member.address for seat in view.seats)
     return Refuse(
-        f"no member of this cluster is at an address like {view.ordinals.pattern!r}; they are at "
-        f"{there}. Nothing was changed. Check --members, and --endpoint"
+        f"no member of this cluster has an address matching {view.ordinals.pattern!r}; the "
+        f"members are at {there}. Nothing was changed. Check --members and --endpoint"
     )
 
 
 def _unwell(view: View, *, force: bool) -> Step | None:
-    """Whether those who stay can do without those who leave, and without one more."""
+    """Return a step unless all remaining voters, or with ``force`` a majority, are healthy."""
     voters = [seat for seat in view.staying if seat.is_voter]
     if not voters:
         return Refuse(
             f"with {view.replicas} replicas no voter would be left; the voters are "
-            f"{', '.join(seat.name for seat in view.leaving if seat.is_voter)}. First run "
-            "`kvorum rollout after` for the number of replicas that there are now"
+            f"{', '.join(seat.name for seat in view.leaving if seat.is_voter)}. First run `kvorum "
+            "rollout after` with the current number of replicas"
         )
     ailing = [seat for seat in voters if not seat.is_well]
     well = len(voters) - len(ailing)
     if not ailing or (force and well > len(voters) // 2):
         return None
-    told = "of the voters that stay, "
+    told = "a remaining voter is unhealthy: "
     if force:
-        told = f"no majority ({well} of {len(voters)}) of the voters that stay is well: "
+        told = (
+            f"only {well} of the {len(voters)} remaining voters are healthy, which is not a "
+            "majority: "
+        )
     return _wait_for(ailing, told, is_patient=False)
 
 
 def _not_well(view: View) -> str:
-    """With --force they may be."""
+    """Return a summary suffix that lists the unhealthy voters that --force has ignored."""
     ailing = [seat.ailment for seat in view.staying if seat.is_voter and not seat.is_well]
-    return f", if all were well; {'; '.join(ailing)}" if ailing else ""
+    return (f", once all are healthy; {'; '.join(ailing)}") if ailing else ""
 
 
 def _unfinished(view: View) -> Step | None:
-    """Of three or more nodes only two vote, and another is coming: none of them could be stopped.
+    """Promote or wait for a running learner if too few voters remain to restart one safely.
 
-    So it is after a disk was lost, or when an earlier rollout was left halfway. The same holds if
-    only one of them votes, besides others that leave: with those, copies of the data would go.
-    Learners whose pods do not run yet are waited for by `rollout after`.
+    This applies when three or more replicas are wanted but only two vote, as after a lost disk or
+    an interrupted rollout. It also applies when one voter remains and others are leaving, which
+    would remove copies of the data. Learners whose pods are not running are left to `rollout
+    after`.
     """
     voters = sum(seat.is_voter for seat in view.staying)
     is_alone = not any(seat.is_voter for seat in view.leaving) and voters == 1
@@ -326,7 +335,7 @@ def _unfinished(view: View) -> Step | None:
     ready = next((seat for seat in learners if seat.is_well), None)
     if ready is not None:
         return LetVote(ready)
-    return _wait_for(learners, "none can be spared until a third one votes; ")
+    return _wait_for(learners, "no voter can be restarted until there is a third; ")
 
 
 def _wait_for(seats: Sequence[Seat], told: str = "", *, is_patient: bool = True) -> Wait:
@@ -339,7 +348,7 @@ def _runs(seat: Seat) -> bool:
 
 
 def _leading(view: View, *, may_move_lead: bool) -> Step | None:
-    """The lowest voter that stays: a StatefulSet restarts it last."""
+    """Return a step that moves leadership to the lowest healthy voter, which restarts last."""
     first = next((seat for seat in view.staying if seat.is_voter and seat.is_well), None)
     leader = view.leader
     if first is None or leader is None or leader == first:
@@ -348,41 +357,39 @@ def _leading(view: View, *, may_move_lead: bool) -> Step | None:
 
 
 def _leave_and_come(view: View) -> Step | None:
-    if view.leaving:  # those that are down count in every majority until they are removed
+    if view.leaving:  # remove failed members first, because they count toward the quorum
         return RemoveMember(next((s for s in view.leaving if not s.is_well), view.leaving[0]))
     return AddMember(view.missing[0]) if view.missing else None
 
 
-# --- words:
-# What a rollout says at its beginning, and what to do when it cannot go on.
+# --- Messages --------------------------------------------------------------------------------
 
 _PODS_SHOWN_MAX = 3
 
 NO_HOOKS = (
-    "To upgrade all the same, without this check and without any change of the members: "
-    "`helm upgrade --no-hooks`; docs/membership.md tells what to see to then."
+    "To upgrade anyway, without this check or any membership change, run `helm upgrade "
+    "--no-hooks`; see docs/membership.md for the manual steps."
 )
-AGAIN = "Run it again once that is mended: it goes on where it stopped."
+AGAIN = "Fix the cause and run the command again; it continues where it stopped."
 NOBODY = (
-    "Without a majority of the voters nobody leads. Look why pods are not ready, and bring back a "
+    "A leader needs a majority of the voters. Find out why pods are not ready, and restore a "
     "majority first."
 )
 NO_SUCH_NAME = (
-    "A name that cannot be resolved is that of no pod and no Service: the pod is missing, or the "
-    "release or the namespace is called otherwise."
+    "If a name cannot be resolved, the pod is missing, or the release name or namespace is wrong."
 )
 NO_CLUSTER = (
-    "If the first install failed, there is no cluster to upgrade yet: mend the cause, then "
-    "`helm uninstall` the release and install it again. If it has other programs, "
-    "too, keep it: upgrade it once without kvorum, then with it."
+    "If the first install failed, there is no cluster to upgrade yet: fix the cause, then `helm "
+    "uninstall` the release and install it again. If the release also contains other "
+    "applications, upgrade it once without kvorum and then with it instead."
 )
 
 
 def beginning(view: View) -> str:
-    """Who is there, by number."""
+    """Describe the desired replica count and the current members, by ordinal."""
     seats = [*view.wanted, *reversed(view.leaving)]
     members = ", ".join(_described(seat) for seat in seats)
-    return f"{view.replicas} replicas are wanted; members: {members or 'none of them'}"
+    return f"desired replicas: {view.replicas}; members: {members or 'none'}"
 
 
 def _described(seat: Seat) -> str:
@@ -392,22 +399,22 @@ def _described(seat: Seat) -> str:
 
 
 def remarks(view: View, *, removes: bool) -> Sequence[str]:
-    """About members that are left as they are, which may be unexpected."""
+    """Return notes about members that the rollout leaves unchanged, which may be unexpected."""
     told = [
-        f"{seat.member.id} fits no number of the pattern: it stays as it is"
+        f"{seat.member.id} does not match the address pattern and is left unchanged"
         for seat in view.foreign
     ]
     if not removes:
         told += [
-            f"{seat.name} is still a member, beyond {view.replicas} replicas: `kvorum rollout "
-            "before` removes it"
+            f"{seat.name} is still a member, beyond {view.replicas} replicas; run `kvorum rollout "
+            "before` to remove it"
             for seat in view.leaving
         ]
     return told
 
 
 def looking_at(seats: Sequence[Seat]) -> str:
-    """Commands that show what is the matter with pods; "" outside Kubernetes."""
+    """Return kubectl commands for diagnosing the members' pods, or "" outside Kubernetes."""
     pods = [pod for seat in seats if (pod := pod_of(seat.member.address)) is not None]
     if not pods:
         return ""
@@ -418,10 +425,10 @@ def looking_at(seats: Sequence[Seat]) -> str:
             f"kubectl -n {namespace} describe pod {name}",
             f"kubectl -n {namespace} logs {name}",
         ]
-    return "\n".join(["Look with:", *(f"  {line}" for line in lines)])
+    return "\n".join(["To investigate, run:", *(f"  {line}" for line in lines)])
 
 
 def paragraphs(*parts: str) -> str:
-    """One below the other, indented under the first."""
+    """Join the non-empty parts as lines, indenting all but the first part."""
     first, *rest = [part for part in parts if part]
     return "\n".join([first, *(f"  {line}" for part in rest for line in part.splitlines())])

@@ -1,7 +1,7 @@
-"""One place in a bucket: objects are put, read, listed and removed there.
+"""A small S3 client on top of minio: put, read, list and delete objects under one path.
 
-All errors are :class:`~kvorum.cli.s3.StoreTrouble`. An object appears when
-its upload is complete, never before; what is uploaded in vain is taken back.
+All errors are raised as :class:`StoreTrouble`, whose messages never contain secrets. An object
+appears only when its upload is complete, and failed uploads are aborted.
 """
 
 import json
@@ -37,27 +37,26 @@ from kvorum.cli.backup_location import Access, S3Location
 from kvorum.cli.console import Exit
 from kvorum.cli.errors import CommandFailed
 
-# --- credentials:
-# Credentials of a role: of a Kubernetes service account (web identity), or of a container.
+# --- IAM role credentials --------------------------------------------------------------------
 #
-# The library finds and renews them. Its errors quote requests, tokens included, so none of them
-# gets any further than this.
+# minio fetches and renews the credentials of a Kubernetes service account (web identity) or a
+# container. Its errors quote requests, including tokens, so they are never passed on.
 
 _STATUS = re.compile(r"HTTP status code (\d{3})")
 
 
 class NoCredentials(Exception):
-    """The role has none for us; the text tells no secret."""
+    """The role's credentials could not be fetched. The message contains no secrets."""
 
 
 class RoleCredentials(Provider):
-    """Asks where AWS_WEB_IDENTITY_TOKEN_FILE or AWS_CONTAINER_CREDENTIALS_… point to."""
+    """A provider that uses AWS_WEB_IDENTITY_TOKEN_FILE or AWS_CONTAINER_CREDENTIALS_*."""
 
     def __init__(self, sts_endpoint: str, http: PoolManager) -> None:
         self._role = IamAwsProvider(custom_endpoint=sts_endpoint or None, http_client=http)
 
     def retrieve(self) -> Credentials:
-        """Raises :class:`NoCredentials`."""
+        """Return the role's credentials. Raises :class:`NoCredentials`."""
         try:
             return self._role.retrieve()
         except (HTTPError, ValueError, KeyError, OSError, ParseError) as error:
@@ -67,43 +66,42 @@ class RoleCredentials(Provider):
 def _sts_reason(error: Exception) -> str:
     status = _STATUS.search(str(error))
     if status:
-        return f"whoever hands out credentials answered with status {status[1]}"
+        return f"the credentials endpoint returned status {status[1]}"
     if isinstance(error, HTTPError):
-        return "whoever hands out credentials cannot be reached"
+        return "the credentials endpoint cannot be reached"
     if isinstance(error, OSError) or str(error).startswith("error in reading file"):
-        return "the token's file cannot be read"
+        return "the token file cannot be read"
     if isinstance(error, (json.JSONDecodeError, KeyError, ParseError)):
-        return "what was answered are no credentials"
+        return "the response contains no credentials"
     return f"{type(error).__name__}"
 
 
-# --- troubles:
-# What went wrong with an object store, in words that say what to do; never with a secret.
+# --- Errors ----------------------------------------------------------------------------------
 
 _TEXTS = {
-    "NoSuchBucket": "there is no such bucket: make it, or name another one",
-    "NoSuchKey": "there is no such object",
-    "InvalidAccessKeyId": "it does not know AWS_ACCESS_KEY_ID",
-    "SignatureDoesNotMatch": "AWS_SECRET_ACCESS_KEY does not fit AWS_ACCESS_KEY_ID",
+    "NoSuchBucket": "the bucket does not exist; create it, or use another one",
+    "NoSuchKey": "the object does not exist",
+    "InvalidAccessKeyId": "the store does not recognize AWS_ACCESS_KEY_ID",
+    "SignatureDoesNotMatch": "AWS_SECRET_ACCESS_KEY does not match AWS_ACCESS_KEY_ID",
     "ExpiredToken": "the credentials have expired (AWS_SESSION_TOKEN)",
-    "InvalidToken": "it does not take AWS_SESSION_TOKEN",
-    "InvalidClientTokenId": "it does not know the credentials",
-    "RequestTimeTooSkewed": "the clock of this machine is off by more than it allows",
+    "InvalidToken": "the store rejected AWS_SESSION_TOKEN",
+    "InvalidClientTokenId": "the store does not recognize the credentials",
+    "RequestTimeTooSkewed": "this machine's clock differs too much from the store's",
     "AuthorizationHeaderMalformed": "the bucket is in another region: set AWS_REGION",
     "PermanentRedirect": "the bucket is in another region: set AWS_REGION",
-    "XMinioStorageFull": "it is full",
+    "the store is full": "it is full",
 }
 _BROKEN: tuple[tuple[type[Exception], str], ...] = (
-    (NameResolutionError, "the name of S3_ENDPOINT cannot be resolved"),
-    (ConnectTimeoutError, "no connection in time"),
-    (NewConnectionError, "no connection"),
-    (ReadTimeoutError, "no answer in time"),
+    (NameResolutionError, "the host name in S3_ENDPOINT cannot be resolved"),
+    (ConnectTimeoutError, "the connection timed out"),
+    (NewConnectionError, "the connection failed"),
+    (ReadTimeoutError, "the response timed out"),
 )
 _MESSAGE_MAX = 200
 
 
 class StoreTrouble(CommandFailed):
-    """``store_code`` is the store's own code for it, "" if it said none."""
+    """An object store error. ``store_code`` is the S3 error code, or "" if there is none."""
 
     def __init__(self, text: str, code: str = "") -> None:
         super().__init__(Exit.FAILED, text)
@@ -112,7 +110,7 @@ class StoreTrouble(CommandFailed):
 
 @contextmanager
 def telling(where: str, action: str, permission: str) -> Iterator[None]:
-    """Errors of the library as :class:`StoreTrouble`: ``action`` is what could not be done."""
+    """Convert minio errors to :class:`StoreTrouble`. ``permission`` is what ``action`` needs."""
     try:
         yield
     except S3Error as error:
@@ -129,54 +127,56 @@ def _refusal(error: S3Error, permission: str) -> str:
     if code == "AccessDenied":
         return f"access denied; the credentials need {permission}"
     known = _TEXTS.get(code)
-    return known or f"{code}: {(error.message or 'no reason told')[:_MESSAGE_MAX]}"
+    return known or f"{code}: {(error.message or 'no message')[:_MESSAGE_MAX]}"
 
 
 def _reason(error: MinioException | HTTPError | NoCredentials) -> str:
-    """Without the request: it may hold a token."""
+    """Describe an error without quoting the request, which may contain a token."""
     if isinstance(error, NoCredentials):
-        return f"no credentials of the role: {error}"
+        return f"cannot get credentials for the IAM role: {error}"
     if isinstance(error, InvalidResponseError):
         return "the server there is not an object store (S3_ENDPOINT)"
     if isinstance(error, ServerError):
         return f"the store failed with status {error.status_code}"
     if isinstance(error, MaxRetryError):
-        return _broken(error.reason) + ", again and again"
+        return _broken(error.reason) + (", after several retries")
     return _broken(error)
 
 
 def _broken(error: Exception | None) -> str:
     if isinstance(error, NewConnectionError) and isinstance(error.__cause__, OSError):
-        return error.__cause__.strerror or "no connection"
+        return error.__cause__.strerror or "the connection failed"
     if isinstance(error, (PoolSSLError, SSLError)):
         return f"TLS failed: {str(error)[:_MESSAGE_MAX]}"
     if isinstance(error, ResponseError):
         return str(error)
-    return next((text for kind, text in _BROKEN if isinstance(error, kind)), "it broke off")
+    return next(
+        (text for kind, text in _BROKEN if isinstance(error, kind)), "the connection was lost"
+    )
 
 
-# --- bucket
+# --- The client ------------------------------------------------------------------------------
 
 PART_BYTES = 8 << 20
-"""Held in memory; 10,000 of them are the most that S3 takes: 78 GiB."""
+"""The size of an upload part, which is held in memory. S3's 10,000 parts allow 78 GiB."""
 CHUNK_BYTES = 1 << 20
 
 _CONNECT_S = 10.0
 _SILENCE_S = 30.0
-"""Of one attempt. A node cuts off a download of which nothing is taken for a minute."""
+"""The read timeout per attempt. A node aborts a backup download that is idle for a minute."""
 _RETRIES = Retry(total=4, backoff_factor=0.5, status_forcelist=[500, 502, 503, 504])
 
 
 class Reading(Protocol):
-    """What ``put`` reads from."""
+    """A stream that :meth:`Bucket.put` can upload."""
 
     def read(self, size_bytes: int, /) -> bytes:
-        """So many bytes, fewer only at the end. May raise: then nothing is kept."""
+        """Read ``size_bytes`` bytes, or fewer at the end. An exception aborts the upload."""
         ...
 
 
 class Bucket:
-    """``location`` in a store."""
+    """A client for the objects under one path of a bucket."""
 
     def __init__(self, access: Access, location: S3Location) -> None:
         self._location = location
@@ -184,7 +184,7 @@ class Bucket:
         self._client = _client(access)
 
     def names(self, prefix: str) -> list[str]:
-        """Of the objects here that begin so, without the path."""
+        """List the objects whose names start with ``prefix``, relative to the path."""
         full = self._location.within(prefix)
         with self._telling("list", "", "s3:ListBucket"):
             objects = self._client.list_objects(self._location.bucket, full)
@@ -192,12 +192,12 @@ class Bucket:
         return [name.removeprefix(self._location.within("")) for name in found]
 
     def put(self, name: str, reading: Reading) -> str:
-        """Upload to the end of ``reading``; the store's ETag, "" if that is no checksum."""
+        """Upload a stream and return its ETag, or "" if KMS encryption makes that no checksum."""
         with self._telling("store", name, "s3:PutObject"):
             result = self._client.put_object(
                 self._location.bucket,
                 self._location.within(name),
-                cast("BinaryIO", reading),  # only its read is called
+                cast("BinaryIO", reading),  # minio calls only read()
                 -1,
                 part_size=PART_BYTES,
                 num_parallel_uploads=1,
@@ -206,9 +206,9 @@ class Bucket:
         return "" if encryption.startswith("aws:kms") else result.etag or ""
 
     def size_bytes(self, name: str) -> int | None:
-        """None if there is no such object."""
+        """Return an object's size, or None if it does not exist."""
         try:
-            with self._telling("look at", name, "s3:GetObject"):
+            with self._telling("stat", name, "s3:GetObject"):
                 found = self._client.stat_object(self._location.bucket, self._location.within(name))
         except StoreTrouble as trouble:
             if trouble.store_code == "NoSuchKey":
@@ -217,7 +217,7 @@ class Bucket:
         return found.size
 
     def read(self, name: str) -> Iterator[bytes]:
-        """All of it."""
+        """Download an object in chunks."""
         with self._telling("read", name, "s3:GetObject"):
             answer = self._client.get_object(self._location.bucket, self._location.within(name))
             try:
@@ -230,7 +230,7 @@ class Bucket:
             self._client.remove_object(self._location.bucket, self._location.within(name))
 
     def shown(self, name: str = "") -> str:
-        """As users name it."""
+        """Return the s3:// URL of an object, for display."""
         return f"{self._location}/{name}".removesuffix("/")
 
     def _telling(self, action: str, name: str, permission: str) -> AbstractContextManager[None]:
@@ -239,7 +239,7 @@ class Bucket:
 
 def _client(access: Access) -> Minio:
     context = create_urllib3_context()
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # Python 3.13 refuses what others take
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # Python 3.13 would reject common private CAs
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # An intermediate CA is enough.
     http = PoolManager(
         ssl_context=context,

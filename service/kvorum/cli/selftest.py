@@ -1,4 +1,7 @@
-"""`kvorum selftest`, from arguments to exit code."""
+"""The `kvorum selftest` command: a smoke test of the basic operations.
+
+The test's keys have a lease, so they expire if the command is killed.
+"""
 
 import asyncio
 from argparse import Namespace
@@ -16,22 +19,17 @@ from kvorum.client.aio.streams import Watch
 from kvorum.client.errors import ClientError, NotFound, ValueMismatch
 from kvorum.sizes import milliseconds_text
 
-# --- trial:
-# What a store is for, tried once, step by step, on keys of its own.
-#
-# The keys hang on a lease: should this be killed, they end with it.
-
 PREFIX = "_selftest"
 _MARGIN_S = 30.0
-"""That the keys outlive the steps, if nobody ends their lease."""
+"""The time added to the lease TTL, so that the keys outlive all steps."""
 _FIRST, _SECOND, _THIRD = "first", "second", "third"
 
 Tell = Callable[[str, str, float], None]
-"""Name of a step, what came of it, and the seconds that it took."""
+"""A callback that receives a step's name, result text and duration in seconds."""
 
 
 class Trial:
-    """One run; ``step_s`` bounds each step."""
+    """One run of the smoke test. ``step_s`` is the timeout of each step."""
 
     def __init__(self, client: AsyncClient, step_s: float, tell: Tell) -> None:
         self._client = client
@@ -43,7 +41,7 @@ class Trial:
         self._begun = 0  # revision of the first put
 
     async def run(self) -> None:
-        """Raises what a step fails with: ClientError or CommandFailed."""
+        """Run all steps. Raise ClientError or CommandFailed at the first failure."""
         steps: tuple[tuple[str, Callable[[], Awaitable[str]]], ...] = (
             ("lease", self._grant),
             ("put", self._put),
@@ -67,16 +65,16 @@ class Trial:
             async with asyncio.timeout(self._step_s):
                 told = await step()
         except TimeoutError:
-            why = f"{name}: not done within {self._step_s:g} s"
+            why = f"{name}: timed out after {self._step_s:g} s"
             raise CommandFailed(Exit.UNAVAILABLE, why, step=name) from None
         self._tell(name, told, perf_counter() - begun)
 
-    # --- the steps ---------------------------------------------------------------------
+    # --- Steps -------------------------------------------------------------------------------
 
     async def _grant(self) -> str:
         lease = await self._client.leases.grant(8 * self._step_s + _MARGIN_S)
         self._lease = lease.id
-        return f"its keys end with a lease of {lease.ttl_s:g} s"
+        return f"granted with a TTL of {lease.ttl_s:g} s"
 
     async def _put(self) -> str:
         written = await self._client.put(self._key, _FIRST, lease=self._lease, if_absent=True)
@@ -85,12 +83,12 @@ class Trial:
 
     async def _get(self) -> str:
         found = await self._client.get(self._key)
-        _demand(found.value == _FIRST, f"get: {found.value!r} was read, {_FIRST!r} was put")
+        _demand(found.value == _FIRST, f"get: read {found.value!r}, expected {_FIRST!r}")
         _demand(
             found.mod_revision == self._begun,
             f"get: read at revision {found.mod_revision}, put at {self._begun}",
         )
-        return "a linearizable read sees it"
+        return "linearizable read returned the value"
 
     async def _swap(self) -> str:
         written = await self._client.cas(self._key, _FIRST, _SECOND)
@@ -101,39 +99,41 @@ class Trial:
         try:
             await self._client.cas(self._key, _FIRST, _THIRD)
         except ValueMismatch:
-            return "done with the right old value, refused with a wrong one"
-        raise failed("compare-and-set: done although the old value was wrong")
+            return "accepted the correct old value, rejected a wrong one"
+        raise failed("compare-and-set: succeeded although the old value was wrong")
 
     async def _list(self) -> str:
         found = [(item.key, item.value) async for item in self._client.range(prefix=self._prefix)]
-        _demand(found == [(self._key, _SECOND)], f"list: {found} instead of the one key")
-        return "the one key, with its value"
+        _demand(found == [(self._key, _SECOND)], f"list: got {found}, expected only the test key")
+        return "returned the key and its value"
 
     async def _watch(self) -> str:
-        """The past from the first put on, and a put that comes while it is watched."""
+        """Check that a watch replays the two earlier writes and then delivers a new one."""
         async with self._client.watch(prefix=self._prefix, from_revision=self._begun) as changes:
             past = [await _next(changes) for _ in range(2)]
-            _demand(past == [_FIRST, _SECOND], f"watch: {past} instead of both former values")
+            _demand(
+                past == [_FIRST, _SECOND], f"watch: got {past}, expected the two earlier values"
+            )
             await self._client.put(self._key, _THIRD, lease=self._lease)
             now = await _next(changes)
-            _demand(now == _THIRD, f"watch: {now!r} instead of what was put just now")
-        return "it told of all three writes, in order"
+            _demand(now == _THIRD, f"watch: got {now!r}, expected the value just written")
+        return "received all three writes in order"
 
     async def _delete(self) -> str:
         await self._client.delete(self._key)
         try:
             await self._client.get(self._key)
         except NotFound:
-            return "the key is gone"
+            return "deleted the key"
         raise failed("delete: the key can still be read")
 
     async def _end(self) -> str:
         lease, self._lease = self._lease, ""
         await self._client.leases.revoke(lease)
-        return "the lease has ended"
+        return "revoked the lease"
 
     async def _clean_up(self) -> None:
-        """After a failure, which is what is told; else the lease ends by itself."""
+        """Revoke the lease after a failed step, without hiding that step's error."""
         if not self._lease:
             return
         try:
@@ -141,12 +141,14 @@ class Trial:
                 await self._end()
         except (ClientError, TimeoutError) as error:
             self._tell(
-                "clean up", f"left to the end of the lease: {str(error) or 'no answer'}", 0.0
+                "clean up",
+                f"revoke failed, so the lease will expire instead: {str(error) or 'no response'}",
+                0.0,
             )
 
 
 async def _next(changes: Watch) -> object:
-    """The value of the one key that the next change is about."""
+    """Return the value written by the next change, or None for a deletion."""
     change = await anext(changes)
     event = change.events[0]
     return None if event.item is None else event.item.value
@@ -156,8 +158,6 @@ def _demand(holds: bool, otherwise: str) -> None:
     if not holds:
         raise failed(otherwise)
 
-
-# --- command
 
 _NAME_WIDTH = len("compare-and-set")
 _TIME_WIDTH = 9
@@ -175,9 +175,9 @@ def run_selftest(arguments: Namespace, console: Console) -> int:
             time = milliseconds_text(seconds).rjust(_TIME_WIDTH)
             console.tell(f"{step.ljust(_NAME_WIDTH)}  {time}  {printable(text)}")
 
-    with ending_in_order():  # asked to end, it still ends its lease
+    with ending_in_order():  # revoke the lease on SIGTERM too
         asyncio.run(_try(arguments, tell))
-    tell("passed", "it works", perf_counter() - begun)
+    tell("passed", "all steps succeeded", perf_counter() - begun)
     return Exit.DONE
 
 

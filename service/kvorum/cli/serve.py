@@ -1,4 +1,7 @@
-"""`kvorum serve` and `kvorum variables`, which import only what they need, and only then."""
+"""The `kvorum serve` and `kvorum variables` commands.
+
+The server is imported only after its signal handler and gRPC's environment are set up.
+"""
 
 import gc
 import os
@@ -8,21 +11,21 @@ from kvorum.app.hang_up import heed_early
 from kvorum.cli.console import Console
 
 GRPC_ENVIRONMENT = {
-    # gRPC's own lines on stderr are no log lines of ours; what matters reaches us as errors.
+    # gRPC's own stderr output is not in our log format. Relevant failures arrive as exceptions.
     "GRPC_VERBOSITY": "ERROR",
-    # The thread that hands completions to the event loop reads the sockets itself. With gRPC's
-    # event engine two other threads do, which wake each other and then that one: for messages
-    # as small as ours that is half of all thread switches and a third of the way to a peer.
+    # Let the thread that passes completions to the event loop also read the sockets. gRPC's event
+    # engine uses two more threads for that. For small messages, their wake-ups cause half of all
+    # context switches and a third of the latency to a peer.
     "GRPC_EXPERIMENTS": "-event_engine_client,-event_engine_listener",
 }
-"""Defaults of what gRPC reads from the environment when it is imported."""
+"""Defaults for the environment variables that gRPC reads when it is imported."""
 
 
 def run_serve(arguments: Namespace, console: Console) -> int:
     heed_early()
     for name, value in GRPC_ENVIRONMENT.items():
         os.environ.setdefault(name, value)
-    gc.disable()  # all that is made now stays: looking at it again and again takes a fifth longer
+    gc.disable()  # imported objects live forever, and scanning them slows start-up by a fifth
     from kvorum.app.process import run
     from kvorum.cli.node_setup import serve
 

@@ -1,4 +1,4 @@
-"""Commands that use a client, and the report of their errors."""
+"""Decorators that give a command a client and turn its errors into exit codes."""
 
 from argparse import Namespace
 from collections.abc import Callable
@@ -14,13 +14,13 @@ from kvorum.client import Client
 from kvorum.client.errors import ClientError
 
 TIMEOUT_S = 10.0
-"""Of a call, with all its attempts, unless --timeout says otherwise."""
+"""The default timeout of a request, including retries."""
 UNREACHED_S = 3.0
-"""Of a call, while nobody was found at any endpoint, unless --timeout says otherwise."""
+"""The default time after which a request fails if no endpoint has been reachable."""
 
 
 class _Answer(Protocol):
-    """A result or an error of a write."""
+    """The result or error of a write, which may be a replay of an earlier request's outcome."""
 
     @property
     def replayed(self) -> bool: ...
@@ -30,7 +30,7 @@ Run = Callable[[Namespace, Console], int]
 
 
 def asks(work: Callable[[Client, Namespace, Console], int]) -> Run:
-    """Makes ``work`` a command: it gets a client, and may raise what :func:`report` tells."""
+    """Decorate a command so that it receives a connected client and its errors are reported."""
 
     @wraps(work)
     def run(arguments: Namespace, console: Console) -> int:
@@ -44,7 +44,7 @@ def asks(work: Callable[[Client, Namespace, Console], int]) -> Run:
 
 
 def reports_errors(work: Run) -> Run:
-    """Makes ``work`` a command that may raise what :func:`report` tells."""
+    """Decorate a command so that ClientError and CommandFailed are printed, not raised."""
 
     @wraps(work)
     def run(arguments: Namespace, console: Console) -> int:
@@ -57,29 +57,29 @@ def reports_errors(work: Run) -> Run:
                 warn_of_replay(refusal, arguments, console)
             has_id = hasattr(arguments, "request_id")
             return report(error, console, as_json=as_json, takes_request_id=has_id)
-        except UnicodeEncodeError:  # an argument that is not UTF-8, on its way into a request
-            unreadable = wrong_usage("keys, names and ids have to be UTF-8")
+        except UnicodeEncodeError:  # raised when a non-UTF-8 argument is put into a request
+            unreadable = wrong_usage("keys, names and IDs must be valid UTF-8")
             return report(unreadable, console, as_json=as_json)
 
     return run
 
 
 def warn_of_replay(answer: _Answer, arguments: Namespace, console: Console) -> None:
-    """If the user chose a request id that was used before: nothing happened now.
+    """Warn if --request-id matched an earlier request, so that nothing was applied this time.
 
-    An error as JSON stays alone on stderr.
+    The warning is omitted for a JSON error, which must be the only output on stderr.
     """
     request_id = getattr(arguments, "request_id", "")
     is_json_alone = isinstance(answer, ClientError) and arguments.output == "json"
     if request_id and answer.replayed and not is_json_alone:
         console.warn(
-            f"kvorum: the request id {request_id} was used before: this is the outcome of that "
+            f"kvorum: request ID {request_id} was already used: this is the result of the earlier "
             "request, and nothing was changed now"
         )
 
 
 class Access(Credentials, total=False):
-    """What a client is given besides endpoints to be let in."""
+    """The credential and TLS keyword arguments of a client."""
 
     ca_file: str | None
     cert_file: str | None
@@ -96,5 +96,5 @@ def access_of(arguments: Namespace) -> Access:
 
 
 def timeout_of(arguments: Namespace) -> float:
-    """Seconds."""
+    """Return the value of --timeout in seconds, or the default."""
     return TIMEOUT_S if arguments.timeout is None else float(arguments.timeout)

@@ -1,4 +1,4 @@
-"""Signals of long-running commands: they clean up and end, or pass the signal on."""
+"""Signal handling for long-running commands, and cleanup of their child processes."""
 
 import ctypes
 import os
@@ -14,29 +14,28 @@ from pathlib import Path
 from types import FrameType
 from typing import TextIO
 
-# --- orphans:
-# Processes that a command started and left running: on Linux they are ended with it.
+# --- Orphaned descendants (Linux only) -------------------------------------------------------
 
 GRACE_S = 10.0
-"""Between SIGTERM and SIGKILL."""
+"""The time between SIGTERM and SIGKILL."""
 
 _PR_SET_CHILD_SUBREAPER = 36
 _PROC = Path("/proc")
 
 
 def adopt() -> None:
-    """From now on orphans among this process's descendants become its children (prctl(2))."""
+    """Become a subreaper, so that orphaned descendants are reparented here (see prctl(2))."""
     if sys.platform == "linux":
         ctypes.CDLL(None).prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
 
 
 def reap(child: int = 0) -> bool:
-    """Reap adopted children that have ended, except ``child``: its exit code is still needed.
+    """Reap exited children, except ``child``, whose exit code the caller still needs.
 
-    True while there are children: a running descendant is a child or below one.
+    Return True if any children remain. For a subreaper, False means that no descendant is running.
     """
     if sys.platform != "linux":
-        return False  # nobody was adopted
+        return False  # no orphans were adopted
     options = os.WEXITED | os.WNOHANG | os.WNOWAIT
     try:
         while (ended := os.waitid(os.P_ALL, 0, options)) is not None and ended.si_pid != child:
@@ -47,9 +46,9 @@ def reap(child: int = 0) -> bool:
 
 
 def end_all() -> None:
-    """SIGTERM to all descendants, SIGKILL to those that are left after :data:`GRACE_S`.
+    """Send SIGTERM to all descendants, and SIGKILL to those left after :data:`GRACE_S`.
 
-    Returns once there is none. Reading ``/proc`` alone could miss a process that was just made.
+    Return when :func:`reap` finds no children. Scanning ``/proc`` alone could miss a new process.
     """
     told: set[int] = set()
     pause = threading.Event()
@@ -67,17 +66,17 @@ def _send(process: int, number: signal.Signals) -> None:
     try:
         os.kill(process, number)
     except (ProcessLookupError, PermissionError):
-        return  # it has ended; or it runs as another user (sudo), and ends by itself
+        return  # it has exited, or runs as another user (sudo) and must exit by itself
 
 
 def _descendants() -> Iterator[int]:
-    """Of this process, those that run."""
+    """Yield the PIDs of this process's running descendants."""
     children: dict[int, list[int]] = {}
     for stat in _PROC.glob("[0-9]*/stat"):
         try:
             state, parent = stat.read_text(errors="replace").rpartition(")")[2].split()[:2]
         except OSError:
-            continue  # it has ended meanwhile
+            continue  # the process has exited
         if state not in "ZX":
             children.setdefault(int(parent), []).append(int(stat.parent.name))
     found = [os.getpid()]
@@ -86,7 +85,7 @@ def _descendants() -> Iterator[int]:
     yield from found[1:]
 
 
-# --- signals
+# --- Signals ---------------------------------------------------------------------------------
 
 ENDING = (signal.SIGTERM, signal.SIGHUP)
 FORWARDED = (*ENDING, signal.SIGINT, signal.SIGQUIT, signal.SIGUSR1, signal.SIGUSR2)
@@ -94,7 +93,7 @@ FROM_TERMINAL = (signal.SIGINT, signal.SIGQUIT)
 
 
 class Interrupted(KeyboardInterrupt):
-    """Asked to end by a signal other than Ctrl-C; ``code`` is the exit code for it."""
+    """A KeyboardInterrupt raised for a termination signal. ``code`` is the exit code."""
 
     def __init__(self, number: int) -> None:
         super().__init__()
@@ -106,7 +105,7 @@ Handler = Callable[[int, FrameType | None], None]
 
 @contextmanager
 def handling(numbers: tuple[signal.Signals, ...], handler: Handler) -> Iterator[None]:
-    """Handle these signals within the block; ignored ones stay ignored (nohup)."""
+    """Install a signal handler for the block. Ignored signals stay ignored, as under nohup."""
     changed = [number for number in numbers if signal.getsignal(number) != signal.SIG_IGN]
     before = [(number, signal.signal(number, handler)) for number in changed]
     try:
@@ -117,19 +116,20 @@ def handling(numbers: tuple[signal.Signals, ...], handler: Handler) -> Iterator[
 
 
 Wait = Callable[["subprocess.Popen[bytes]", Callable[[int], None]], int]
-"""For a child, forwarding signals to it; gives its exit code, as shells do."""
+"""A function that waits for a child, forwards signals, and returns a shell-style exit code."""
 
 
 @contextmanager
 def waiting() -> Iterator[Wait]:
-    """Enter before the child is started, so that no signal ends this process alone.
+    """Catch signals and yield a function that waits for a child while forwarding them.
 
-    A blocking wait would miss a signal that arrives right before it. So signals write to a
-    socket, which is waited for; the child's end is a signal too.
+    Enter this before starting the child, so that a signal cannot kill only the parent. A blocking
+    wait would miss a signal that arrives just before it, so the function reads signals, including
+    SIGCHLD, from a wakeup socket.
     """
 
     def note(_number: int, _frame: FrameType | None) -> None:
-        """The socket has it."""
+        """Do nothing: the signal is read from the wakeup socket."""
 
     def wait(child: "subprocess.Popen[bytes]", forward: Callable[[int], None]) -> int:
         while child.poll() is None:
@@ -153,7 +153,7 @@ def waiting() -> Iterator[Wait]:
 
 @contextmanager
 def ending_in_order() -> Iterator[None]:
-    """SIGTERM and SIGHUP raise :class:`Interrupted`, as Ctrl-C raises KeyboardInterrupt."""
+    """Raise :class:`Interrupted` on SIGTERM and SIGHUP, so that cleanup code runs."""
 
     def interrupt(number: int, _frame: FrameType | None) -> None:
         raise Interrupted(number)
@@ -163,10 +163,10 @@ def ending_in_order() -> Iterator[None]:
 
 
 def reaches_children(number: int, terminal: TextIO) -> bool:
-    """Whether a signal comes from the keyboard, which sends it to all of the foreground."""
+    """Return whether the terminal has already sent this signal to the whole process group."""
     if number not in FROM_TERMINAL or not terminal.isatty():
         return False
     try:
         return os.tcgetpgrp(terminal.fileno()) == os.getpgrp()
-    except OSError:  # it is not the one that controls this process
+    except OSError:  # not this process's controlling terminal
         return False

@@ -1,4 +1,4 @@
-"""`kvorum snapshot save`: a backup that is kept only if it can be read."""
+"""The `snapshot save` and `snapshot status` commands, and reading backups from files or S3."""
 
 import hashlib
 import os
@@ -33,14 +33,14 @@ if TYPE_CHECKING:
     from kvorum.cli.s3 import Bucket
 
 
-# --- saving
+# --- snapshot save ---------------------------------------------------------------------------
 
 _ANSWER_S = 2.0
-"""For a node to show that it answers at all; less if --timeout is."""
+"""The timeout of the liveness probe before a download. A shorter --timeout overrides it."""
 
 
 class Saved(Struct, frozen=True, rename="camel"):
-    """What a backup file holds, as its first block tells and all others bear out."""
+    """The summary of a saved and verified backup file."""
 
     file: str
     size_bytes: int
@@ -70,14 +70,14 @@ def run_save(client: Client, arguments: Namespace, console: Console) -> int:
         json_block(saved)
         if arguments.output == "json"
         else f"{path}: {size_text(saved.size_bytes)}, {saved.keys} keys at revision "
-        f"{saved.revision} of cluster {saved.cluster_id}; read back and sound"
+        f"{saved.revision} of cluster {saved.cluster_id}; verified"
     )
     return Exit.DONE
 
 
 @contextmanager
 def _download(client: Client, timeout_s: float | None, console: Console) -> Iterator[SavedBackup]:
-    """Without a leader it is what a node has: that may be all that can be saved."""
+    """Open a backup download. Without a leader, fall back to a node's possibly stale state."""
     _pass_over_silent(client, min(timeout_s or _ANSWER_S, _ANSWER_S))
     with ExitStack() as stack:
         newest = client.cluster.snapshot(timeout_s=timeout_s)
@@ -89,14 +89,14 @@ def _download(client: Client, timeout_s: float | None, console: Console) -> Iter
             there = client.cluster.snapshot(timeout_s=timeout_s, stale=True)
             backup = stack.enter_context(made_by_node(console, there))
             console.warn(
-                f"kvorum: no node could tell what is newest ({error}). This is what "
-                f"{backup.head.endpoint} has; other nodes may have later changes"
+                f"kvorum: could not confirm the latest revision ({error}). Saving the local state "
+                f"of {backup.head.endpoint}; other nodes may have later changes"
             )
         yield backup
 
 
 def _path(name: str) -> Path:
-    """A name that ends in a slash is a directory's."""
+    """Convert the destination to a path. A trailing slash requires an existing directory."""
     path = Path(name)
     if name.endswith("/") and not path.is_dir():
         raise no_directory(path)
@@ -104,7 +104,10 @@ def _path(name: str) -> Path:
 
 
 def _pass_over_silent(client: Client, answer_s: float) -> None:
-    """A node may take minutes to make a backup: one that is frozen would be waited for as long."""
+    """Probe all endpoints, and make the client avoid those that do not respond.
+
+    A backup can take minutes to start, so a frozen node would otherwise block for that long.
+    """
 
     def is_silent(endpoint: str) -> bool:
         try:
@@ -112,7 +115,7 @@ def _pass_over_silent(client: Client, answer_s: float) -> None:
         except DeadlineExceeded as error:
             return not error.reasons.get(endpoint, "").startswith("503 ")
         except ClientError:
-            pass  # an answer, too
+            pass  # an error response also shows that the node is alive
         return False
 
     usual, endpoints = client.limits, client.router.endpoints
@@ -121,16 +124,16 @@ def _pass_over_silent(client: Client, answer_s: float) -> None:
     client.limits = usual
     silent = [endpoint for endpoint, is_so in answers if is_so]
     if len(silent) == len(endpoints):
-        client.run(calls.node_status())  # one may have been slow; otherwise this says what is wrong
+        client.run(calls.node_status())  # retry in case one was slow, or raise the reason
         return
     for endpoint in silent:
         client.router.failed(endpoint, client.clock(), BACKUP_START_TIMEOUT_S)
 
 
 def _refuse_early(path: Path, *, force: bool) -> None:
-    """Before anything is downloaded."""
+    """Reject an unusable destination before anything is downloaded."""
     if path.is_file() and not force:
-        raise CommandFailed(Exit.CONFLICT, f"{path} exists: --force replaces it")
+        raise CommandFailed(Exit.CONFLICT, f"{path} already exists; use --force to replace it")
     if path.is_dir():
         return
     if path.exists() and not path.is_file():
@@ -148,7 +151,7 @@ def _target(path: Path, proposed: str, *, force: bool) -> Path:
 
 
 def save(fs: FileSystem, path: Path, parts: Iterable[bytes], tell: Progress) -> Saved:
-    """Write, sync, read back, and only then name it. Raises OSError, SnapshotDamaged."""
+    """Write, sync and verify a backup, then rename it. Raises OSError or SnapshotDamaged."""
     with written(fs, path, _counted(parts, tell)) as unfinished:
         return _verified(fs, unfinished, path)
 
@@ -162,7 +165,7 @@ def _counted(parts: Iterable[bytes], tell: Progress) -> Iterator[bytes]:
 
 
 def _verified(fs: FileSystem, unfinished: Path, path: Path) -> Saved:
-    """Block by block, as a node reads it."""
+    """Verify the checksum of every block, as a node does, and return the backup's summary."""
     scan = SnapshotScan(fs, unfinished, None)
     try:
         head = _state_head(scan)
@@ -184,42 +187,37 @@ def _verified(fs: FileSystem, unfinished: Path, path: Path) -> Saved:
 def _state_head(scan: SnapshotScan) -> Head:
     first = scan.next_block()
     if first is None:
-        raise SnapshotDamaged(f"{scan.path}: it holds no state")
+        raise SnapshotDamaged(f"{scan.path}: it contains no state")
     try:
         return decode_head(first)
     except ValueError as error:
         raise SnapshotDamaged(f"{scan.path}: {error}") from error
 
 
-# --- opening:
-# Opens a bucket, if the libraries for it are there.
+# --- Reading a backup from a file or from S3 -------------------------------------------------
 
 _LIBRARIES = ("minio", "urllib3", "certifi")
-"""They come with the extra ``s3``."""
+"""The libraries installed by the ``s3`` extra."""
 
 
 def open_bucket(location: S3Location, environ: Mapping[str, str]) -> "Bucket":
-    """Nobody is asked yet. Raises CommandFailed for what is missing."""
+    """Create an S3 client without connecting. Raise CommandFailed if it cannot be configured."""
     try:
         access = access_of(environ)
-        from kvorum.cli.s3 import Bucket  # noqa: PLC0415  # may be missing
+        from kvorum.cli.s3 import Bucket  # noqa: PLC0415  # needs the s3 extra
 
         return Bucket(access, location)
     except ModuleNotFoundError as missing:
         if (missing.name or "").partition(".")[0] not in _LIBRARIES:
             raise
         advice = "pip install 'minio>=7.2,<8'"
-        raise failed(f"{location} needs the library minio: {advice}") from missing
+        raise failed(f"{location} requires the minio library: {advice}") from missing
     except ValueError as error:
         raise wrong_usage(str(error)) from error
 
 
-# --- source:
-# Where a backup is read from: a file, or an object in a store, which is not put on a disk.
-
-
 class Source(Struct, frozen=True):
-    """A backup, to be read once from its beginning; errors name ``path``."""
+    """A backup that can be read once, from the start. Error messages refer to ``path``."""
 
     shown: str
     path: Path
@@ -227,7 +225,7 @@ class Source(Struct, frozen=True):
 
     @contextmanager
     def reading(self) -> Iterator[None]:
-        """What goes wrong with the backup, or with the directory it is restored to, is told."""
+        """Convert errors from reading or restoring the backup to CommandFailed."""
         try:
             yield
         except (DataDirectoryError, SnapshotDamaged) as error:
@@ -237,28 +235,28 @@ class Source(Struct, frozen=True):
 
 
 def source_of(file: Path | S3Location, environ: Mapping[str, str]) -> Source:
-    """Raises CommandFailed for an object that cannot be had."""
+    """Open a backup file or S3 object. Raise CommandFailed if the object is unavailable."""
     if isinstance(file, Path):
         return Source(str(file), file, OsFileSystem())
     bucket = open_bucket(S3Location(file.bucket), environ)
     size_bytes = bucket.size_bytes(file.path)
     if size_bytes is None:
-        raise failed(f"there is no object {file}")
+        raise failed(f"object not found: {file}")
     download = Download(bucket.read(file.path), size_bytes)
     return Source(str(file), Path(file.path.rpartition("/")[2]), download)
 
 
 class Download:
-    """A backup that comes over the network, read like a file: forward only, and never stored.
+    """A forward-only file interface to a download, so that a backup is read without storing it.
 
-    Opens as itself, whatever the path: for one :class:`SnapshotScan`.
+    It is its own opener, for any path, and serves a single :class:`SnapshotScan`.
     """
 
     def __init__(self, parts: Iterator[bytes], size_bytes: int) -> None:
         self._parts = parts
         self._size_bytes = size_bytes
-        self._held = bytearray()  # what the scan may still ask for
-        self._offset = 0  # of the first byte held
+        self._held = bytearray()  # bytes that the scan may still request
+        self._offset = 0  # offset of the first byte in _held
         self.digest = hashlib.sha256()
         self._taken_bytes = 0
 
@@ -284,18 +282,17 @@ class Download:
         return bool(part)
 
     def drain(self) -> None:
-        """To the end, where a download says whether it was whole. Raises SnapshotDamaged."""
+        """Read to the end to detect truncation. Raise SnapshotDamaged on a wrong size."""
         while self._take():
             pass
         if self._taken_bytes != self._size_bytes:
             raise SnapshotDamaged(f"{self._taken_bytes - self._size_bytes} bytes follow its end")
 
     def close(self) -> None:
-        """Whoever opened the download closes it."""
+        """Do nothing: the caller that opened the download closes it."""
 
 
-# --- looking:
-# `kvorum snapshot status`: a backup, loaded as a node would load it.
+# --- snapshot status -------------------------------------------------------------------------
 
 
 @reports_errors
@@ -311,12 +308,12 @@ def run_status(arguments: Namespace, console: Console) -> int:
     else:
         for line in columns([(_words(name), _text(name, fields[name])) for name in fields]):
             console.say(line)
-        console.say("sound: every block was read and loaded")
+        console.say("verified: every block was read and loaded")
     return Exit.DONE
 
 
 def contents(file: str, backup: Backup) -> Mapping[str, object]:
-    """All that is worth knowing, for programs."""
+    """Return the JSON fields that summarize a backup."""
     head, machine = backup.head, backup.machine
     return {
         "file": file,

@@ -1,4 +1,4 @@
-"""`kvorum status`: the cluster as a table, once or for as long as somebody looks."""
+"""The `kvorum status` command, which shows cluster health as a table or as JSON."""
 
 from argparse import Namespace
 from collections.abc import Iterator, Mapping, Sequence
@@ -21,15 +21,14 @@ if TYPE_CHECKING:
     from rich.console import RenderableType
 
 
-# --- status_advice:
-# Members and endpoints matched with each other, and what follows from one look at a cluster.
+# --- Matching members with endpoints ---------------------------------------------------------
 
 NOBODY = "?"
-"""The name of an endpoint of which nothing is known."""
+"""The name shown for an endpoint whose node is unknown."""
 
 
 class Row(Struct, frozen=True):
-    """A member, an endpoint, or, if the two were found to be one, both."""
+    """A row of the status table: a member, an endpoint, or both if they are the same node."""
 
     member: Member | None
     node: NodeSample | None
@@ -61,7 +60,7 @@ class Row(Struct, frozen=True):
 
     @property
     def seen(self) -> Seen:
-        """As findings are judged by it."""
+        """This row in the form that the health rules evaluate."""
         node, name, why = self.node, self.name, ""
         if node is not None and node.error:
             where = node.endpoint.removeprefix("http://")
@@ -80,7 +79,7 @@ class Row(Struct, frozen=True):
 
 
 def rows_of(sample: ClusterSample) -> list[Row]:
-    """Members in their order, each with its endpoint; then endpoints of nobody known."""
+    """Return a row for each member, with its endpoint, followed by the unmatched endpoints."""
     left = list(sample.nodes)
     committed = max((node.number("commitIndex") for node in sample.reachable), default=0)
     rows = []
@@ -94,7 +93,7 @@ def rows_of(sample: ClusterSample) -> list[Row]:
 
 
 def _with_the_lost(rows: list[Row], left: list[NodeSample]) -> list[Row]:
-    """One member without an endpoint, and one endpoint that is silent: they are the same."""
+    """Match the only member without an endpoint to the only endpoint that does not respond."""
     lost = [row for row in rows if row.node is None]
     silent = [node for node in left if node.error]
     if len(lost) != 1 or len(silent) != 1 or lost[0].member is None or lost[0].member.active:
@@ -105,7 +104,7 @@ def _with_the_lost(rows: list[Row], left: list[NodeSample]) -> list[Row]:
 
 
 def _is_one(node: NodeSample, member: Member, sample: ClusterSample) -> bool:
-    """By the name: an id says where other nodes reach it, an endpoint where clients do."""
+    """Return whether a sample is of this member. Match by name: their addresses differ."""
     view = sample.view
     if view is None or not node.name or node.name != member.name:
         return False
@@ -113,10 +112,10 @@ def _is_one(node: NodeSample, member: Member, sample: ClusterSample) -> bool:
 
 
 def _lag(member: Member | None, node: NodeSample | None, committed: int) -> int | None:
-    """Entries that it has yet to store or, if that is more, to apply.
+    """Return how many entries a node has yet to store or to apply, whichever is more.
 
-    Nodes tell of different moments, between which busy clusters commit many entries. So what one
-    has applied is held against what others have committed only if there is no better figure.
+    Nodes are sampled at slightly different times, and a busy cluster commits many entries in
+    between. So indexes of different nodes are compared only if the node reports no lag itself.
     """
     behind = [] if member is None or member.lag is None else [member.lag]
     if node is not None and not node.error:
@@ -126,13 +125,19 @@ def _lag(member: Member | None, node: NodeSample | None, committed: int) -> int 
 
 
 def alarms_of(sample: ClusterSample, rows: list[Row]) -> list[Finding]:
-    """The worst first."""
+    """Return the cluster's health issues, most severe first."""
     seen = [row.seen for row in rows]
     if not sample.reachable:
         is_unknown = any(node.error == UNKNOWN_CA for node in sample.nodes)
-        advice = "name their authority with --cacert" if is_unknown else "is a node running there?"
+        advice = (
+            "pass their CA certificate with --cacert" if is_unknown else "is a node running there?"
+        )
         is_nobody = all(node.error.startswith("cannot be reached") for node in sample.nodes)
-        nobody = f"no endpoint can be reached: {advice}" if is_nobody else "no endpoint serves us"
+        nobody = (
+            f"no endpoint can be reached: {advice}"
+            if is_nobody
+            else "no endpoint returned a status"
+        )
         return [Finding(Kind.UNREACHABLE, nobody), *health_issues.of_members(seen)]
     stores = [
         Fullness(
@@ -162,19 +167,18 @@ def _of_clusters(sample: ClusterSample) -> Iterator[Finding]:
 
 
 def margin(rows: list[Row]) -> tuple[int, int]:
-    """How many voters there are, and how many of them are well."""
+    """Return the number of voters and the number of healthy voters."""
     return health_issues.margin([row.seen for row in rows])
 
 
-# --- table:
-# The table of `kvorum status`: cells as text, then as plain lines or for a terminal.
+# --- The table -------------------------------------------------------------------------------
 
 _HEADS = (
     *("NODE", "ROLE", "STATE", "TERM", "APPLIED", "LAG"),
     *("KEYS", "SIZE", "UP", "RELEASE", "ENDPOINT"),
 )
 _LESS = ("RELEASE", "UP", "SIZE", "KEYS", "TERM", "APPLIED", "LAG", "ROLE")
-"""What a narrow terminal goes without, the first one first."""
+"""The columns to drop on a narrow terminal, in order."""
 _BETWEEN = 2
 _NUMBERS = frozenset({"TERM", "APPLIED", "LAG", "KEYS", "SIZE", "UP"})
 _NONE = "-"
@@ -190,7 +194,7 @@ _STYLES: Mapping[Health, str] = {
 
 
 class Picture(Struct, frozen=True):
-    """One look at a cluster, judged, ready to be shown in any form."""
+    """A cluster sample with its table rows and alarms, ready to be rendered."""
 
     sample: ClusterSample
     rows: list[Row]
@@ -202,23 +206,22 @@ class Picture(Struct, frozen=True):
         return cls(sample, rows, alarms_of(sample, rows))
 
 
-# --- cells ---------------------------------------------------------------------------------
-
-
 def headline(picture: Picture) -> str:
     sample = picture.sample
     if sample.view is None:
         return "no cluster"
     cluster = sample.view.info.get("clusterId", "")
     voters, well = margin(picture.rows)
-    leader = f"{sample.leader_id} leads" if sample.leader_id else "no leader"
+    leader = (f"leader {sample.leader_id}") if sample.leader_id else "no leader"
     term = f"term {sample.view.number('currentTerm')}"
     if any(row.state is Health.UNKNOWN for row in picture.rows):
         return f"cluster {cluster}: {leader}, {term}, {counted(voters, 'voter')}"
     if not sample.leader_id:
-        return f"cluster {cluster}: {leader}, {term}; {well} of {voters} voters answer"
+        return f"cluster {cluster}: {leader}, {term}; {well} of {voters} voters responding"
     spare = max(0, well - (voters // 2 + 1))
-    return f"cluster {cluster}: {leader}, {term}; {well} of {voters} voters well, {spare} may fail"
+    return (
+        f"cluster {cluster}: {leader}, {term}; {well} of {voters} voters healthy, {spare} may fail"
+    )
 
 
 def store_line(sample: ClusterSample) -> str:
@@ -228,37 +231,37 @@ def store_line(sample: ClusterSample) -> str:
     quota = store.get("quotaBytes", 0)
     of_quota = f" of {size_text(quota)}" if quota else ""
     oldest = store.get("compactedRevision", 0)
-    history = f"history since {oldest}" if oldest else "all history kept"
+    history = f"history from revision {oldest}" if oldest else "all history kept"
     return (
         f"store: {counted(store.get('keys', 0), 'key')}, {size_text(store.get('sizeBytes', 0))}"
         f"{of_quota}; revision {store.get('revision', 0)}, {history}; "
         f"{counted(store.get('leases', 0), 'lease')}, "
-        f"{counted(store.get('watchers', 0), 'watch', 'watches')} here"
+        f"{counted(store.get('watchers', 0), 'watch', 'watches')} on this node"
         + (f"; format level {store['formatLevel']}" if "formatLevel" in store else "")
     )
 
 
 def notes(picture: Picture) -> list[str]:
-    """What is no alarm, but good to know."""
+    """Return informational notes that are not alarms."""
     sample = picture.sample
     if sample.view is None:
         return []
     found = []
     if sample.view.members is not None and sample.view.members.is_joint:
-        found.append("a change of voters is under way")
+        found.append("a membership change is in progress")
     store = sample.view.store
     if store.get("formatLevel", 0) < store.get("formatLevelMax", 0):
         found.append(
-            f"format level {store['formatLevelMax']} comes into force once all members are "
-            "connected and run a release that knows it; until then an upgrade can be taken back"
+            f"format level {store['formatLevelMax']} takes effect once all members are connected "
+            "and run a release that supports it; until then the upgrade can be rolled back"
         )
     if sample.leader is None and sample.leader_id:
         found.append(
-            f"{sample.leader_id}, which leads, was not asked: only it knows how the others are; "
-            "name all nodes with --endpoint"
+            f"the leader, {sample.leader_id}, was not queried, and only it knows the state of all "
+            "members; list all nodes in --endpoint"
         )
     if margin(picture.rows)[0] == 1:
-        found.append("with one voter nothing is replicated, and its disk must not fail")
+        found.append("with a single voter, data is not replicated and is lost if its disk fails")
     found += dict.fromkeys(text for node in sample.reachable for text in node.security_warnings)
     return found
 
@@ -294,11 +297,11 @@ def _uptime(row: Row) -> str:
     return _NONE if uptime_s is None else duration_text(uptime_s)
 
 
-# --- forms ---------------------------------------------------------------------------------
+# --- Output formats --------------------------------------------------------------------------
 
 
 def plain(picture: Picture) -> str:
-    """For a file, a pipe, or a terminal that is asked once."""
+    """Render the status as plain text."""
     table = columns([_HEADS, *(cells(row) for row in picture.rows)]) if picture.rows else []
     parts = [headline(picture), store_line(picture.sample), "", *table, "", *_remarks(picture)]
     return "\n".join(parts).rstrip()
@@ -312,7 +315,7 @@ def _remarks(picture: Picture) -> list[str]:
 
 
 def fields(picture: Picture) -> dict[str, object]:
-    """For programs."""
+    """Return the status as JSON fields."""
     sample, (voters, well) = picture.sample, margin(picture.rows)
     view = sample.view
     return {
@@ -360,7 +363,7 @@ def _row_fields(row: Row) -> dict[str, object]:
 
 
 def _fitting(table: Sequence[Sequence[str]], width: int) -> list[int]:
-    """The columns that there is room for; names, states and endpoints in any case."""
+    """Return the indexes of the columns that fit. Name, state and endpoint are always kept."""
     wide = [max(map(len, column)) + _BETWEEN for column in zip(*table, strict=True)]
     shown = list(range(len(wide)))
     for name in _LESS:
@@ -371,8 +374,8 @@ def _fitting(table: Sequence[Sequence[str]], width: int) -> list[int]:
 
 
 def rich_picture(picture: Picture, width: int = 1 << 16) -> "RenderableType":
-    """For a terminal of that width that shows it again and again."""
-    from rich.console import Group  # noqa: PLC0415  # slow, and only a terminal needs it
+    """Render the status in color for a live terminal display of the given width."""
+    from rich.console import Group  # noqa: PLC0415  # slow to import
     from rich.table import Table  # noqa: PLC0415
     from rich.text import Text  # noqa: PLC0415
 
@@ -396,10 +399,10 @@ def rich_picture(picture: Picture, width: int = 1 << 16) -> "RenderableType":
     return Group(head, store, Text(), table, Text(), *remarks)
 
 
-# --- status
+# --- The command -----------------------------------------------------------------------------
 
 _TIMEOUT_S = 2.0
-"""Of one question to one endpoint, unless --timeout says otherwise."""
+"""The default timeout of each request to an endpoint."""
 _NOBODY_SERVES = frozenset({Kind.NO_LEADER, Kind.UNREACHABLE})
 
 
@@ -415,7 +418,7 @@ def run_status(client: Client, arguments: Namespace, console: Console) -> int:
 
 
 def exit_of(picture: Picture) -> Exit:
-    """DONE if all is well."""
+    """Return exit code 0 without alarms, 5 if the cluster is unavailable, and otherwise 4."""
     is_served = bool(picture.sample.leader_id)
     if not is_served and any(alarm.kind in _NOBODY_SERVES for alarm in picture.alarms):
         return Exit.UNAVAILABLE
@@ -423,9 +426,9 @@ def exit_of(picture: Picture) -> Exit:
 
 
 def _follow(client: Client, timeout_s: float, interval_s: float, console: Console) -> int:
-    """Until Ctrl-C, which is how one leaves it."""
-    from rich.console import Console as RichConsole  # noqa: PLC0415  # slow, and seldom needed
-    from rich.live import Live  # noqa: PLC0415  # as above
+    """Refresh the table until Ctrl-C, and return the exit code for the last sample."""
+    from rich.console import Console as RichConsole  # noqa: PLC0415  # slow to import
+    from rich.live import Live  # noqa: PLC0415
 
     pause = Notice()
     sample = take_sample(client, timeout_s)

@@ -1,4 +1,4 @@
-"""`kvorum txn`: from a file, or from standard input."""
+"""The `kvorum txn` command and the parser for its line-based syntax."""
 
 import json
 import re
@@ -23,19 +23,12 @@ from kvorum.client.model import OpResult, TxnResult
 from kvorum.client.txn import Comparison, Delete, Get, Operation, Put
 from kvorum.saved_text import decoded
 
-# --- txn_syntax:
-# Transactions line by line, as `kvorum txn --help` describes them, into the form of `POST /txn`.
+# --- Line-based syntax -----------------------------------------------------------------------
 #
-# ::
-#
-#     if version config/a = 3
-#     put config/a {"rate": 100} --ttl 30s
-#     else
-#     get config/a
-#
-# A key or an id is a word without blanks, or a JSON string; a value is the rest of its line: JSON
-# if it can be read so, else a text. What looks like JSON and more, or like a text and another
-# condition, is refused: it would be compared or stored as one text.
+# The parser converts the syntax described in `kvorum txn --help` to the body of `POST /txn`. A key
+# or ID is a word without spaces, or a JSON string. A value is the rest of the line: JSON if it is
+# valid, otherwise a string. JSON followed by more text, and a compared string followed by a comment
+# or another condition, are rejected, because they would silently become one string.
 
 Fields = dict[str, Any]
 
@@ -47,7 +40,7 @@ _TARGETS = {
     "lease": "lease",
 }
 _LIVES: dict[str, Callable[[str], object]] = {"ttl": duration_s, "lease": str}
-"""Options of `put`."""
+"""The options of `put`, with their parsers."""
 _OPERATORS = ("=", "!=", "<", ">")
 _A_WORD = r'("(?:[^"\\]|\\.)*"|\S+)'
 _WORD = re.compile(rf"\s*{_A_WORD}\s*")
@@ -60,17 +53,17 @@ _MORE_THAN_TEXT = re.compile(f"{_NOTE}|{_CONDITION}")
 
 
 class TxnSyntaxError(ValueError):
-    """The text names the line, and what is expected there."""
+    """A syntax error in a transaction. The message has the line number."""
 
 
 class _Line:
-    """What is left of a line."""
+    """A tokenizer for one line. ``rest`` is the text not yet consumed."""
 
     def __init__(self, text: str) -> None:
         self.rest = text.strip()
 
     def word(self, what: str) -> str:
-        """The next word; a JSON string without its quotes."""
+        """Consume the next word or JSON string. ``what`` names it in the error if it is missing."""
         found = _WORD.match(self.rest)
         if found is None:
             raise ValueError(f"{what} is missing")
@@ -79,18 +72,18 @@ class _Line:
         return str(json.loads(word)) if word.startswith('"') else word
 
     def options(self, **known: Callable[[str], object]) -> Fields:
-        """Words that begin with ``--``, each with its argument unless it is a flag."""
+        """Consume leading ``--`` options. Those with the parser ``bool`` take no argument."""
         found: Fields = {}
         while self.rest.startswith("--"):
             name = self.word("an option").removeprefix("--")
             if name not in known:
                 allowed = ", ".join(f"--{one}" for one in known)
-                raise ValueError(f"--{name} is unknown here; there is {allowed or 'no option'}")
+                raise ValueError(f"unknown option --{name}; allowed here: {allowed or 'none'}")
             found[name] = True if known[name] is bool else known[name](self.word(f"--{name}"))
         return found
 
     def options_at_end(self, **known: Callable[[str], object]) -> Fields:
-        """Those behind a value, as on a command line; JSON may end with the same characters."""
+        """Consume options that follow the value, unless they are part of a valid JSON value."""
         found: Fields = {}
         while not _is_json(self.rest) and (option := _LAST_OPTION.search(self.rest)):
             self.rest = self.rest[: option.start()].rstrip()
@@ -99,19 +92,19 @@ class _Line:
         return found
 
     def value(self) -> Raw:
-        """All the rest, as JSON text."""
+        """Consume the rest of the line as a value, and return it as JSON text."""
         if not self.rest:
             raise ValueError("the value is missing")
         if _is_json_and_more(self.rest):
             raise ValueError(
-                "there is more after the value; write text with blanks as a JSON string"
+                "unexpected text after the value; quote a value with spaces as a JSON string"
             )
         rest, self.rest = self.rest, ""
         return Raw(lenient(rest))
 
     def end(self) -> None:
         if self.rest:
-            raise ValueError(f"{self.rest!r} is too much")
+            raise ValueError(f"unexpected {self.rest!r} at the end of the line")
 
 
 def _is_json(text: str) -> bool:
@@ -121,16 +114,16 @@ def _is_json(text: str) -> bool:
 
 
 def _is_json_and_more(text: str) -> bool:
-    """Such as ``5 and b = 9``, but not ``2026-01-01 10:00``."""
+    """Return whether text follows a JSON value: ``5 and b = 9``, but not ``2026-01-01 10:00``."""
     with suppress(ValueError, RecursionError):
         _, end = json.JSONDecoder().raw_decode(text)
-        json_text(text[:end])  # NaN is none
+        json_text(text[:end])  # rejects NaN
         return text[end : end + 1].isspace()
     return False
 
 
 def parse_txn(text: str) -> Fields:
-    """``compare``, ``then`` and ``else``; raises :class:`TxnSyntaxError`."""
+    """Parse the line-based syntax into a `POST /txn` body. Raises :class:`TxnSyntaxError`."""
     txn: Fields = {"compare": [], "then": [], "else": []}
     branch = "then"
     for number, written in enumerate(StringIO(text, newline=None), 1):
@@ -143,19 +136,19 @@ def parse_txn(text: str) -> Fields:
         except (ValueError, ArgumentTypeError) as error:
             raise TxnSyntaxError(f"line {number}: {error}") from error
     if not txn["compare"] and not txn["then"]:
-        raise TxnSyntaxError("the transaction is empty; `kvorum txn --help` shows the form")
+        raise TxnSyntaxError("the transaction is empty; see `kvorum txn --help` for the syntax")
     if txn["else"] and not txn["compare"]:
-        raise TxnSyntaxError("there is an `else` without an `if`")
+        raise TxnSyntaxError("`else` without an `if`")
     return txn
 
 
 def _read(line: _Line, txn: Fields, branch: str) -> str:
-    """Takes one line in; the branch that the next one belongs to."""
+    """Add one statement to the transaction, and return the branch for the next one."""
     match line.word("a word"):
         case "if" | "and" if not txn["then"] and branch == "then":
             txn["compare"].append(_compare(line))
         case "if" | "and":
-            raise ValueError("conditions come before everything else")
+            raise ValueError("conditions must come before operations")
         case "then" if branch == "then" and not txn["then"]:
             pass
         case "else" if branch == "then":
@@ -167,7 +160,9 @@ def _read(line: _Line, txn: Fields, branch: str) -> str:
         case "get":
             txn[branch].append({"get": _get(line)})
         case word:
-            raise ValueError(f"{word!r} is not if, then, else, put, delete or get at its place")
+            raise ValueError(
+                f"unexpected {word!r}; expected if, then, else, put, delete or get, in that order"
+            )
     return branch
 
 
@@ -182,7 +177,7 @@ def _compare(line: _Line) -> Fields:
 
 
 def _is_condition(rest: str) -> bool:
-    """After a key that is called like a target: `if version = 3` compares the key "version"."""
+    """Return whether an operator comes next: `if version = 3` compares the key "version"."""
     return rest in ("exists", "missing") or rest.split(maxsplit=1)[:1] in (
         [op] for op in _OPERATORS
     )
@@ -197,7 +192,7 @@ def _comparison(line: _Line, key: str, target: str) -> Fields:
         case "value":
             value = _compared(line)
         case "lease":
-            value = line.word("the lease's id")
+            value = line.word("the lease ID")
         case _:
             value = _whole(line.word("a number"))
     return {"key": key, "target": target, "op": operator, "value": value}
@@ -208,14 +203,14 @@ def _compared(line: _Line) -> Raw:
     value = line.value()
     if bytes(value) == as_string(text) and _MORE_THAN_TEXT.search(text):
         raise ValueError(
-            "there is more after the value; each condition and note has a line of its own, and "
-            "text like this is written as a JSON string"
+            "unexpected text after the value; put each condition and comment on its own line, or "
+            "quote the value as a JSON string"
         )
     return value
 
 
 def _put(line: _Line) -> Fields:
-    """Options stand before the key or after the value."""
+    """Parse a `put` statement. Its options may precede the key or follow the value."""
     options = line.options(**_LIVES)
     key = line.word("the key")
     options |= line.options_at_end(**_LIVES)
@@ -226,7 +221,7 @@ def _put(line: _Line) -> Fields:
 
 
 def _get(line: _Line) -> Fields:
-    """Options stand before the key or after it."""
+    """Parse a `get` statement. Its options may precede the key, and --limit may follow it."""
     options = line.options(prefix=bool, limit=_whole)
     selector = _selector(line, options)
     options |= line.options(limit=_whole)
@@ -239,11 +234,11 @@ def _selector(line: _Line, options: Fields) -> Fields:
 
 def _whole(text: str) -> int:
     if not (text.isascii() and text.isdigit()):
-        raise ValueError(f"{text!r} is no whole number")
+        raise ValueError(f"{text!r} is not a non-negative integer")
     return int(text)
 
 
-# --- transacting
+# --- The command -----------------------------------------------------------------------------
 
 _KINDS: Mapping[str, type[Put] | type[Delete] | type[Get]] = {
     "put": Put,
@@ -253,7 +248,7 @@ _KINDS: Mapping[str, type[Put] | type[Delete] | type[Get]] = {
 
 
 class _Wire(msgspec.Struct, forbid_unknown_fields=True):
-    """The form of `POST /txn`; what is inside is the node's to judge."""
+    """The outline of a `POST /txn` body. The node validates the contents."""
 
     compare: list[dict[str, msgspec.Raw]] = []
     then: list[dict[str, dict[str, msgspec.Raw]]] = []
@@ -287,13 +282,13 @@ def _text(arguments: Namespace, console: Console) -> str:
 
 
 def _parse(text: str) -> Mapping[str, Any]:
-    """Either form, as ``compare``, ``then`` and ``else``."""
+    """Parse a transaction in JSON or line-based syntax into ``compare``, ``then`` and ``else``."""
     try:
         if not text.lstrip().startswith("{"):
             return parse_txn(text)
         wire = msgspec.json.decode(text.encode(), type=_Wire)
     except (TxnSyntaxError, msgspec.DecodeError) as error:
-        raise wrong_usage(f"this is no transaction: {error}") from error
+        raise wrong_usage(f"invalid transaction: {error}") from error
     return {"compare": wire.compare, "then": wire.then, "else": wire.otherwise}
 
 
@@ -301,7 +296,7 @@ def _operations(given: Sequence[Mapping[str, Mapping[str, object]]]) -> list[Ope
     for fields in given:
         if len(fields) != 1 or not fields.keys() <= _KINDS.keys():
             named = " and ".join(fields) or "nothing"
-            raise wrong_usage(f"this is no operation: one of put, delete and get, not {named}")
+            raise wrong_usage(f"invalid operation: expected one of put, delete or get, not {named}")
     return [_KINDS[kind](inner) for fields in given for kind, inner in fields.items()]
 
 

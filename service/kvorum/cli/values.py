@@ -1,6 +1,6 @@
-"""Values as a user gives them: JSON if it can be read so, else a text; or bytes.
+"""Parsing of values given on the command line, on standard input or in a file.
 
-JSON that is only stored is kept unchanged, so numbers keep all their digits.
+JSON is validated but not re-encoded, so numbers keep all their digits.
 """
 
 from argparse import Namespace
@@ -22,14 +22,14 @@ _check = msgspec.json.Decoder(msgspec.Raw).decode
 
 
 class Value(NamedTuple):
-    """``raw`` is JSON text if the content type is JSON's."""
+    """A value to store. ``raw`` is JSON text if the content type is JSON."""
 
     raw: bytes
     content_type: str = JSON_TYPE
 
 
 def json_text(text: str) -> bytes:
-    """The text itself; raises ValueError unless it is one JSON value (NaN is none)."""
+    """Return the text as bytes. Raise ValueError unless it is one JSON value (NaN is invalid)."""
     try:
         raw = text.strip().encode()
         _check(raw)
@@ -39,7 +39,7 @@ def json_text(text: str) -> bytes:
 
 
 def lenient(text: str) -> bytes:
-    """The text itself if it is JSON, else as a JSON string."""
+    """Return the text unchanged if it is valid JSON, otherwise encoded as a JSON string."""
     try:
         return json_text(text)
     except UnicodeEncodeError as error:
@@ -49,7 +49,7 @@ def lenient(text: str) -> bytes:
 
 
 def as_string(text: str) -> bytes:
-    """As a JSON string."""
+    """Encode text as a JSON string."""
     try:
         return msgspec.json.encode(text)
     except UnicodeEncodeError as error:
@@ -58,12 +58,12 @@ def as_string(text: str) -> bytes:
 
 def _no_unicode(error: UnicodeEncodeError) -> CommandFailed:
     return wrong_usage(
-        f"the value is not UTF-8 at character {error.start}: give it by --raw or --file"
+        f"the value is not valid UTF-8 at character {error.start}; use --raw or --file"
     )
 
 
 def strict(text: str) -> bytes:
-    """JSON, or a usage error."""
+    """Return the text as bytes, or raise a usage error if it is not valid JSON."""
     try:
         return json_text(text)
     except ValueError as error:
@@ -71,16 +71,16 @@ def strict(text: str) -> bytes:
 
 
 def from_word(word: str, arguments: Namespace) -> bytes:
-    """JSON text of a value that stands on the command line, read as its options say."""
+    """Convert a value argument to JSON text, as --string and --json specify."""
     if arguments.string:
         return as_string(word)
     return strict(word) if arguments.json else lenient(word)
 
 
 def given(arguments: Namespace, console: Console) -> Value:
-    """What `put` is to store."""
+    """Return the value for `kvorum put` from its argument, standard input or --file."""
     if (arguments.value is None) == (arguments.file is None):
-        raise wrong_usage("name a VALUE, - for standard input, or --file FILE")
+        raise wrong_usage("give exactly one of VALUE, - for standard input, or --file FILE")
     if arguments.file is not None:
         try:
             return _from_bytes(arguments.file.read_bytes(), arguments)
@@ -95,33 +95,35 @@ def given(arguments: Namespace, console: Console) -> Value:
     begins_like_json = arguments.value.lstrip().startswith(("{", "["))
     if begins_like_json and value.raw.startswith(b'"') and not arguments.string:
         console.warn(
-            "kvorum: the value begins like JSON, but is not valid JSON, and is stored as text; "
-            "--json refuses such values, --string avoids this warning"
+            "kvorum: the value looks like JSON but is invalid, so it is stored as a string; use "
+            "--json to reject such values, or --string to silence this warning"
         )
     if not arguments.string and (name := _name_of_file(arguments.value)):
         console.warn(
-            f"kvorum: the text {arguments.value} itself is stored; --file {name} stores the "
-            "content of the file, --string avoids this warning"
+            f"kvorum: storing the literal string {arguments.value}; use --file {name} to store "
+            "the file's contents, or --string to silence this warning"
         )
     return value
 
 
 def _name_of_file(word: str) -> str:
-    """As ``curl`` would read it."""
+    """Return the file name if the argument is a curl-style ``@file`` that exists, else ""."""
     name = word.removeprefix("@")
-    with suppress(OSError):  # too long for a name
+    with suppress(OSError):  # too long for a file name
         if name != word and Path(name).is_file():
             return name
     return ""
 
 
 def _from_bytes(raw: bytes, arguments: Namespace) -> Value:
-    """Bytes stay bytes, unless an option or the content type says what they are."""
+    """Build a value from bytes. It stays binary unless --string, --json or its type is given."""
     is_json = arguments.json or arguments.content_type == JSON_TYPE
     if not arguments.string and not is_json:
         return Value(raw, arguments.content_type or BYTES_TYPE)
     if arguments.content_type not in (None, JSON_TYPE):
-        raise wrong_usage("--content-type is for bytes: leave out --string or --json")
+        raise wrong_usage(
+            "--content-type applies to bytes and cannot be combined with --string or --json"
+        )
     try:
         text = decoded(raw)
     except UnicodeDecodeError as error:

@@ -1,4 +1,4 @@
-"""`kvorum wal-dump`: what a data directory holds, read without changing or locking anything."""
+"""The `kvorum wal-dump` command, which prints a data directory without changing or locking it."""
 
 from argparse import Namespace
 from collections.abc import Iterator, Mapping, Sequence
@@ -30,8 +30,7 @@ from kvorum.storage.inspection import (
 )
 from kvorum.storage.log.recovery import Recovered
 
-# --- log_words:
-# What stands in a log, as fields for programs and as lines for people.
+# --- Log entries as JSON ---------------------------------------------------------------------
 
 _VALUE_CHARACTERS_MAX = 60
 _KEY_FIELDS = ("key", "end")
@@ -42,7 +41,7 @@ Fields = dict[str, object]
 
 
 def entry_fields(entry: Entry) -> Fields:
-    """Everything about an entry; ``unreadable`` says why its data cannot be decoded."""
+    """Return a log entry's JSON fields. If it cannot be decoded, ``unreadable`` has the reason."""
     fields: Fields = {
         "index": entry.index,
         "term": entry.term,
@@ -69,12 +68,12 @@ def _contents(entry: Entry) -> Fields:
 
 
 def command_fields(command: Command) -> Fields:
-    """``type`` and the fields that are set; keys as text, values as JSON or base64."""
+    """Return a command's type, ID and non-default fields, with values as JSON or Base64."""
     return {"type": _kind(command), "id": command.request_id, **_fields_of(command)}
 
 
 def _kind(command: msgspec.Struct) -> str:
-    """``CompareAndSet`` → ``compare_and_set``, ``PutOp`` → ``put``."""
+    """Return a type's name in snake case: ``compare_and_set``, or ``put`` for ``PutOp``."""
     name = type(command).__name__.removesuffix("Op")
     return "".join(f"_{c.lower()}" if c.isupper() else c for c in name).strip("_")
 
@@ -103,7 +102,7 @@ def _plain(name: str, value: object) -> object:
 
 
 def _value(raw: bytes) -> object:
-    """JSON as it stands there; other bytes as {"base64": …}."""
+    """Return a stored value unchanged if it is JSON, otherwise as ``{"base64": ...}``."""
     try:
         msgspec.json.decode(raw)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
@@ -121,24 +120,24 @@ def membership_fields(membership: Membership) -> Mapping[str, object]:
     return {role: list(ids) for role, ids in named.items() if ids}
 
 
-# --- for people ----------------------------------------------------------------------------
+# --- Log entries as text ---------------------------------------------------------------------
 
 
 def entry_lines(entry: Entry) -> list[str]:
-    """One line for the entry, and one for each of its commands."""
+    """Format a log entry as one line, followed by a line for each of its commands."""
     commands: Sequence[Command] = ()
     try:
         match entry.kind:
             case EntryKind.COMMANDS:
                 stamp, commands = decode_batch(entry.data)
-                time = f"at {stamp.time_ms / 1000:.3f} s of the log's time"
+                time = f"log time {stamp.time_ms / 1000:.3f} s"
                 told = f"{counted(len(commands), 'command')}, {len(entry.data)} bytes, {time}"
             case EntryKind.MEMBERSHIP:
                 told = f"membership: {decode_membership(entry.data).describe()}"
             case EntryKind.LEVEL:
                 told = f"raises the format level to {decode_level(entry.data)}"
             case _:
-                told = "opens the term"
+                told = "no-op at the start of the term"
     except ValueError as error:
         told = f"{entry.kind.name.lower()}, {len(entry.data)} bytes, cannot be read: {error}"
     head = f"    {entry.index:>8}  term {entry.term}  {told}"
@@ -146,7 +145,7 @@ def entry_lines(entry: Entry) -> list[str]:
 
 
 def command_line(command: Command) -> str:
-    """``put greeting value="hello"  (2a599f-1)``."""
+    """Format a command, such as ``put greeting value="hello"  (2a599f-1)``."""
     fields = _fields_of(command)
     subject = fields.pop(next((name for name in _SUBJECTS if name in fields), ""), "")
     details = [f"{name}={_shown(value)}" for name, value in fields.items()]
@@ -159,11 +158,10 @@ def _shown(value: object) -> str:
     return shortened(printable(text), _VALUE_CHARACTERS_MAX)
 
 
-# --- dump_words:
-# The lines of `kvorum wal-dump`, but for entries.
+# --- Identity, snapshots, segments and records -----------------------------------------------
 
 Line = tuple[dict[str, object], list[str]]
-"""One thing that was found: for programs, and for people."""
+"""One item of the dump, as JSON fields and as text lines."""
 
 
 def directory_line(path: Path, identity: Identity | FormerIdentity | None, trouble: str) -> Line:
@@ -181,7 +179,7 @@ def directory_line(path: Path, identity: Identity | FormerIdentity | None, troub
         fields |= {"member": identity.member_id, "uid": identity.uid}
         if identity.restoring or identity.rescue:
             what = "a restore" if identity.restoring else "a rescue"
-            lines.append(f"  unfinished {what} was begun here, and not completed")
+            lines.append(f"  unfinished {what} was started but not completed")
             fields["unfinished"] = what
     named = {"node": identity.node_id, "cluster": identity.cluster_id, "members": identity.members}
     return fields | named, lines
@@ -210,7 +208,7 @@ def snapshot_line(snapshot: FoundSnapshot) -> Line:
         fields["damage"] = snapshot.damage
         lines.append(f"  DAMAGED {snapshot.damage}")
     else:
-        lines.append(f"  sound: {snapshot.blocks} blocks")
+        lines.append(f"  intact: {snapshot.blocks} blocks")
     return fields, lines
 
 
@@ -222,7 +220,7 @@ def segment_line(segment: FoundSegment) -> Line:
         "first": segment.first,
         "following": segment.following,
     }
-    then = "the newest" if segment.following is None else f"full; then record {segment.following}"
+    then = "active" if segment.following is None else f"sealed; next record {segment.following}"
     text = (
         f"segment {segment.path.name}, {size_text(segment.size_bytes)}, from record "
         f"{segment.first}, {then}"
@@ -231,7 +229,7 @@ def segment_line(segment: FoundSegment) -> Line:
 
 
 def record_line(record: FoundRecord, log_end: int) -> Line:
-    """``log_end``: the last entry that was stored before it."""
+    """Describe a WAL record. ``log_end`` is the index of the last entry stored before it."""
     batch = record.batch
     fields: dict[str, object] = {
         "found": "record",
@@ -246,7 +244,7 @@ def record_line(record: FoundRecord, log_end: int) -> Line:
         words.append(_state(batch.hard_state))
     if batch.base is not None:
         fields["base"] = {"term": batch.base.term, "index": batch.base.index}
-        words.append(f"begins behind a snapshot of entry {batch.base.index}")
+        words.append(f"starts after the snapshot at entry {batch.base.index}")
     if batch.entries and batch.entries[0].index <= log_end and batch.base is None:
         replaces = batch.entries[0].index
         fields["replacesFrom"] = replaces
@@ -271,7 +269,7 @@ def damage_line(damage: Damage) -> Line:
 
 
 def verdict_line(verdict: Verdict) -> Line:
-    """What a start would make of it."""
+    """Describe whether a node would start from the directory, and with which state."""
     fields: dict[str, object] = {"found": "verdict", "starts": verdict.recovered is not None}
     recovered, wrong = verdict.recovered, ""
     if verdict.wrong_at is not None:
@@ -282,7 +280,10 @@ def verdict_line(verdict: Verdict) -> Line:
         if verdict.as_last_copy is not None:
             last = _last(verdict.as_last_copy)
             fields["recoverable"] = {"term": last.term, "index": last.index}
-            kept = f"; `kvorum recover` would keep all up to entry {last.index} of term {last.term}"
+            kept = (
+                f"; `kvorum recover` would keep the log up to entry {last.index} of term "
+                f"{last.term}"
+            )
         return fields | {"reason": verdict.refusal}, [
             f"a node would not start from it: {verdict.refusal}{kept}{wrong}"
         ]
@@ -296,9 +297,9 @@ def verdict_line(verdict: Verdict) -> Line:
     }
     told = counted(len(recovered.entries), "entry", "entries")
     if recovered.base.index:
-        told = f"the snapshot of entry {recovered.base.index} and {told} behind it"
+        told = f"the snapshot at entry {recovered.base.index} and {told} after it"
     return fields, [
-        *(f"a start would warn: {warning}" for warning in recovered.warnings),
+        *(f"start-up warning: {warning}" for warning in recovered.warnings),
         f"a node would start from {told}, up to entry {last.index} of term {last.term}{wrong}",
         f"  {_state(recovered.hard_state)}",
     ]
@@ -308,7 +309,7 @@ def _last(recovered: Recovered) -> EntryId:
     return recovered.entries[-1].id if recovered.entries else recovered.base
 
 
-# --- wal_dump
+# --- The command -----------------------------------------------------------------------------
 
 
 def run_wal_dump(arguments: Namespace, console: Console) -> int:
@@ -325,16 +326,16 @@ def run_wal_dump(arguments: Namespace, console: Console) -> int:
 def dump(
     fs: FileSystem, path: Path, *, first: int, last: int | None, as_json: bool, console: Console
 ) -> int:
-    """DONE if a node could start from it, FAILED if not, or if it is no data directory."""
+    """Print a data directory. Return 0 if a node could start from it, otherwise 1."""
     fields: Mapping[str, object] = {}
     try:
         if not fs.exists(path / WAL):
-            console.warn(f"kvorum: {path} is no data directory of a node: it has no {WAL}/")
+            console.warn(f"kvorum: {path} is not a kvorum data directory: it has no {WAL}/")
             return Exit.FAILED
         for fields, lines in _found_in(fs, path, first, last):
             for line in [json_line(fields)] if as_json else lines:
                 console.say(line)
-    except BrokenPipeError:  # whoever reads it has seen enough
+    except BrokenPipeError:  # the reader has exited, which is not a read error
         raise
     except OSError as error:
         console.warn(f"kvorum: {error.filename or path} cannot be read: {error.strerror}")
@@ -343,12 +344,12 @@ def dump(
 
 
 def _found_in(fs: FileSystem, path: Path, first: int, last: int | None) -> Iterator[Line]:
-    """Everything in its order; the verdict comes last."""
+    """Yield the identity, snapshots and log records in order, followed by the verdict."""
     identity, trouble = _identity(fs, path)
     yield directory_line(path, identity, trouble)
     snapshots = list(read_snapshots(fs, path / SNAPSHOTS))
     yield from map(snapshot_line, snapshots)
-    end = 0  # the last entry of the log as far as it was read
+    end = 0  # index of the last entry read so far
     for found in read_log(fs, path / WAL):
         match found:
             case FoundSegment():
@@ -377,10 +378,10 @@ def _found_in(fs: FileSystem, path: Path, first: int, last: int | None) -> Itera
 
 
 def _identity(fs: FileSystem, path: Path) -> tuple[Identity | FormerIdentity | None, str]:
-    """And what is wrong with it."""
+    """Return the directory's identity and "", or None and the reason why it is unreadable."""
     try:
         return read_identity(fs, path), ""
     except FileNotFoundError:
-        return None, f"{IDENTITY} is missing: nobody knows whose it is"
+        return None, (f"{IDENTITY} is missing, so the node is unknown")
     except DataDirectoryError as error:
         return None, str(error)

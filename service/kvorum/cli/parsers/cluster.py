@@ -1,15 +1,24 @@
-"""The arguments of `kvorum login|logout|auth|user|role|token`."""
+"""Arguments and help of the commands for authentication, membership, rollouts and health."""
 
 from argparse import ArgumentParser
 from pathlib import Path
 
 from kvorum.cli.parsers.common import Commands, add_asking_command, add_group, duration_s, filled
 
-# --- parsers
+
+def add_commands(commands: Commands) -> None:
+    _add_auth_commands(commands)
+    _add_member_commands(commands)
+    _add_rollout_commands(commands)
+    _add_health_commands(commands)
+    _add_selftest(commands)
+
+
+# --- Authentication --------------------------------------------------------------------------
 
 LOGIN = """\
-Sign in with a password, and stay signed in: later commands to the same endpoints need no --user.
-Without NAME the user is that of --user or KVORUM_USER.
+Log in with a password and save a token, so that later commands to the same endpoints do not need
+--user. NAME defaults to --user or KVORUM_USER.
 
 examples:
   kvorum login ann
@@ -17,25 +26,25 @@ examples:
 """
 
 LOGOUT = """\
-End what `kvorum login` began.
+Revoke and delete the token saved by `kvorum login`.
 
 examples:
   kvorum logout
 """
 
 AUTH = """\
-Say whether users count. Until then everybody may do everything.
+Enable or disable authentication. While it is disabled, every client has full access.
 
 examples:
   kvorum user add root --role root
-  kvorum auth enable --optional      # everybody is served still
-  kvorum auth status --user root     # who would be refused, and why
+  kvorum auth enable --optional      # allow all requests, but record violations
+  kvorum auth status --user root     # list the clients that would be rejected
   kvorum auth enable --user root
 """
 
 USER = """\
-Who may sign in. Passwords are asked for, or read from standard input. Whoever came by a token or a
-certificate and changes their own password has to give the current one first.
+Manage users. Passwords are prompted for, or read from standard input. To change your own password
+while authenticated by token or certificate, give the current password first.
 
 examples:
   kvorum user add ann --role jobs
@@ -45,7 +54,7 @@ examples:
 """
 
 ROLE = """\
-What users may do with which keys.
+Manage roles. A role grants read or write permission on keys, prefixes or ranges.
 
 examples:
   kvorum role add jobs
@@ -56,7 +65,7 @@ examples:
 """
 
 TOKEN = """\
-Tokens let programs in without a password.
+Manage API tokens, which applications use to authenticate without a password.
 
 examples:
   kvorum token create backup --for jobs > token.txt
@@ -82,18 +91,20 @@ _EXAMPLES = {
     "token revoke": "9f86d081884c7d65",
     "token rotate": "9f86d081884c7d65 --overlap 1d",
 }
-"""What may stand behind each command."""
+"""The example arguments shown in the help of each subcommand."""
 
 _RUN_AUTH = ".auth:run_"
-_USER_NAME, _ROLE_NAME = "name of the user", "name of the role"
+_USER_NAME, _ROLE_NAME = "user name", "role name"
 
 
-def add_auth_commands(commands: Commands) -> None:
+def _add_auth_commands(commands: Commands) -> None:
     login = add_asking_command(
-        commands, "login", "sign in, and stay signed in", LOGIN, ".auth:run_login"
+        commands, "login", "log in and save a token for later commands", LOGIN, ".auth:run_login"
     )
     login.add_argument("name", nargs="?", metavar="NAME", help=_USER_NAME)
-    add_asking_command(commands, "logout", "end a login", LOGOUT, ".auth:run_logout")
+    add_asking_command(
+        commands, "logout", "log out and delete the saved token", LOGOUT, ".auth:run_logout"
+    )
     _add_auth(commands)
     _add_user(commands)
     _add_role(commands)
@@ -101,90 +112,119 @@ def add_auth_commands(commands: Commands) -> None:
 
 
 def _add_auth(commands: Commands) -> None:
-    of = add_group(commands, "auth", "say whether users count", AUTH)
-    enable = _command(of, "auth enable", "let users count; takes root's password", "enable")
+    of = add_group(commands, "auth", "enable or disable authentication", AUTH)
+    enable = _command(
+        of, "auth enable", "enable authentication (requires root's password)", "enable"
+    )
     enable.add_argument(
-        "--optional", action="store_true", help="serve everybody, and note who would be refused"
+        "--optional",
+        action="store_true",
+        help="allow all requests, but record the clients that would be rejected",
     )
     enable.add_argument(
         "--open-peers",
         action="store_true",
-        help="also if whoever reaches the nodes' own port is taken for one of them",
+        help="enable it even though the peer port is not authenticated",
     )
-    _command(of, "auth disable", "let everybody do everything", "disable")
-    _command(of, "auth status", "whether users count, and who would be refused", "status")
+    _command(of, "auth disable", "disable authentication", "disable")
+    _command(
+        of,
+        "auth status",
+        "show the authentication mode and the clients that would be rejected",
+        "status",
+    )
 
 
 def _add_user(commands: Commands) -> None:
-    of = add_group(commands, "user", "add and change users", USER)
+    of = add_group(commands, "user", "manage users", USER)
     add = _command(of, "user add", "add a user", "add_user", _USER_NAME)
-    add.add_argument("--role", action="append", default=[], metavar="ROLE", help="give this role")
     add.add_argument(
-        "--no-password", action="store_true", help="the user comes by token or certificate"
+        "--role", action="append", default=[], metavar="ROLE", help="grant this role (repeatable)"
     )
-    _command(of, "user delete", "delete a user, with all tokens", "delete_user", _USER_NAME)
-    _command(of, "user passwd", "give a user a new password", "set_password", _USER_NAME)
-    _command(of, "user list", "list the users", "list_users")
+    add.add_argument(
+        "--no-password",
+        action="store_true",
+        help="add a user that authenticates only by token or certificate",
+    )
+    _command(of, "user delete", "delete a user and the user's tokens", "delete_user", _USER_NAME)
+    _command(of, "user passwd", "change a user's password", "set_password", _USER_NAME)
+    _command(of, "user list", "list users", "list_users")
     _command(of, "user get", "show a user", "show_user", _USER_NAME)
-    for name, summary in (("grant", "give a user a role"), ("revoke", "take a role from a user")):
+    for name, summary in (
+        ("grant", "grant a role to a user"),
+        ("revoke", "revoke a role from a user"),
+    ):
         change = _command(of, f"user {name}", summary, f"{name}_role", _USER_NAME)
         change.add_argument("role", metavar="ROLE", help=_ROLE_NAME)
 
 
 def _add_role(commands: Commands) -> None:
-    of = add_group(commands, "role", "say what may be done with which keys", ROLE)
+    of = add_group(commands, "role", "manage roles and their permissions", ROLE)
     _command(of, "role add", "add a role", "add_role", _ROLE_NAME)
-    _command(of, "role delete", "delete a role: nobody has it then", "delete_role", _ROLE_NAME)
-    _command(of, "role list", "list the roles", "list_roles")
+    _command(
+        of, "role delete", "delete a role and revoke it from all users", "delete_role", _ROLE_NAME
+    )
+    _command(of, "role list", "list roles", "list_roles")
     _command(of, "role get", "show a role", "show_role", _ROLE_NAME)
-    grant = _command(of, "role grant", "allow a role something", "grant_permission", _ROLE_NAME)
-    grant.add_argument("access", choices=("read", "write", "both"), help="what it may do")
+    grant = _command(
+        of, "role grant", "grant a permission to a role", "grant_permission", _ROLE_NAME
+    )
+    grant.add_argument("access", choices=("read", "write", "both"), help="type of access")
     _add_keys(grant)
-    revoke = _command(of, "role revoke", "take a permission away", "revoke_permission", _ROLE_NAME)
+    revoke = _command(
+        of, "role revoke", "revoke a permission from a role", "revoke_permission", _ROLE_NAME
+    )
     _add_keys(revoke)
 
 
 def _add_token(commands: Commands) -> None:
-    of = add_group(commands, "token", "let programs in", TOKEN)
+    of = add_group(commands, "token", "manage API tokens", TOKEN)
     create = _command(
-        of, "token create", "make a token, and print it", "create_token", "what it is for"
+        of,
+        "token create",
+        "create a token and print it",
+        "create_token",
+        "label that describes the token's purpose",
     )
     create.add_argument(
-        "--for", dest="owner", type=filled, metavar="USER", help="whose it is (default: yours)"
+        "--for", dest="owner", type=filled, metavar="USER", help="owner of the token (default: you)"
     )
     create.add_argument(
-        "--lasts", type=duration_s, metavar="TIME", help="until it ends (default: 90d)"
+        "--lasts", type=duration_s, metavar="TIME", help="lifetime of the token (default: 90d)"
     )
     listing = _command(of, "token list", "list tokens, without their secrets", "list_tokens")
     listing.add_argument(
-        "--for", dest="owner", type=filled, metavar="USER", help="only those of this user"
+        "--for", dest="owner", type=filled, metavar="USER", help="list only this user's tokens"
     )
-    revoke = _command(of, "token revoke", "end tokens", "revoke_token")
-    revoke.add_argument("id", nargs="?", metavar="ID", help="as `kvorum token list` shows it")
+    revoke = _command(of, "token revoke", "revoke tokens", "revoke_token")
+    revoke.add_argument("id", nargs="?", metavar="ID", help="token ID, from `kvorum token list`")
     revoke.add_argument(
-        "--for", dest="owner", type=filled, metavar="USER", help="all those of this user"
+        "--for", dest="owner", type=filled, metavar="USER", help="revoke all tokens of this user"
     )
-    revoke.add_argument("--all", action="store_true", help="everybody has to sign in again")
-    rotate = _command(of, "token rotate", "give a token a new secret, and print it", "rotate_token")
-    rotate.add_argument("id", metavar="ID", help="as `kvorum token list` shows it")
+    revoke.add_argument("--all", action="store_true", help="revoke all tokens of all users")
+    rotate = _command(
+        of, "token rotate", "replace a token's secret and print the new one", "rotate_token"
+    )
+    rotate.add_argument("id", metavar="ID", help="token ID, from `kvorum token list`")
     rotate.add_argument(
         "--overlap",
         type=duration_s,
         metavar="TIME",
-        help="let the former one be valid so long; one before that ends now",
+        help="keep the previous secret valid for this long; any older secret is revoked "
+        "immediately",
     )
     rotate.add_argument(
         "--lasts",
         type=duration_s,
         metavar="TIME",
-        help="until the token ends, from now on (default: as it would have)",
+        help="new lifetime, counted from now (default: unchanged)",
     )
 
 
 def _command(
     of: Commands, name: str, summary: str, function: str, named: str = ""
 ) -> ArgumentParser:
-    """``name`` with that of its group. With ``named`` it has a NAME, of which that is the help."""
+    """Add a subcommand such as "user add". If ``named`` is given, it is the help of a NAME."""
     example = f"  kvorum {name} {_EXAMPLES.get(name, '')}".rstrip()
     description = f"{summary[0].upper()}{summary[1:]}.\n\nexamples:\n{example}\n"
     own_name = name.rpartition(" ")[2]
@@ -196,20 +236,21 @@ def _command(
 
 def _add_keys(parser: ArgumentParser) -> None:
     keys = parser.add_mutually_exclusive_group(required=True)
-    keys.add_argument("key", nargs="?", metavar="KEY", help="this key")
-    keys.add_argument("--prefix", metavar="TEXT", help='keys that begin with it; "": all')
-    keys.add_argument("--start", metavar="KEY", help="keys from this one on")
+    keys.add_argument("key", nargs="?", metavar="KEY", help="a single key")
+    keys.add_argument(
+        "--prefix", metavar="TEXT", help='all keys with this prefix; "" selects every key'
+    )
+    keys.add_argument("--start", metavar="KEY", help="first key of a range")
     parser.add_argument(
-        "--end", type=filled, metavar="KEY", help="with --start: up to, but without, this key"
+        "--end", type=filled, metavar="KEY", help="with --start: end of the range (exclusive)"
     )
 
 
-# --- parsers:
-# The arguments of `kvorum member …` and `kvorum transfer`.
+# --- Membership ------------------------------------------------------------------------------
 
 MEMBER = """\
-See and change who belongs to a running cluster. Any node may be asked; it hands changes to
-its leader. One change at a time. docs/membership.md tells the whole procedure.
+List and change the members of a running cluster. Any node forwards a change to the leader. Only
+one change can be in progress at a time. See docs/membership.md for the full procedures.
 
 examples:
   kvorum member list
@@ -219,8 +260,8 @@ examples:
 """
 
 LIST = """\
-List the members. Among several endpoints the leader's is preferred: only the leader knows
-who is active, and how many log entries each one lacks (LAG).
+List the members. Only the leader knows which members are active and how many log entries each is
+behind (LAG), so its response is used if it is among the endpoints.
 
 examples:
   kvorum member list
@@ -229,15 +270,15 @@ examples:
 """
 
 ADD = """\
-Add a node as a learner: it gets the log and counts in no majority. Start the node then,
-with ADDRESS as its SELF_ADDRESS. A node that was removed before sets its old data aside by itself.
+Add a node as a learner, which replicates the log but does not vote. Then start the node with
+ADDRESS as its SELF_ADDRESS. A previously removed node moves its old data aside automatically.
 
 examples:
   kvorum member add localhost:8006
 """
 
 PROMOTE = """\
-Make a learner that has caught up a voter.
+Promote a learner that has caught up to a voter.
 
 examples:
   kvorum member promote localhost:8006
@@ -245,8 +286,8 @@ examples:
 """
 
 REMOVE = """\
-Remove a member for good. Its node says so and stops serving; its id never comes back. Asks
-first on a terminal.
+Remove a member permanently. Its node stops serving, and its ID cannot be reused. On a terminal,
+the command asks for confirmation.
 
 examples:
   kvorum member remove Node-3
@@ -254,48 +295,51 @@ examples:
 """
 
 TRANSFER = """\
-Let another node lead, for example before this one's machine is shut down. Without ID the
-leader chooses who is furthest. A node that is stopped by SIGTERM does this by itself.
+Transfer leadership to another node, for example before maintenance. Without ID, the leader picks
+the most up-to-date voter. A leader that receives SIGTERM does this automatically.
 
 examples:
   kvorum transfer
   kvorum transfer Node-2
 """
 
-_ANY_NAME = "id, address or name (SELF_ID) of a member"
+_ANY_NAME = "ID, address or name (SELF_ID) of the member"
 _RUN_MEMBERS = ".members:run_"
 
 
-def add_member_commands(commands: Commands) -> None:
-    """`member` with its subcommands, and `transfer`."""
-    of = add_group(commands, "member", "see and change who belongs to the cluster", MEMBER)
+def _add_member_commands(commands: Commands) -> None:
+    of = add_group(commands, "member", "list, add, promote and remove members", MEMBER)
     add_asking_command(of, "list", "list the members", LIST, f"{_RUN_MEMBERS}list")
     add = add_asking_command(of, "add", "add a node as a learner", ADD, f"{_RUN_MEMBERS}add")
     add.add_argument("address", metavar="ADDRESS", help="SELF_ADDRESS of the new node: host:port")
     promote = add_asking_command(
-        of, "promote", "make a learner a voter", PROMOTE, f"{_RUN_MEMBERS}promote"
+        of, "promote", "promote a learner to a voter", PROMOTE, f"{_RUN_MEMBERS}promote"
     )
     promote.add_argument("id", metavar="ID", help=_ANY_NAME)
     remove = add_asking_command(of, "remove", "remove a member", REMOVE, f"{_RUN_MEMBERS}remove")
     remove.add_argument("id", metavar="ID", help=_ANY_NAME)
-    remove.add_argument("--yes", action="store_true", help="do not ask first")
+    remove.add_argument("--yes", action="store_true", help="do not ask for confirmation")
     transfer = add_asking_command(
-        commands, "transfer", "let another node lead", TRANSFER, f"{_RUN_MEMBERS}transfer"
+        commands,
+        "transfer",
+        "let another node lead",
+        TRANSFER,
+        "transfer leadership to another node",
     )
     transfer.add_argument("id", nargs="?", metavar="ID", help=_ANY_NAME)
 
 
-# --- parsers:
-# The arguments of `kvorum rollout before` and `kvorum rollout after`.
+# --- Rollouts --------------------------------------------------------------------------------
 
 ROLLOUT = """\
-Members before and after a StatefulSet of nodes is scaled or upgraded. The Helm chart runs both
-as hooks; by hand they serve `kubectl scale`. Node n of the set is the one whose SELF_ADDRESS is
-the pattern --members with n for {}. Members at other addresses stay as they are. Read replicas
-are a set of their own, given by --read-replicas and --read-members: they join by themselves, and
-those that are to go are removed.
+Update the cluster's membership before and after a StatefulSet is scaled or upgraded. The Helm
+chart runs both steps as hooks; run them yourself around `kubectl scale`.
 
-Run again after a failure, whatever it was: what is done already is left alone.
+Node n has the SELF_ADDRESS given by --members, with {} replaced by n. Members at other addresses
+are not changed. Read replicas are a separate set (--read-replicas, --read-members): they join
+automatically, and surplus ones are removed.
+
+Both steps are idempotent. After any failure, run the same command again.
 
 examples:
   kvorum rollout before --replicas 5 --members 'kv-{}.kv-headless.db.svc.cluster.local:8001'
@@ -304,18 +348,15 @@ examples:
 """
 
 BEFORE = """\
-What has to be true before pods are restarted, or there are more or fewer of them:
+Prepare the cluster for a restart or a change in the number of pods:
+  1. Check that every remaining voter is active and has caught up (see --force).
+  2. Transfer leadership to node 0, which a StatefulSet restarts last (see --no-lead).
+  3. Drain and remove the members numbered --replicas or higher, highest first. A draining node
+     reports that it is not ready, but still serves requests (see --drain).
+  4. Add the nodes 0 to N-1 that are not members yet as learners, before their pods start.
+A failed member can be removed as long as the others form a majority.
 
-  1. every voter that stays is active and has caught up; otherwise nothing is changed (--force)
-  2. node 0 leads, since a StatefulSet restarts its highest pod first and 0 last (--no-lead)
-  3. members with a number of --replicas or more are removed, the highest first. Before that they
-     are not ready for a while, and serve those who have not heard of it yet (--drain)
-  4. nodes 0 to N-1 that are no members yet are added as learners, before their pods start
-
-A dead member may be removed as long as the others are a majority. The command fails, even with
---force, if its own release cannot read the cluster's data format.
-
-exit codes: 0 the pods may be changed, 1 refused, 5 nobody could be asked, or nobody leads.
+exit codes: 0 the pods can be changed, 1 failed, 5 the cluster is unreachable or has no leader.
 
 examples:
   kvorum rollout before --replicas 3 --members 'kv-{}.kv-headless.db.svc.cluster.local:8001'
@@ -323,11 +364,11 @@ examples:
 """
 
 AFTER = """\
-Wait until nodes 0 to N-1 run and have caught up, and make those voters that are not: one after
-the other, as they come. A node that is no member is added first. Ends when all of them are
-voters, have caught up, and a leader is known.
+Wait until nodes 0 to N-1 are running, and promote each learner as it catches up. A node that is
+not a member is added first. The command exits when there is a leader and all nodes are voters
+that have caught up.
 
-exit codes: 0 done, 1 not within --timeout (it says who is missing), 5 nobody could be asked.
+exit codes: 0 done, 1 --timeout expired (the missing nodes are listed), 5 cluster unreachable.
 
 examples:
   kvorum rollout after --replicas 5 --members 'kv-{}.kv-headless.db.svc.cluster.local:8001'
@@ -338,13 +379,14 @@ _REST_PORT = 8081
 _DRAIN_S = 10.0
 
 
-def add_rollout_commands(commands: Commands) -> None:
-    """`rollout` with `before` and `after`."""
-    of = add_group(commands, "rollout", "members before and after a StatefulSet changes", ROLLOUT)
+def _add_rollout_commands(commands: Commands) -> None:
+    of = add_group(
+        commands, "rollout", "update membership when a StatefulSet is scaled or upgraded", ROLLOUT
+    )
     before = add_asking_command(
         of,
         "before",
-        "make sure that pods may be changed",
+        "prepare the cluster for a change of pods",
         BEFORE,
         ".rollout:run_before",
         timeout="60s",
@@ -352,23 +394,25 @@ def add_rollout_commands(commands: Commands) -> None:
     )
     _add_options(before)
     before.add_argument(
-        "--no-lead", action="store_true", help="leadership stays, unless the leader has to go"
+        "--no-lead",
+        action="store_true",
+        help="do not transfer leadership unless the leader is being removed",
     )
     before.add_argument(
-        "--force", action="store_true", help="go on although a voter that stays is not well"
+        "--force", action="store_true", help="continue even if a remaining voter is unhealthy"
     )
     before.add_argument(
         "--drain",
         type=_drain_s,
         default=_DRAIN_S,
         metavar="TIME",
-        help="how long a Service or load balancer may take to hear that a node is not ready "
-        f"(default: {_DRAIN_S:g}s; 0s: at once: clients of removed nodes are refused)",
+        help="how long to wait for a Service or load balancer to stop using a node before it is "
+        f"removed (default: {_DRAIN_S:g}s; with 0s, its clients may see errors)",
     )
     after = add_asking_command(
         of,
         "after",
-        "wait for the nodes, and let them vote",
+        "wait for the nodes and promote them to voters",
         AFTER,
         ".rollout:run_after",
         timeout="240s",
@@ -383,7 +427,7 @@ def _drain_s(text: str) -> float:
 
 def _add_options(parser: ArgumentParser) -> None:
     parser.add_argument(
-        "--replicas", type=int, required=True, metavar="N", help="how many there will be"
+        "--replicas", type=int, required=True, metavar="N", help="desired number of voters"
     )
     parser.add_argument(
         "--members",
@@ -392,29 +436,31 @@ def _add_options(parser: ArgumentParser) -> None:
         help="peer address (SELF_ADDRESS) of each node, with {} for its number",
     )
     parser.add_argument(
-        "--read-replicas", type=int, metavar="N", help="how many read replicas there will be"
+        "--read-replicas", type=int, metavar="N", help="desired number of read replicas"
     )
     parser.add_argument(
-        "--read-members", metavar="PATTERN", help="their peer addresses, as --members has them"
+        "--read-members",
+        metavar="PATTERN",
+        help="peer addresses of the read replicas, as for --members",
     )
     parser.add_argument(
         "--rest-port",
         type=int,
         default=_REST_PORT,
         metavar="PORT",
-        help="where the leader itself is asked, if no --endpoint leads: this port at the host "
-        f"of its peer address (default: {_REST_PORT})",
+        help="REST port used to contact the leader directly, at the host of its peer address "
+        f"(default: {_REST_PORT})",
     )
 
 
-# --- parsers:
-# The arguments of `kvorum status` and `kvorum check`.
+# --- Health ----------------------------------------------------------------------------------
 
 STATUS = """\
-A table of the cluster that is kept up to date; printed once if stdout is no terminal. One
-endpoint is enough, since the members tell it how they are; name all of them to see who can be
-reached from here. LAG counts log entries that a node lacks. Below stand alarms: exit code 0
-if there are none, 4 if there are, 5 if nobody serves.
+Show the health of the cluster and of each member. On a terminal, the table refreshes until Ctrl-C.
+One endpoint is enough, because it reports on all members; list all of them to also check that
+each is reachable from here. LAG is the number of log entries that a node is behind.
+
+exit codes: 0 no alarms, 4 alarms (listed below the table), 5 no leader or no reachable node.
 
 examples:
   kvorum status
@@ -424,15 +470,14 @@ examples:
 """
 
 CHECK = """\
-Measure a cluster and say whether its disks and its network are fit: puts by one, then by
-several writers at once, reads, and how soon a watch hears of a change. It writes under a
-prefix of its own, `_check/…`, and deletes that at the end. Or measure a directory's disk the
-way a node's log would use it, without a cluster (--disk).
+Benchmark a cluster and rate its disks, network and CPUs as FIT, SLOW or UNFIT. The check measures
+sequential and concurrent puts, reads and watch latency. It writes temporary keys under `_check/`.
+With --disk, it measures write and fsync latency in a directory instead, and needs no cluster.
 
-Disks and processors are those of the nodes at the endpoints, so name every member. An address
-that leads to several nodes, such as a Service of Kubernetes, does not serve for that.
+Disk and CPU figures come from the nodes at the endpoints, so list every member. Do not use a
+load-balanced address such as a Kubernetes Service.
 
-exit code 4 if something is UNFIT, else 0: what is SLOW works, but requests wait for it.
+exit codes: 4 if anything is UNFIT, otherwise 0. SLOW means that it works but adds latency.
 
 examples:
   kvorum check --endpoint localhost:8081,localhost:8082,localhost:8083
@@ -441,47 +486,60 @@ examples:
 """
 
 
-def add_health_commands(commands: Commands) -> None:
+def _add_health_commands(commands: Commands) -> None:
     status = add_asking_command(
         commands,
         "status",
-        "how the cluster is, live",
+        "show cluster health",
         STATUS,
         ".status:run_status",
         epilog="",
     )
-    status.add_argument("--once", action="store_true", help="print it once")
+    status.add_argument("--once", action="store_true", help="print the status once and exit")
     status.add_argument(
-        "--interval", type=duration_s, default=1.0, metavar="TIME", help="default: 1s"
+        "--interval",
+        type=duration_s,
+        default=1.0,
+        metavar="TIME",
+        help="refresh interval (default: 1s)",
     )
     check = add_asking_command(
         commands,
         "check",
-        "measure a cluster, or a disk",
+        "benchmark a cluster or a disk",
         CHECK,
         ".check:run_check",
         epilog="",
     )
-    check.add_argument("--disk", type=Path, metavar="DIR", help="measure this directory instead")
     check.add_argument(
-        "--seconds", type=duration_s, default=3.0, metavar="TIME", help="each step (default: 3s)"
+        "--disk", type=Path, metavar="DIR", help="benchmark this directory instead of a cluster"
     )
     check.add_argument(
-        "--writers", default="1,16,64", metavar="N,…", help="at once (default: 1,16,64)"
+        "--seconds",
+        type=duration_s,
+        default=3.0,
+        metavar="TIME",
+        help="duration of each step (default: 3s)",
     )
     check.add_argument(
-        "--value-bytes", type=int, default=100, metavar="N", help="of each put (default: 100)"
+        "--writers",
+        default="1,16,64",
+        metavar="N,…",
+        help="numbers of concurrent writers to test (default: 1,16,64)",
+    )
+    check.add_argument(
+        "--value-bytes",
+        type=int,
+        default=100,
+        metavar="N",
+        help="size of each value (default: 100)",
     )
 
-
-# --- parsers:
-# The arguments of `kvorum selftest`.
 
 SELFTEST = """\
-Test whether a cluster works, through the endpoint that programs use: put, get, compare-and-set
-(one that must succeed, one that must fail), list, watch, delete. Its keys, `_selftest/…`, have a
-lease, so they vanish even if the command is killed. It stops at the first step that fails.
---timeout is for each step.
+Run a smoke test through the endpoint that applications use: put, get, a successful and a failing
+compare-and-set, list, watch and delete. The test stops at the first failed step, and --timeout
+applies to each step. Its keys, under `_selftest/`, have a lease and expire if the test is killed.
 
 examples:
   kvorum selftest
@@ -490,11 +548,11 @@ examples:
 """
 
 
-def add_selftest_command(commands: Commands) -> None:
+def _add_selftest(commands: Commands) -> None:
     add_asking_command(
         commands,
         "selftest",
-        "test put, get, watch and delete on a cluster",
+        "run a smoke test against a cluster",
         SELFTEST,
         ".selftest:run_selftest",
     )

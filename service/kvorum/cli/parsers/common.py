@@ -1,8 +1,7 @@
-"""How a group of commands adds itself to the parser: its arguments now, its code when chosen.
+"""Building blocks for command parsers: shared options, argument types and the parser class.
 
-Each group has a module ``parsers`` with a function ``add_parsers(commands)``. It imports nothing
-but this: what a command needs is named as text and imported when the command runs, so that the
-command line stays quick.
+A parser refers to the function of its command by name (see :func:`load`), so that `--help` does not
+import the code of any command.
 """
 
 import re
@@ -29,11 +28,10 @@ from kvorum.cli.errors import tell_failure, wrong_usage
 from kvorum.client.errors import InvalidRequest
 from kvorum.client.retry import parse_endpoints
 
-# --- cluster_options:
-# What every command has that asks a running cluster: where it is, how long, in what form.
+# --- Connection options ----------------------------------------------------------------------
 #
-# The same options stand before the command too (``kvorum -o json get x``); what stands after it
-# wins.
+# These are accepted before or after the command (``kvorum -o json get x``). If both are given, the
+# one after the command wins.
 
 DEFAULT_ENDPOINT = "http://localhost:8081"
 OUTPUTS = ("json", "table", "raw")
@@ -46,15 +44,15 @@ _UNITS_S = {"ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0, "d": 86400.0}
 def add_asking_options(
     parser: ArgumentParser, *, default: str | None, timeout: str = "10s"
 ) -> None:
-    """``endpoint`` (a tuple of URLs), ``timeout`` (seconds) and ``output``."""
-    asking = parser.add_argument_group("asking a cluster")
+    """Add the options for endpoints, credentials, timeout and output format."""
+    asking = parser.add_argument_group("connection options")
     asking.add_argument(
         "--endpoint",
         type=endpoints,
         default=default,
         metavar="URL,…",
-        help="REST addresses of nodes, tried in turn (default: KVORUM_ENDPOINT, or else "
-        f"{DEFAULT_ENDPOINT})",
+        help="comma-separated REST addresses of nodes, tried in order (default: KVORUM_ENDPOINT, "
+        f"or {DEFAULT_ENDPOINT})",
     )
     _add_credentials(asking, default)
     asking.add_argument(
@@ -62,68 +60,68 @@ def add_asking_options(
         type=duration_s,
         default=default,
         metavar="TIME",
-        help=f"time limit, retries included: 500ms, 10s, 2m (default: {timeout})",
+        help=f"time limit including retries, such as 500ms, 10s or 2m (default: {timeout})",
     )
     asking.add_argument(
         "-o",
         "--output",
         choices=OUTPUTS,
         default=default,
-        help="json: for programs; table: for people; raw: only the result itself",
+        help="output format; raw prints only the result itself",
     )
 
 
 def _add_credentials(asking: _ActionsContainer, default: str | None) -> None:
-    """Whom the user trusts, and who that is."""
+    """Add the TLS and authentication options."""
     asking.add_argument(
         "--cacert",
         default=default,
         metavar="FILE",
-        help="certificate authority of https endpoints, as PEM (default: KVORUM_CACERT, "
-        "SSL_CERT_FILE, or else the public authorities)",
+        help="PEM file with the CA of https endpoints (default: KVORUM_CACERT, SSL_CERT_FILE, or "
+        "the public CAs)",
     )
     asking.add_argument(
         "--cert",
         dest="cert_file",
         default=default,
         metavar="FILE",
-        help="a certificate of your own, as PEM (default: KVORUM_CERT)",
+        help="PEM file with a client certificate (default: KVORUM_CERT)",
     )
     asking.add_argument(
         "--key",
-        dest="key_file",  # many commands have a KEY of another kind
+        dest="key_file",  # many commands have a KEY argument
         default=default,
         metavar="FILE",
-        help="its private key (default: KVORUM_KEY)",
+        help="private key of the client certificate (default: KVORUM_KEY)",
     )
     asking.add_argument(
         "--user",
-        dest="as_user",  # commands about users have another one
+        dest="as_user",  # `kvorum certs` has its own --user
         default=default,
         metavar="NAME",
-        help="who you are; the password is asked for, or read from KVORUM_PASSWORD_FILE (default: "
-        "KVORUM_USER, or else that of --cert, or as `kvorum login` left it)",
+        help="user to authenticate as; the password is read from KVORUM_PASSWORD_FILE or "
+        "prompted for (default: KVORUM_USER, the user of --cert, or the last `kvorum login`)",
     )
     asking.add_argument(
         "--token-file",
         default=default,
         metavar="FILE",
-        help="a token in place of user and password (default: KVORUM_TOKEN_FILE)",
+        help="file with an API token to use instead of a password (default: KVORUM_TOKEN_FILE)",
     )
 
 
 def add_request_id(parser: ArgumentParser) -> None:
-    """For a command that makes one change; ``request_id`` "" lets the client make one up."""
+    """Add --request-id to a command that makes one write. By default the client generates an ID."""
     parser.add_argument(
         "--request-id",
         default="",
         metavar="ID",
-        help="repeat a change whose outcome is unknown: with its ID it is made only once",
+        help="idempotency key: a write that is retried with the same ID is applied only once",
     )
 
 
 def endpoints(text: str) -> tuple[str, ...]:
-    """URLs separated by commas, as argparse wants them; only those of https may lack a port."""
+    """Parse comma-separated node URLs. Only https URLs may omit the port."""
     try:
         urls = parse_endpoints(text)
     except InvalidRequest as error:
@@ -132,13 +130,13 @@ def endpoints(text: str) -> tuple[str, ...]:
         if not _HAS_PORT.fullmatch(url):
             text = url.removeprefix("http://")
             raise ArgumentTypeError(
-                f"{text!r} is no URL of a node, such as {DEFAULT_ENDPOINT}: it has no port"
+                f"{text!r} has no port; expected a URL such as {DEFAULT_ENDPOINT}"
             )
     return urls
 
 
 def duration_s(text: str) -> float:
-    """Seconds of ``500ms``, ``30s``, ``5m``, ``2h``, ``1d``, or of a number of seconds."""
+    """Parse a duration such as ``500ms``, ``30s``, ``5m``, ``2h``, ``1d`` or ``30`` to seconds."""
     number = text.rstrip("smhd")
     unit = text[len(number) :] or "s"
     try:
@@ -146,11 +144,13 @@ def duration_s(text: str) -> float:
     except (KeyError, ValueError):
         value = 0.0
     if not 0 < value < float("inf"):
-        raise ArgumentTypeError(f"{text!r} is no time, such as 500ms, 30s, 5m, 2h or 1d")
+        raise ArgumentTypeError(
+            f"{text!r} is not a positive duration, such as 500ms, 30s, 5m, 2h or 1d"
+        )
     return value
 
 
-# --- command_groups
+# --- Parsers ---------------------------------------------------------------------------------
 
 _SYNONYMS = {
     "add": "put",
@@ -164,16 +164,16 @@ _SYNONYMS = {
     "set": "put",
     "write": "put",
 }
-"""Names that other stores use."""
+"""Command names of other tools, mapped to the command to suggest instead."""
 _DESTRUCTIVE = frozenset({"compact", "del", "recover", "remove", "restore", "revoke"})
-"""Never suggested for a mistyped command."""
+"""Commands that are never suggested for a typo."""
 
 
 class CommandParser(ArgumentParser):
-    """A parser that takes options anywhere, as in ``put KEY --ttl 30s VALUE``.
+    """An argument parser that accepts options anywhere, as in ``put KEY --ttl 30s VALUE``.
 
-    :mod:`argparse` alone fails there, because VALUE is optional. What stands after ``--`` can be
-    kept as ``command_line``: another program with its own options.
+    Plain :mod:`argparse` fails there because VALUE is optional. If ``takes_command_line`` is set,
+    the arguments after ``--`` are stored unparsed in ``command_line``.
     """
 
     takes_command_line = False
@@ -184,7 +184,7 @@ class CommandParser(ArgumentParser):
     def parse_known_args(  # type: ignore[override]  # the base has overloads, with one body
         self, args: Sequence[str] | None = None, namespace: Namespace | None = None
     ) -> tuple[Namespace, list[str]]:
-        """As in the base class."""
+        """Parse the arguments after moving options to the front. Unknown ones are an error."""
         if args is None or self._subparsers is not None:
             return self._all_known(*super().parse_known_args(args, namespace))
         at = args.index("--") if "--" in args else len(args)
@@ -193,33 +193,33 @@ class CommandParser(ArgumentParser):
             return self._all_known(*super().parse_known_args([*ours, *args[at:]], namespace))
         found, unknown = super().parse_known_args(ours, namespace)
         if unknown:
-            self.error(f"unrecognized arguments: {' '.join(unknown)}; a COMMAND stands after --")
+            self.error(f"unrecognized arguments: {' '.join(unknown)}; put the COMMAND after --")
         found.command_line = theirs
         return found, unknown
 
     def _all_known(self, found: Namespace, unknown: list[str]) -> tuple[Namespace, list[str]]:
-        """Refuse unknown arguments here: the parent parser would show its own usage."""
+        """Reject unknown arguments here, so that the error shows the subcommand's usage."""
         if unknown:
             self.error(f"unrecognized arguments: {' '.join(unknown)}")
         return found, unknown
 
     def _print_message(self, message: str, file: Any = None) -> None:
-        """As in the base class, which ignores that help could not be printed."""
+        """Print a message. Unlike the base class, raise if stdout cannot be written."""
         if file is sys.stdout:
             Console(sys.stdin, sys.stdout, sys.stderr).say(message.removesuffix("\n"))
         else:
             super()._print_message(message, file)
 
     def _check_value(self, action: Action, value: Any) -> None:
-        """As in the base class, but for an unknown command the most similar one is suggested."""
+        """Check a choice, and suggest the closest match for an unknown command."""
         if isinstance(action, _SubParsersAction) and value not in action.choices:
             likeliest = _likeliest(str(value), action.choices)
-            hint = f"did you mean {likeliest}?" if likeliest else f"`{self.prog} --help` lists them"
-            self.error(f"there is no command {value!r}; {hint}")
+            hint = f"did you mean {likeliest}?" if likeliest else f"see `{self.prog} --help`"
+            self.error(f"unknown command {value!r}; {hint}")
         super()._check_value(action, value)
 
     def _options_first(self, args: Sequence[str]) -> list[str]:
-        """The same, options with their arguments before everything else."""
+        """Reorder the arguments so that options and their values precede positional ones."""
         options: list[str] = []
         words: list[str] = []
         rest = iter(args)
@@ -237,28 +237,28 @@ class CommandParser(ArgumentParser):
 
 
 class JsonParser(CommandParser):
-    """One whose errors are JSON, as those of commands with ``-o json``; so are its commands'."""
+    """A parser that reports usage errors as JSON, for ``-o json``. Subparsers inherit this."""
 
     def error(self, message: str) -> NoReturn:
-        """As in the base class, without the usage."""
+        """Print the error as JSON, without the usage text, and exit with code 2."""
         console = Console(sys.stdin, sys.stdout, sys.stderr)
         self.exit(tell_failure(wrong_usage(message), console, as_json=True))
 
 
 def parser_class(words: Sequence[str]) -> type[CommandParser]:
-    """For a command line of these words: they say how its errors are to be told."""
+    """Return :class:`JsonParser` if the arguments select JSON output, else the usual parser."""
     finder = ArgumentParser(add_help=False, allow_abbrev=False, exit_on_error=False)
     finder.add_argument("-o", "--output")
     ours = words[: words.index("--")] if "--" in words else words
     try:
         found, _ = finder.parse_known_args(ours)
-    except ArgumentError:  # an -o without a form
+    except ArgumentError:  # -o without a value
         return CommandParser
     return JsonParser if found.output == "json" else CommandParser
 
 
 def _likeliest(word: str, commands: Iterable[str]) -> str:
-    from difflib import get_close_matches  # noqa: PLC0415  # seldom needed
+    from difflib import get_close_matches  # noqa: PLC0415  # only needed for typos
 
     known = set(commands)
     if _SYNONYMS.get(word) in known:
@@ -267,7 +267,7 @@ def _likeliest(word: str, commands: Iterable[str]) -> str:
 
 
 class Commands(Protocol):
-    """What ``add_subparsers`` returns: its class has no public name."""
+    """The return type of ``add_subparsers``, which has no public name in argparse."""
 
     def add_parser(self, name: str, **options: Any) -> CommandParser: ...
 
@@ -281,9 +281,10 @@ def add_command(
     run: str = "",
     epilog: str = "",
 ) -> CommandParser:
-    """A command whose code is ``run``, as ".folder.module:function"; "" if it has subcommands.
+    """Add a command and return its parser.
 
-    The function takes the arguments and a console, and returns the exit code.
+    ``run`` names the command's function as ".module:function", or is empty if the command has
+    subcommands. The function takes the arguments and a console, and returns the exit code.
     """
     parser = commands.add_parser(
         name,
@@ -307,7 +308,7 @@ def add_asking_command(
     timeout: str = "10s",
     epilog: str = EXIT_CODES,
 ) -> CommandParser:
-    """A command that asks a cluster; ``timeout`` is what its help calls the default."""
+    """Add a command that connects to a cluster. ``timeout`` is the default shown in its help."""
     parser = add_command(commands, name, summary, description, run=run, epilog=epilog)
     add_asking_options(parser, default=SUPPRESS, timeout=timeout)
     parser.set_defaults(asks=True)
@@ -315,48 +316,52 @@ def add_asking_command(
 
 
 def add_group(commands: Commands, name: str, summary: str, description: str) -> Commands:
-    """For commands of two words, such as ``lease grant``: takes the second ones."""
+    """Add a command with subcommands, such as ``lease``, and return its subparsers."""
     group = add_command(commands, name, summary, description)
     of: Commands = group.add_subparsers(dest=f"{name}_command", metavar="COMMAND", required=True)
     return of
 
 
 def add_output(parser: ArgumentParser) -> None:
-    """For a command that asks no cluster; the option may also stand before the command."""
+    """Add -o to a command that has no connection options. It may also precede the command."""
     parser.add_argument(
-        "-o", "--output", choices=("json", "table"), default=SUPPRESS, help="default: table"
+        "-o",
+        "--output",
+        choices=("json", "table"),
+        default=SUPPRESS,
+        help="output format (default: table)",
     )
 
 
 def number(what: str, low: int = 1, high: int = 2**63 - 1) -> Callable[[str], int]:
-    """The type of an argument that is a whole number; ``what`` names it in the refusal."""
+    """Return an argument type for an integer in a range. ``what`` names it in the error."""
 
     def read(text: str) -> int:
         value = int(text) if text.isascii() and text.isdigit() and len(text) < 20 else -1
         if not low <= value <= high:
-            to = f" to {high:,}" if high < 2**63 - 1 else ""
-            raise ArgumentTypeError(f"{text!r} is no {what}: a whole number from {low}{to}")
+            to = f"from {low} to {high:,}" if high < 2**63 - 1 else f"of at least {low}"
+            raise ArgumentTypeError(f"{text!r} is not a valid {what}: expected an integer {to}")
         return value
 
     return read
 
 
 def named_path(text: str) -> Path:
-    """A path argument. An empty one is refused: it comes from an unset shell variable."""
+    """Parse a path. Reject an empty one, which usually comes from an unset shell variable."""
     if not text:
-        raise ArgumentTypeError("the name is empty")
+        raise ArgumentTypeError("must not be empty")
     return Path(text)
 
 
 def filled(text: str) -> str:
-    """A text argument. An empty one is refused: it comes from an unset shell variable."""
+    """Parse a string. Reject an empty one, which usually comes from an unset shell variable."""
     if not text:
-        raise ArgumentTypeError("it is empty; leave the option out to have none")
+        raise ArgumentTypeError("must not be empty; give a value or omit the option")
     return text
 
 
 def load(run: str) -> Callable[[Namespace, Console], int]:
-    """The function that ``run`` names; a module that begins with a dot is one of this package."""
+    """Import the function named by "module:function". A leading dot refers to this package."""
     name, _, function = run.partition(":")
     module = import_module(name, "kvorum.cli")
     return cast("Callable[[Namespace, Console], int]", getattr(module, function))

@@ -1,4 +1,4 @@
-"""The arguments of `kvorum serve`, `dev`, `variables` and `recover`."""
+"""Arguments and help of the commands that run nodes, back them up and recover them."""
 
 import re
 from argparse import ArgumentTypeError, BooleanOptionalAction
@@ -20,13 +20,19 @@ if TYPE_CHECKING:
     from kvorum.app.restore_backup import RestoreId
 
 
-# --- parsers
+def add_commands(commands: Commands) -> None:
+    _add_snapshot_commands(commands)
+    _add_backup(commands)
+    _add_node_commands(commands)
+    _add_certs(commands)
+
+
+# --- Nodes and data directories --------------------------------------------------------------
 
 SERVE = """\
-Start one node in the foreground; Ctrl-C or SIGTERM stops it. Settings come from the env file;
-variables of the same name in the environment win. `kvorum variables` lists them. Without
-settings, the node forms a cluster of its own: clients use localhost:8081, and its data is in
-kvorum-data.
+Start a node in the foreground. Stop it with Ctrl-C or SIGTERM. Settings are read from the env file
+and the environment, which takes precedence; `kvorum variables` lists them. Without settings, the
+node forms a single-node cluster on localhost:8081 and stores its data in kvorum-data.
 
 examples:
   kvorum serve
@@ -35,10 +41,10 @@ examples:
 """
 
 DEV = """\
-Start all nodes of a cluster on this machine, to try things out. With N, it creates N nodes, and
-keeps their env files and data in kvorum-dev for the next time. Without N, each env file describes
-one node; if there is a script runN.sh beside N.env, that starts the node. The command waits for a
-leader, prints what to do next, reports nodes that stop, and stops all nodes on Ctrl-C.
+Start a local development cluster. With N, create N nodes and keep their env files and data in
+kvorum-dev for the next run. Without N, start one node per env file, using the script runN.sh if
+there is one next to N.env. The command waits for a leader, prints example commands, reports nodes
+that exit, and stops all nodes on Ctrl-C.
 
 examples:
   kvorum dev 3
@@ -48,16 +54,16 @@ examples:
 """
 
 VARIABLES = """\
-List the settings of a node, in the form of an env file.
+List all node settings in env file format.
 
 examples:
   kvorum variables
 """
 
 RECOVER = """\
-UNSAFE. Create a new cluster from the data directory of one surviving node, when a majority of the
-voters is lost for good. Acknowledged writes may be lost; the command explains this, and asks for
-the node's name. The node must be stopped. docs/membership.md describes the whole procedure.
+UNSAFE. Create a new cluster from the data directory of one surviving node, after a majority of the
+voters is permanently lost. Acknowledged writes may be lost. Stop the node first. The command asks
+you to confirm by typing the node's name. See docs/membership.md for the full procedure.
 
 examples:
   kvorum recover --data-dir data/Node-1
@@ -65,10 +71,10 @@ examples:
 """
 
 WAL_DUMP = """\
-Show what a data directory contains: whose it is, its snapshots, and every record and entry of its
-log, decoded. Nothing is changed; damaged parts are reported and skipped. At the end it
-says whether a node would start from it: the exit code is 0 if so, otherwise 1. -o json prints one
-JSON object per line.
+Print the contents of a data directory: the node's identity, its snapshots, and every record and
+entry of its write-ahead log. Nothing is modified. Damaged parts are reported and skipped. The exit
+code is 0 if a node could start from the directory, and 1 otherwise. -o json prints one JSON object
+per line.
 
 examples:
   kvorum wal-dump data/Node-1
@@ -77,17 +83,18 @@ examples:
 """
 
 
-def add_node_commands(commands: Commands) -> None:
-    """The commands that need no running cluster."""
-    one = add_command(commands, "serve", "start one node", SERVE, run=".serve:run_serve")
-    one.add_argument("--env-file", type=Path, metavar="FILE", help="settings of the node")
-    every = add_command(commands, "dev", "start a whole cluster here", DEV, run=".dev:run_dev")
+def _add_node_commands(commands: Commands) -> None:
+    one = add_command(commands, "serve", "start a node", SERVE, run=".serve:run_serve")
+    one.add_argument("--env-file", type=Path, metavar="FILE", help="file with the node's settings")
+    every = add_command(
+        commands, "dev", "start a local development cluster", DEV, run=".dev:run_dev"
+    )
     every.add_argument(
         "--env-file",
         type=Path,
         metavar="FILE",
         action="append",
-        help="default: all [0-9]*.env here",
+        help="settings of one node (repeatable; default: 1.env, 2.env, ... in this directory)",
     )
     every.add_argument(
         "size",
@@ -96,29 +103,31 @@ def add_node_commands(commands: Commands) -> None:
         metavar="N",
         help="create N nodes, 1 to 9",
     )
-    every.add_argument("--dir", type=Path, help="where to keep created nodes (default: kvorum-dev)")
-    every.add_argument("--tls", action="store_true", help="create them with certificates, for TLS")
     every.add_argument(
-        "--users", action="store_true", help="create them closed, with a password for root"
+        "--dir", type=Path, help="directory for the created nodes (default: kvorum-dev)"
+    )
+    every.add_argument("--tls", action="store_true", help="create certificates and enable TLS")
+    every.add_argument(
+        "--users", action="store_true", help="enable authentication, with a generated root password"
     )
     add_command(
         commands,
         "variables",
-        "list the settings of a node",
+        "list node settings",
         VARIABLES,
         run=".serve:run_variables",
     )
     rescue = add_command(
         commands,
         "recover",
-        "UNSAFE: new cluster from one survivor's data",
+        "UNSAFE: recover from quorum loss using one node's data",
         RECOVER,
         run=".recovery:run_recover",
     )
     rescue.add_argument(
-        "--data-dir", type=Path, metavar="DIR", required=True, help="DATA_DIR of the survivor"
+        "--data-dir", type=Path, metavar="DIR", required=True, help="DATA_DIR of the surviving node"
     )
-    rescue.add_argument("--yes", action="store_true", help="do not ask for the node's name")
+    rescue.add_argument("--yes", action="store_true", help="do not ask for confirmation")
     _add_wal_dump(commands)
 
 
@@ -126,32 +135,32 @@ def _add_wal_dump(commands: Commands) -> None:
     dump = add_command(
         commands,
         "wal-dump",
-        "show what a data directory contains",
+        "inspect the log and snapshots in a data directory",
         WAL_DUMP,
         run=".wal_dump:run_wal_dump",
     )
     dump.add_argument(
-        "data_dir", type=Path, metavar="DATA_DIR", help="of a node, running or stopped"
+        "data_dir",
+        type=Path,
+        metavar="DATA_DIR",
+        help="data directory of a running or stopped node",
     )
     dump.add_argument(
         "--from",
-        type=number("index of an entry"),
+        type=number("log index"),
         default=1,
         metavar="INDEX",
         help="first entry to show",
     )
-    dump.add_argument(
-        "--to", type=number("index of an entry"), metavar="INDEX", help="last entry to show"
-    )
+    dump.add_argument("--to", type=number("log index"), metavar="INDEX", help="last entry to show")
     add_output(dump)
 
 
-# --- parsers:
-# The arguments of `kvorum snapshot`.
+# --- Snapshots -------------------------------------------------------------------------------
 
 SNAPSHOT = """\
-Back up a whole cluster into one file while it runs, and create a new cluster from such a file.
-docs/backup.md describes the whole procedure.
+Back up a running cluster to a file, and restore a new cluster from that file. See docs/backup.md
+for the full procedure.
 
 examples:
   kvorum snapshot save kvorum.snapshot
@@ -160,9 +169,9 @@ examples:
 """
 
 SAVE = """\
-Download a backup: all keys and leases as of one revision. FILE appears only when the backup is
-complete, on the disk, and was read back without errors. If FILE is a directory, the node names
-the file in it. --timeout is for the first byte, because a node makes a snapshot before it.
+Download a backup of all keys and leases at one revision. FILE appears only after the backup has
+been synced to disk and verified. If FILE is a directory, the node chooses the file name. --timeout
+limits the wait for the first byte, during which the node takes a snapshot.
 
 examples:
   kvorum snapshot save kvorum.snapshot
@@ -171,8 +180,8 @@ examples:
 """
 
 STATUS = """\
-Load a backup as a node would, check everything in it, and show what it contains. The exit code
-is 1 if it is damaged.
+Verify a backup by loading it as a node would, and show a summary. The exit code is 1 if the backup
+is damaged.
 
 examples:
   kvorum snapshot status kvorum.snapshot
@@ -181,14 +190,14 @@ examples:
 """
 
 RESTORE = """\
-Create the data directory of one node of a NEW cluster from a backup. Run it once for each node,
-with the same FILE and the same members, before you start any of them; then start them as usual.
-The first run prints a restore id: pass it to all others with --restore-id.
+Create the data directory for one node of a NEW cluster from a backup. Run this once for each node,
+with the same FILE and the same members, before you start any node. The first run prints a restore
+ID; pass it to the other runs with --restore-id.
 
-Settings are those of `kvorum serve`: an env file, the environment, and the options here, which
-win. The data directory must be empty. Revisions continue far above those of the backup, so that
-clients never see a revision number twice. The new cluster has neither the history nor the members
-of the old one, and nodes of the old cluster cannot join it.
+Settings are read as for `kvorum serve`, and the options below override them. The data directory
+must be empty. Revisions continue far above those in the backup, so that clients never see a
+revision number twice. History and membership are not restored, and nodes of the old cluster cannot
+join the new one.
 
 examples:
   kvorum snapshot restore kvorum.snapshot --env-file 1.env
@@ -198,26 +207,24 @@ examples:
       --other-nodes b:8001,c:8001 --data-dir /var/lib/kvorum
 """
 
-_FILE = "a backup, or s3://bucket/path/NAME (see `kvorum backup --help` for its environment)"
+_FILE = "backup file, or s3://bucket/path/NAME (see `kvorum backup --help` for S3 settings)"
 
 BUMP = 1_000_000_000
 BUMP_MAX = 10**15
-"""Far below 2^53, above which JavaScript miscounts."""
+"""The largest revision bump. It is far below 2^53, where JavaScript numbers lose precision."""
 
 
-def add_snapshot_commands(commands: Commands) -> None:
-    ones = add_group(commands, "snapshot", "back up a cluster, and restore it", SNAPSHOT)
+def _add_snapshot_commands(commands: Commands) -> None:
+    ones = add_group(commands, "snapshot", "save, verify and restore backups", SNAPSHOT)
     save = add_asking_command(
         ones, "save", "download a backup", SAVE, ".snapshot:run_save", timeout="10m"
     )
-    save.add_argument(
-        "file", type=_target, metavar="FILE", help="where to store it: a file or a directory"
-    )
+    save.add_argument("file", type=_target, metavar="FILE", help="destination file or directory")
     save.add_argument("--force", action="store_true", help="replace FILE if it exists")
     status = add_command(
         ones,
         "status",
-        "check a backup, and show what it contains",
+        "verify a backup and show a summary",
         STATUS,
         run=".snapshot:run_status",
     )
@@ -227,10 +234,13 @@ def add_snapshot_commands(commands: Commands) -> None:
 
 
 def _target(text: str) -> str:
-    """A :class:`Path` would tell neither ``backups/`` from ``backups`` nor ``./-`` from ``-``."""
+    """Validate the destination, but keep it a string: :class:`Path` drops a trailing slash."""
     named_path(text)
     if text == "-":
-        raise ArgumentTypeError("a backup is read back, so it needs a file; ./- names one called -")
+        raise ArgumentTypeError(
+            "a backup cannot go to standard output, because it is verified by reading it "
+            "back; use ./- for a file named -"
+        )
     return text
 
 
@@ -238,12 +248,14 @@ def _add_restore(ones: Commands) -> None:
     restore = add_command(
         ones,
         "restore",
-        "create a node of a new cluster from a backup",
+        "restore one node of a new cluster from a backup",
         RESTORE,
         run=".recovery:run_restore",
     )
     restore.add_argument("file", type=_backup, metavar="FILE", help=_FILE)
-    restore.add_argument("--env-file", type=named_path, metavar="FILE", help="settings of the node")
+    restore.add_argument(
+        "--env-file", type=named_path, metavar="FILE", help="file with the node's settings"
+    )
     restore.add_argument("--data-dir", type=named_path, metavar="DIR", help="DATA_DIR of the node")
     restore.add_argument("--self-id", metavar="NAME", help="SELF_ID of the node")
     restore.add_argument("--self-address", metavar="HOST:PORT", help="SELF_ADDRESS of the node")
@@ -263,12 +275,12 @@ def _add_restore(ones: Commands) -> None:
         "--restore-id",
         type=_restore_id,
         metavar="ID",
-        help="printed by the restore of the first node; without it, another cluster is created",
+        help="ID printed by the first node's restore; without it, a separate cluster is created",
     )
     restore.add_argument(
         "--without-users",
         action="store_true",
-        help="leave out users, roles and tokens: the new cluster serves everybody",
+        help="omit users, roles and tokens, which disables authentication",
     )
     add_output(restore)
 
@@ -278,7 +290,7 @@ def _backup(text: str) -> Path | S3Location:
         return Path(text)
     location = parse_location(text)
     if not location.path:
-        raise ArgumentTypeError(f"{text!r} names no object, as s3://bucket/path/NAME does")
+        raise ArgumentTypeError(f"{text!r} has no object name; expected s3://bucket/path/NAME")
     return location
 
 
@@ -287,29 +299,29 @@ def _bump(text: str) -> int:
 
 
 def _restore_id(text: str) -> "RestoreId":
-    from kvorum.app.restore_backup import parse_restore_id  # noqa: PLC0415  # the client has it not
+    from kvorum.app.restore_backup import parse_restore_id  # noqa: PLC0415  # not in kvorum-client
 
     try:
         return parse_restore_id(text)
     except ValueError as error:
-        raise ArgumentTypeError(f"{error}; the restore of the first node prints it") from error
+        raise ArgumentTypeError(
+            f"{error}; use the ID printed by the first node's restore"
+        ) from error
 
 
-# --- parsers:
-# The arguments of `kvorum backup`.
+# --- Scheduled backups -----------------------------------------------------------------------
 
 BACKUP = """\
-Back up a cluster into a directory or an S3-compatible object store, for use on a schedule. The
-backup is named by its time, loaded as a node would load it, and read back; only then are the
-oldest backups removed (--keep). A backup that could not be verified is not kept. The command
-needs as much memory as a node, but no scratch space; for s3:// the data is uploaded and then
-downloaded again. --timeout is for the first byte, because a node makes a snapshot before it
-(default: 10m).
+Back up a cluster to a directory or an S3-compatible object store. This command is meant to run on
+a schedule. It names the backup by its time, verifies it by loading it and reading it back, and
+only then deletes old backups (--keep). A backup that fails verification is not kept.
 
-The backup holds everything that was acknowledged when it began: nodes that lag behind are not
-used. The key _backups/last then describes it, for the nodes' metrics. If that key cannot be
-written, or an older backup cannot be removed, a warning is printed, and the exit code is still 0,
-because the backup itself is good.
+The command needs as much memory as a node, but no scratch space. --timeout limits the wait for the
+first byte, during which the node takes a snapshot.
+
+The backup contains every write acknowledged before it started; lagging nodes are skipped. It is
+recorded in the key _backups/last, which the nodes export as metrics. If that key cannot be written
+or an old backup cannot be deleted, the command prints a warning and still exits with 0.
 
 examples:
   kvorum backup /var/backups/kvorum --keep 14
@@ -317,24 +329,24 @@ examples:
   kvorum backup s3://backups --prefix staging -o json
 
 environment for s3://
-  AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN   or the role of the pod:
-  AWS_WEB_IDENTITY_TOKEN_FILE, AWS_CONTAINER_CREDENTIALS_…      set by the platform
-  AWS_REGION     of the bucket (default: the store is asked)
-  S3_ENDPOINT    http://… or https://… of the store (default: AWS)
-  SSL_CERT_FILE  the certificate authorities to trust
+  AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN   static credentials
+  AWS_WEB_IDENTITY_TOKEN_FILE, AWS_CONTAINER_CREDENTIALS_*      IAM role, set by the platform
+  AWS_REGION     region of the bucket (default: detected)
+  S3_ENDPOINT    http:// or https:// URL of the object store (default: AWS)
+  SSL_CERT_FILE  CA certificates to trust
 
-docs/backup.md describes permissions, sizing and restore.
+See docs/backup.md for permissions, sizing and restores.
 """
 
 KEEP_MAX = 100_000
 _PREFIX = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
 
 
-def add_backup_command(commands: Commands) -> None:
+def _add_backup(commands: Commands) -> None:
     backup = add_asking_command(
         commands,
         "backup",
-        "back up into a directory or s3://, for use on a schedule",
+        "back up to a directory or S3, with retention",
         BACKUP,
         ".backup:run_backup",
         timeout="10m",
@@ -346,21 +358,22 @@ def add_backup_command(commands: Commands) -> None:
         "--keep",
         type=number("number of backups", 1, KEEP_MAX),
         metavar="N",
-        help="keep the N newest backups with this --prefix, remove the others (default: keep all)",
+        help="keep the N newest backups with this --prefix and delete the rest (default: keep all)",
     )
     backup.add_argument(
         "--prefix",
         type=_prefix,
         default=PREFIX,
         metavar="NAME",
-        help=f"how the names begin; give each cluster its own (default: {PREFIX})",
+        help="prefix of the backup names; use a different one for each cluster (default: "
+        f"{PREFIX})",
     )
     backup.add_argument(
         "--read-back",
         action=BooleanOptionalAction,
         default=True,
-        help="download the backup from s3:// again and compare it (default); otherwise "
-        "compare only the checksum that the store reports, or else the size",
+        help="verify an S3 upload by downloading it again (default); otherwise compare only its "
+        "ETag or size",
     )
 
 
@@ -368,34 +381,34 @@ def _destination(text: str) -> Path | S3Location:
     if is_s3(text):
         return parse_location(text)
     if "://" in text or text.lower().startswith("s3:"):
-        shown = "this" if "@" in text else repr(text)  # what stands before an @ may be a password
+        shown = "the URL" if "@" in text else repr(text)  # it may contain a password
         raise ArgumentTypeError(f"{shown} is neither a directory nor s3://bucket/path")
     if not text:
-        raise ArgumentTypeError("it is empty: name a directory, or s3://bucket/path")
+        raise ArgumentTypeError("must not be empty; give a directory or s3://bucket/path")
     return Path(text)
 
 
 def _prefix(text: str) -> str:
     if not _PREFIX.fullmatch(text):
         raise ArgumentTypeError(
-            f"{text!r} cannot begin a name: 1 to 64 of A–Z, a–z, 0–9, '.', '_' and '-', the first "
-            "a letter or digit"
+            f"{text!r} is not a valid prefix: use 1 to 64 letters, digits, '.', '_' or '-', "
+            "starting with a letter or digit"
         )
     return text
 
 
-# --- parsers:
-# The arguments of `kvorum certs`.
+# --- Certificates ----------------------------------------------------------------------------
 
 CERTS = """\
-Make certificates for a test or a small installation: an authority (ca.crt, ca.key), and a
-certificate for the nodes that it signs (tls.crt, tls.key). All nodes may share it. Called again,
-the command uses the same authority and renews the certificate, for the same hosts unless --host
-names others; nodes take it up while they run. Keep the keys secret: whoever has ca.key can pretend
-to be a node.
+Create TLS certificates for a test or a small installation: a CA (ca.crt, ca.key) and a node
+certificate (tls.crt, tls.key), which all nodes can share. Keep the keys secret: anyone who has
+ca.key can impersonate a node.
 
-With --user it makes certificates for users of their own instead, which another authority signs
-(users-ca.crt, the TLS_CLIENT_CA_FILE of nodes).
+Run the command again to renew the certificate with the same CA and, unless you pass --host, the
+same hosts. Running nodes reload it automatically.
+
+With --user, create client certificates instead. They are signed by a separate CA, users-ca.crt,
+which you configure as the nodes' TLS_CLIENT_CA_FILE.
 
 examples:
   kvorum certs                                  # for localhost and this host's name, in certs/
@@ -404,33 +417,35 @@ examples:
 """
 
 
-def add_certs_command(commands: Commands) -> None:
-    certs = add_command(
-        commands, "certs", "make certificates for TLS", CERTS, run=".certs:run_certs"
-    )
+def _add_certs(commands: Commands) -> None:
+    certs = add_command(commands, "certs", "create TLS certificates", CERTS, run=".certs:run_certs")
     certs.add_argument(
         "directory",
         nargs="?",
         type=named_path,
         default="certs",
         metavar="DIR",
-        help="where to keep them (default: certs)",
+        help="output directory (default: certs)",
     )
     certs.add_argument(
         "--host",
         action="append",
         default=[],
         metavar="NAME,…",
-        help="names and IP addresses under which the nodes are reached, by clients and by each "
-        "other; may begin with *.",
+        help="host names and IP addresses that clients and peers use to reach the nodes; "
+        "wildcards (*.example.com) are allowed",
     )
     certs.add_argument(
-        "--user", action="append", default=[], metavar="NAME", help="make one for this user"
+        "--user",
+        action="append",
+        default=[],
+        metavar="NAME",
+        help="create a client certificate for this user (repeatable)",
     )
     certs.add_argument(
         "--days",
         type=number("number of days", 1, 3650),
         default=365,
         metavar="N",
-        help="how long they are valid (default: 365)",
+        help="validity in days (default: 365)",
     )
