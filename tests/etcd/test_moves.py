@@ -81,7 +81,7 @@ def test_keys_that_are_not_utf8_are_left_out(tmp_path: Path) -> None:
             put_raw(source, b"1", *NAMELESS, b"move/a", "move/\u00e9".encode())
             put_raw(target, b"2", NAMELESS[0], b"move/\x91", b"move/b")
             ran = run(*to_etcd, "--once", code=1)
-            assert ran.out.endswith(f" of kvorum is in etcd, but for {len(NAMELESS)} keys\n")
+            assert ran.out.endswith(f" of kvorum is in etcd, except for {len(NAMELESS)} keys\n")
             assert "kvorum: move/\\x900000: the key is not UTF-8\n" in ran.err
             copied = {b"move/a": b"1", "move/\u00e9".encode(): b"1"}
             assert raw_keys(target) == copied | {NAMELESS[0]: b"2"}
@@ -99,7 +99,7 @@ def test_keys_that_are_not_utf8_are_left_out(tmp_path: Path) -> None:
                     "changes have followed", lambda: raw_keys(target).get(b"move/last") == b"4"
                 )
                 process.send_signal(signal.SIGINT)
-                assert f"but for {len(NAMELESS)} keys" in ended(process)[1]
+                assert f"except for {len(NAMELESS)} keys" in ended(process)[1]
             followed = copied | {b"move/\\x93": b"3", b"move/last": b"4"}
             assert raw_keys(target) == followed | {NAMELESS[0]: b"2"}
 
@@ -107,7 +107,7 @@ def test_keys_that_are_not_utf8_are_left_out(tmp_path: Path) -> None:
             assert "--replace" in run(*from_etcd, code=1).err
             put_raw(target, b"5", b"move/a")
             ran = run(*from_etcd, "--replace", code=1)
-            assert ran.out.endswith(f", but for {len(NAMELESS) + 1} keys\n")
+            assert ran.out.endswith(f", except for {len(NAMELESS) + 1} keys\n")
             assert raw_keys(source).keys() - {*NAMELESS, b"move/\x92"} == followed.keys()
             assert raw_keys(source)[b"move/a"] == b"5"
         finally:

@@ -116,7 +116,7 @@ def try_all(environment: Environment) -> None:
     assert environment.kvorum("--version").startswith("kvorum ")
     with DevCluster(environment) as endpoint:
         try_client(environment, endpoint)
-        assert "5 of 5 voters well" in environment.kvorum("status", "--once", endpoint=endpoint)
+        assert "5 of 5 voters healthy" in environment.kvorum("status", "--once", endpoint=endpoint)
         assert "Node-5" in environment.kvorum("member", "list", endpoint=endpoint)
 
 

@@ -187,7 +187,7 @@ def after_adding(member: Member, answer: Members) -> str:
         f"{_out_of_reach(member, answer)}Next, start the node with SELF_ADDRESS={member.address} "
         "and the other members in OTHER_NODES.\n"
         "A previously removed node moves its old data aside automatically.\n"
-        f"When `kvorum member list` shows LAG 0, run `kvorum member promote {member.address}`.\n"
+        f"When `member list` shows LAG 0, run `member promote {member.address}`.\n"
         "Use the same connection options for both commands."
     )
 
@@ -199,7 +199,7 @@ def _out_of_reach(member: Member, answer: Members) -> str:
         return ""
     return (
         f"Warning: other machines cannot reach {', '.join(local)}.\n"
-        "A node on another machine cannot join. In that case, run `kvorum member remove "
+        "A node on another machine cannot join. In that case, run `member remove "
         f"{member.address}`\n"
         "and restore a backup on all machines instead (docs/install.md, Three machines).\n"
     )

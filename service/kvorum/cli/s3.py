@@ -89,7 +89,7 @@ _TEXTS = {
     "RequestTimeTooSkewed": "this machine's clock differs too much from the store's",
     "AuthorizationHeaderMalformed": "the bucket is in another region: set AWS_REGION",
     "PermanentRedirect": "the bucket is in another region: set AWS_REGION",
-    "the store is full": "it is full",
+    "XMinioStorageFull": "the store is full",
 }
 _BROKEN: tuple[tuple[type[Exception], str], ...] = (
     (NameResolutionError, "the host name in S3_ENDPOINT cannot be resolved"),

@@ -304,7 +304,7 @@ def test_a_certificate_of_a_foreign_authority_is_refused_at_once(
         unknown = run(*words, code=5).err
         assert "signed by an unknown CA" in unknown
         assert "--cacert FILE or KVORUM_CACERT" in unknown
-        assert "Is a node running there?" not in unknown
+        assert "Check that a node is running there" not in unknown
 
     looked = run("status", code=5).out
     assert "no endpoint can be reached: name their authority with --cacert" in looked
@@ -314,7 +314,7 @@ def test_a_certificate_of_a_foreign_authority_is_refused_at_once(
     begun_s = time.monotonic()
     told = run("get", "x", *shown, "--key", str(stranger.key), code=5).err
     assert "a CA that the node does not trust" in told
-    assert "Is a node running there?" not in told
+    assert "Check that a node is running there" not in told
     assert time.monotonic() - begun_s < 2
 
 

@@ -53,9 +53,9 @@ def test_a_member_is_added_promoted_and_removed(endpoint: str, service: FakeServ
     added = kvorum("member add localhost:8006", endpoint)
     assert "added localhost:8006#2 as a learner" in added.out
     promoted = kvorum("member promote localhost:8006#2", endpoint)
-    assert promoted.out == "localhost:8006#2 votes now: 4 voters, of which 1 may fail\n"
+    assert promoted.out == "promoted localhost:8006#2 to voter: 4 voters, of which 1 may fail\n"
     removed = kvorum("member remove localhost:8006#2", endpoint)
-    assert removed.out == "localhost:8006#2 is removed: 3 voters, of which 1 may fail\n"
+    assert removed.out == "removed localhost:8006#2: 3 voters, of which 1 may fail\n"
     assert {added.code, promoted.code, removed.code} == {0}
     assert len(service.membership.members) == 3
 
@@ -70,7 +70,7 @@ def test_a_change_can_be_shown_as_json(endpoint: str) -> None:
 )
 def test_leadership_is_transferred(endpoint: str, line: str, leader: str) -> None:
     run = kvorum(line, endpoint)
-    assert (run.code, run.out) == (0, f"{leader} leads now\n")
+    assert (run.code, run.out) == (0, f"{leader} is now the leader\n")
 
 
 @pytest.mark.parametrize(
@@ -96,7 +96,7 @@ class TestRemovalOnATerminal:
         run = kvorum("member remove Node-3", endpoint, stdin=Terminal("y\n"))
         assert run.code == 0
         assert "localhost:8003  Node-3  voter" in run.err
-        assert "Remove Node-3 for good? Its id never comes back. [y/N]" in run.err
+        assert "Permanently remove Node-3? Its ID cannot be reused. [y/N]" in run.err
         assert len(service.membership.members) == 2
 
     @pytest.mark.parametrize("typed", ["\n", "n\n", "", "Y?\n"])
@@ -129,7 +129,10 @@ class TestEndpoints:
         assert run.code == 5
         assert f"kvorum: {dead} cannot be reached: Connection refused" in run.err
         assert f"{other} cannot be reached" in run.err
-        assert run.err.count("Is a node running there, and is that its REST_ADDRESS?") == 1
+        assert (
+            run.err.count("Check that a node is running there and that this is its REST_ADDRESS")
+            == 1
+        )
 
     def test_one_without_a_leader_is_passed_over(self, endpoint: str, service: FakeService) -> None:
         cut_off = FakeService()
@@ -141,7 +144,7 @@ class TestEndpoints:
             other = f"http://127.0.0.1:{port}"
             alone = kvorum("member remove Node-3", other)
             assert (alone.code, alone.out) == (5, "")
-            assert alone.err == f"kvorum: {other} cannot do it now: no leader is known\n"
+            assert alone.err == f"kvorum: {other} is temporarily unavailable: no leader is known\n"
             assert kvorum("member remove Node-3", f"{other},{endpoint}").code == 0
         assert len(service.membership.members) == 2
 
@@ -157,7 +160,10 @@ class TestEndpoints:
                 "localhost:8001  Node-1  voter  leader  0"
                 in kvorum("member list", f"{other},{endpoint}").out
             )
-            assert "only the leader (Node-1) knows" in kvorum("member list", other).out
+            assert (
+                "state and lag are known only to the leader (Node-1),"
+                in kvorum("member list", other).out
+            )
 
     def test_a_silent_one_is_waited_for_only_once(self) -> None:
         follower = FakeService()
@@ -207,7 +213,9 @@ class TestBrokenAnswers:
             run = kvorum("member remove Node-3", f"{broken},{endpoint}")
         assert run.code == 6
         assert "did not answer properly" in run.err
-        assert "The change may or may not have been made: `kvorum member list`" in run.err
+        assert (
+            "The change may or may not have been made. Check the result with `kvorum member list`"
+        ) in run.err
         assert len(service.membership.members) == 3
 
     def test_a_list_is_asked_of_the_next_one(self, endpoint: str) -> None:
@@ -224,7 +232,11 @@ class TestBrokenAnswers:
                 "is not a compatible kvorum node",
             ),
             (b"HTTP/1.1 404 No\r\ncontent-length: 9\r\n\r\nnot here!", 1, "kvorum: not here!"),
-            (b"HTTP/1.1 503 No\r\ncontent-length: 4\r\n\r\nfull", 5, "cannot do it now: full"),
+            (
+                b"HTTP/1.1 503 No\r\ncontent-length: 4\r\n\r\nfull",
+                5,
+                "is temporarily unavailable: full",
+            ),
         ],
     )
     def test_something_else_than_a_node_is_called_that(
@@ -252,4 +264,4 @@ class TestConventions:
             port = silent.getsockname()[1]
             run = kvorum("--timeout 50ms member list", f"http://127.0.0.1:{port}")
         assert run.code == 5
-        assert "did not answer properly: no response within 0.05 s" in run.err
+        assert "failed: no response within 0.05 s" in run.err

@@ -47,7 +47,7 @@ def test_status_tells_of_a_node_and_of_none(node: NodeProcess) -> None:
     assert row["uptimeSeconds"] < 300
     table = at(node, "status", "--timeout", "30s")
     assert "Node-1 leads" in table.stdout
-    assert "with one voter nothing is replicated" in table.stdout
+    assert "with a single voter, data is not replicated" in table.stdout
     assert node.stop() == 0
     gone = at(node, "status", "--timeout", "300ms")
     assert gone.returncode == 5
@@ -73,8 +73,8 @@ def test_check_measures_and_cleans_up(node: NodeProcess) -> None:
     ("after", "trouble"),
     [
         (("Node-1", 1.0), ""),
-        (("Node-2", 1.0), "this address leads to several nodes, or the node restarted"),
-        (("Node-1", 2.0), "this address leads to several nodes, or the node restarted"),
+        (("Node-2", 1.0), "this address is load-balanced across nodes, or the node restarted"),
+        (("Node-1", 2.0), "this address is load-balanced across nodes, or the node restarted"),
     ],
 )
 async def test_check_compares_no_metrics_of_two_processes(

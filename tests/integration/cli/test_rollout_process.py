@@ -85,14 +85,14 @@ def test_a_set_grows_shrinks_and_grows_again_over_its_old_disks(nodes: PodCluste
 
     CommandLine(nodes.url(0))("transfer", "kv-4")
     down = rollout("before", 3)
-    lines = [line.split("  ", 1)[1].removeprefix(f"{nodes.host(0)[:-1]}") for line in down.lines]
+    lines = [line.split("  ", 1)[1].replace(nodes.host(0)[:-1], "") for line in down.lines]
     told = [re.sub(r":\d+", "", line) for line in lines if not line.startswith("waiting: ")]
-    drained = [line for line in told if "not ready from now on; 1 s until nobody" in line]
-    assert {"3", "4"} <= set(re.findall("([34])[,:]", " ".join(drained)))
+    drained = [line for line in told if "waiting 1 s for clients" in line]
+    assert {"3", "4"} <= set(re.findall("([34])[,;]", " ".join(drained)))
     assert [line for line in told if line not in drained][1:4] == [
-        "0 leads now",
-        "4 is removed: 4 voters, of which 1 may fail",
-        "3 is removed: 3 voters, of which 1 may fail",
+        "0 is now the leader",
+        "removed 4: 4 voters, of which 1 may fail",
+        "removed 3: 3 voters, of which 1 may fail",
     ]
     for number in (3, 4):
         assert nodes[number].stop() == 0
@@ -116,7 +116,7 @@ def test_a_member_that_is_down_holds_an_upgrade_up_until_it_is_to_go(nodes: PodC
     rollout = Rollout(nodes)
     nodes[2].stop(signal.SIGKILL)
     refused = rollout("before", 3, "--timeout", "3s", code=1, through=2)
-    assert f"{nodes.peer(2)} does not answer" in refused.err
+    assert f"{nodes.peer(2)} is not responding" in refused.err
     assert "Nothing was changed." in refused.err
     assert "helm upgrade --no-hooks" in refused.err
     rollout("before", 3, "--force", through=2)
@@ -124,7 +124,7 @@ def test_a_member_that_is_down_holds_an_upgrade_up_until_it_is_to_go(nodes: PodC
     rollout("before", 2, through=2)
     rollout.members(2)
     waiting = rollout("after", 3, "--timeout", "3s", code=1, through=2)
-    assert f"{nodes.peer(2)} does not answer" in waiting.err
+    assert f"{nodes.peer(2)} is not responding" in waiting.err
     nodes.start(2)
     rollout("after", 3, through=2)
     rollout.members(3)
@@ -139,7 +139,7 @@ def test_a_member_that_refuses_requests_holds_an_upgrade_up(nodes: PodCluster) -
     refuses = f"{nodes.peer(0)} refuses requests: its state at index 3 differs"
     refused = Rollout(nodes)("before", 3, "--timeout", "4s", code=1)
     assert refuses in refused.err
-    assert "leads now" not in refused.out
+    assert "is now the leader" not in refused.out
     assert nodes[1].is_ready()
 
 
@@ -166,4 +166,4 @@ def test_without_a_majority_nothing_is_done(nodes: PodCluster) -> None:
     options = ["--replicas", "3", "--members", nodes.pattern, "--timeout", "3s"]
     for when in ("before", "after"):
         told = kvorum("rollout", when, *options, code=5)
-        assert "bring back a majority first" in told.err
+        assert "restore a majority first" in told.err

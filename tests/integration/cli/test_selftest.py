@@ -52,9 +52,9 @@ def test_without_a_node() -> None:
 @pytest.mark.parametrize(
     ("method", "answer", "why"),
     [
-        ("get", {"value": "other"}, "get: 'other' was read, 'first' was put"),
-        ("cas", {"revision": 10**9}, "done although the old value was wrong"),
-        ("range", {}, "list: [] instead of the one key"),
+        ("get", {"value": "other"}, "get: read 'other', expected 'first'"),
+        ("cas", {"revision": 10**9}, "succeeded although the old value was wrong"),
+        ("range", {}, "list: got [], expected only the test key"),
         ("delete", {}, "the key can still be read"),
     ],
 )

@@ -143,7 +143,7 @@ def test_a_token_that_ends_sooner_than_asked(node: NodeProcess, tmp_path: Path) 
     by_token = command_line(node, KVORUM_TOKEN_FILE=secret(tmp_path, "t", made.json["token"]))
     child = by_token("token", "create", "child", "--lasts", "30d", "-o", "json")
     assert child.json["endsInSeconds"] < 3600
-    assert "the token ends in 59m, not in 30d" in child.err
+    assert "the token expires in 59m, not in 30d" in child.err
     assert by_token("token", "rotate", child.json["id"]).err == ""
     longer = root("token", "rotate", child.json["id"], "--lasts", "2d", "-o", "json")
     assert (longer.json["endsInSeconds"] > 86_400, longer.err) == (True, "")
@@ -165,9 +165,9 @@ def test_a_mistyped_token_is_not_reported_as_revoked(node: NodeProcess) -> None:
     run("user", "add", "ann", "--no-password")
     token = run("token", "create", "ci", "--for", "ann", "-o", "json").json["id"]
     missing = run("token", "revoke", "0123456789abcdef", code=3)
-    assert (missing.out, "there is no token 0123456789abcdef" in missing.err) == ("", True)
+    assert (missing.out, "token not found: 0123456789abcdef" in missing.err) == ("", True)
     assert run("token", "list", "-o", "raw").out == f"{token}\n"
-    assert run("token", "revoke", token).out == "ended\n"
+    assert run("token", "revoke", token).out == "revoked\n"
     run("token", "revoke", token, code=3)
 
 
@@ -177,7 +177,10 @@ def test_a_second_rotation_says_that_it_ends_the_first_secret(node: NodeProcess)
     run("user", "add", "ann", "--no-password")
     token = run("token", "create", "ci", "--for", "ann", "-o", "json").json["id"]
     assert run("token", "rotate", token, "--overlap", "1h").err == ""
-    assert "was still valid, and has ended now" in run("token", "rotate", token, "--overlap=1h").err
+    assert (
+        "was still valid and has now been revoked"
+        in run("token", "rotate", token, "--overlap=1h").err
+    )
     assert run("token", "rotate", token).err == "", "whoever wants no overlap knows it"
 
 
@@ -188,9 +191,9 @@ def test_a_permission_may_be_for_a_range(node: NodeProcess) -> None:
     run("role", "add", "jobs")
     assert "read from a up to m" in run("role", "grant", "jobs", "read", "--start=a", "--end=m").out
     assert "write from x" in run("role", "grant", "jobs", "write", "--start=x").out
-    assert "--end goes with --start" in run("role", "revoke", "jobs", "a", "--end=m", code=2).err
+    assert "--end requires --start" in run("role", "revoke", "jobs", "a", "--end=m", code=2).err
     run("role", "revoke", "jobs", "--start=a", "--end=m")
-    assert "nothing yet" in run("role", "revoke", "jobs", "--start=x").out
+    assert "no permissions" in run("role", "revoke", "jobs", "--start=x").out
 
 
 def test_a_password_file_of_windows_serves_both_ways(node: NodeProcess, tmp_path: Path) -> None:
@@ -250,7 +253,7 @@ def test_a_new_cluster_can_begin_closed(node: NodeProcess, tmp_path: Path) -> No
     backup = str(tmp_path / "backup.snapshot")
     run["jobs"]("snapshot", "save", backup)
     restore = ("snapshot", "restore", backup, "--data-dir")
-    assert "3 users came along" in run["jobs"](*restore, str(tmp_path / "closed")).out
+    assert "Restored 3 users." in run["jobs"](*restore, str(tmp_path / "closed")).out
     copy = run["jobs"](*restore, str(tmp_path / "open"), "--without-users", "-o", "json")
     assert copy.json["users"] == 0
 
@@ -313,7 +316,7 @@ def test_who_came_by_a_certificate_gives_the_current_password(
     root = line_for(KVORUM_USER="root", KVORUM_PASSWORD_FILE=passwords["root"])
     root("user", "add", "bob", "--no-password")
     refused = line_of_certificate("bob")("user", "passwd", "bob", stdin=new.encode(), code=1)
-    assert "the first one has to be set by root" in refused.err
+    assert "only root can set the first one" in refused.err
 
 
 def test_without_root_nobody_could_open_it_again(node: NodeProcess, tmp_path: Path) -> None:

@@ -8,6 +8,8 @@ from typing import Any
 
 import pytest
 
+from kvorum.cli.arguments import NEEDS_SERVER_PACKAGE, TOPICS
+
 ROOT = Path(__file__).resolve().parents[3]
 
 # Nothing is there but the standard library, what client/pyproject.toml names, and its packages.
@@ -63,11 +65,34 @@ ITS_COMMANDS = (
     "lock a -- ls",
     "elect a -- ls",
     "lease list",
+    "login",
+    "logout",
+    "auth status",
+    "user list",
+    "role list",
+    "token list",
+    "help",
+    "version",
     "selftest",
     "member list",
     "transfer",
     "rollout before --replicas 1 --members n-{}:1",
     "rollout after --replicas 1 --members n-{}:1",
+)
+
+
+SERVER_COMMANDS = (
+    "serve",
+    "dev 3",
+    "variables",
+    "certs",
+    "status",
+    "check",
+    "snapshot save x",
+    "backup x",
+    "recover --data-dir x",
+    "wal-dump x",
+    "completion bash",
 )
 
 
@@ -90,10 +115,10 @@ def test_another_command_says_what_to_install(command: str) -> None:
     done = alone(MAIN, *command.split())
     assert done.returncode == 1
     [line] = done.stderr.splitlines()
-    assert line.startswith("kvorum: this command needs more than is installed here (")
+    assert line.startswith("kvorum: this command needs the full kvorum package (module ")
     assert "pip install kvorum" not in line, "a package index may have a stranger's"
     assert line.endswith(
-        " is missing): install the whole kvorum from its repository, see docs/install.md there"
+        " missing). Install it from the kvorum repository; see docs/install.md there."
     )
 
 

@@ -47,21 +47,21 @@ def test_without_a_command_all_are_listed(capsys: pytest.CaptureFixture[str]) ->
     told = capsys.readouterr()
     assert told.out == ""
     assert "    watch " in told.err
-    assert told.err.endswith("name a COMMAND\n")
+    assert told.err.endswith("a COMMAND is required\n")
 
 
 @pytest.mark.parametrize(
     ("line", "hint"),
     [
-        ("gett x", "there is no command 'gett'; did you mean get?"),
+        ("gett x", "unknown command 'gett'; did you mean get?"),
         ("lease shw x", "did you mean show?"),
-        ("xyzzy", "`kvorum --help` lists them"),
+        ("xyzzy", "see `kvorum --help`"),
         ("delete a", "did you mean del?"),
         ("remove a", "did you mean del?"),
         ("set a 1", "did you mean put?"),
         ("keys", "did you mean ls?"),
-        ("recovr", "`kvorum --help` lists them"),
-        ("member remov", "`kvorum member --help` lists them"),
+        ("recovr", "see `kvorum --help`"),
+        ("member remov", "see `kvorum member --help`"),
     ],
 )
 def test_an_unknown_command(line: str, hint: str, capsys: pytest.CaptureFixture[str]) -> None:
@@ -104,9 +104,9 @@ def test_the_usage_is_that_of_the_command(line: str, capsys: pytest.CaptureFixtu
     [
         ("ls --limit 0 -o json", "argument --limit: "),
         ("-o json ls --limit 0", "argument --limit: "),
-        ("--output=json lease shw", "there is no command 'shw'"),
+        ("--output=json lease shw", "unknown command 'shw'"),
         ("put a b c -ojson", "unrecognized arguments: c"),
-        ("-o json", "name a COMMAND"),
+        ("-o json", "a COMMAND is required"),
         ("get a --endpoint -o json", "argument --endpoint: "),
     ],
 )
@@ -147,7 +147,10 @@ def test_an_unset_variable_does_not_leave_out_an_option(
     with pytest.raises(SystemExit) as caught:
         parse([*line.split(), ""], {})
     assert caught.value.code == 2
-    assert f"argument {option}: it is empty; leave the option out" in capsys.readouterr().err
+    assert (
+        f"argument {option}: must not be empty; give a value or omit the option"
+        in capsys.readouterr().err
+    )
 
 
 def test_an_unset_variable_does_not_empty_an_etcd(capsys: pytest.CaptureFixture[str]) -> None:

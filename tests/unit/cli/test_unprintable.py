@@ -29,7 +29,7 @@ def test_a_full_disk_is_told(words: str, buffered: bool) -> None:
     ran = kvorum(f"{words} >/dev/full", buffered=buffered)
     assert ran.returncode == 1
     assert ran.stderr.startswith(
-        "kvorum: standard output cannot be written: No space left on device\n"
+        "kvorum: cannot write to standard output: No space left on device\n"
     )
     assert "Traceback" not in ran.stderr
     assert "Exception" not in ran.stderr
@@ -61,7 +61,7 @@ def test_what_an_encoding_lacks_is_written_as_json_has_it() -> None:
     ran = subprocess.run(command, env=environ, capture_output=True, check=True)
     assert ran.stdout.splitlines() == [
         b"printed \\ud83d\\ude00 \xfc",
-        b"iso8859-1 has no '\\U0001f600'; set PYTHONIOENCODING=utf-8, or use -o raw",
+        b"iso8859-1 cannot encode '\\U0001f600'; set PYTHONIOENCODING=utf-8, or use -o raw",
     ]
 
 

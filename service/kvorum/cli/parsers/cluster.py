@@ -322,9 +322,9 @@ def _add_member_commands(commands: Commands) -> None:
     transfer = add_asking_command(
         commands,
         "transfer",
-        "let another node lead",
-        TRANSFER,
         "transfer leadership to another node",
+        TRANSFER,
+        f"{_RUN_MEMBERS}transfer",
     )
     transfer.add_argument("id", nargs="?", metavar="ID", help=_ANY_NAME)
 
@@ -354,7 +354,8 @@ Prepare the cluster for a restart or a change in the number of pods:
   3. Drain and remove the members numbered --replicas or higher, highest first. A draining node
      reports that it is not ready, but still serves requests (see --drain).
   4. Add the nodes 0 to N-1 that are not members yet as learners, before their pods start.
-A failed member can be removed as long as the others form a majority.
+A failed member can be removed as long as the others form a majority. The command fails, even with
+--force, if its own release cannot read the cluster's data format.
 
 exit codes: 0 the pods can be changed, 1 failed, 5 the cluster is unreachable or has no leader.
 

@@ -168,7 +168,7 @@ def _add_key_commands(commands: Commands) -> None:
     add_request_id(txn)
     _add_watch(commands)
     compact = add_asking_command(
-        commands, "compact", "delete history", COMPACT, "delete old revisions"
+        commands, "compact", "delete old revisions", COMPACT, ".keys:run_compact"
     )
     until = compact.add_mutually_exclusive_group(required=True)
     until.add_argument(
@@ -629,7 +629,7 @@ def _add_import(commands: Commands) -> None:
 
 def _add_export(commands: Commands) -> None:
     save = add_asking_command(
-        commands, "export", "write keys to a file", EXPORT, "export keys to a file or to etcd"
+        commands, "export", "export keys to a file or to etcd", EXPORT, ".exporting:run_export"
     )
     save.add_argument(
         "file",

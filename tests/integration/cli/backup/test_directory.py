@@ -35,7 +35,7 @@ def test_words_for_people_and_the_place_for_scripts(kvorum: CommandLine, place: 
     ran = kvorum("backup", str(place), "--prefix", "night")
     (file,) = place.iterdir()
     assert ran.out.startswith(f"{file}: ")
-    assert ran.out.endswith("; loaded, kept, read back\n")
+    assert ran.out.endswith("; verified, stored, read back\n")
     assert ran.err == ""
     assert file.name.startswith("night-")
     again = kvorum("backup", str(place), "--prefix", "again", "-o", "raw")
@@ -92,8 +92,8 @@ def test_one_that_cannot_be_removed_is_a_warning(kvorum: CommandLine, place: Pat
     old(place, "kvorum-20200102T000000Z-r1.snapshot")
     ran = kvorum("backup", str(place), "--keep", "1")
     assert ran.err == (
-        "kvorum: the backup is good, but an older one was not removed: "
-        f"{stuck} cannot be changed: Is a directory\n"
+        f"kvorum: the backup succeeded, but an old backup was not removed: {stuck} "
+        "cannot be changed: Is a directory\n"
     )
     assert "removed kvorum-20200102T000000Z-r1.snapshot" in ran.out
 
@@ -115,7 +115,7 @@ def test_a_record_that_cannot_be_written_is_a_warning(
     finally:
         strict.close()
     assert ran.json["recorded"] is False
-    assert ran.err.startswith("kvorum: the backup is good, but _backups/last, which the metrics")
+    assert ran.err.startswith("kvorum: the backup succeeded, but _backups/last, which the metrics")
     assert len(list(place.iterdir())) == 1
 
 

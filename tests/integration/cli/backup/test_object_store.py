@@ -49,7 +49,7 @@ def test_without_reading_it_back_the_checksum_is_compared(
     kvorum: CommandLine = request.getfixturevalue(size)
     ran = kvorum("backup", bucket.url, "--no-read-back")
     (name,) = bucket.names()
-    assert ran.out.endswith("; loaded, kept, not read back\n")
+    assert ran.out.endswith("; verified, stored, not read back\n")
     assert f"GET /{bucket.name}/{name}?" not in bucket.server.seen
 
 
@@ -59,7 +59,7 @@ def test_with_kms_encryption_there_is_no_checksum(kvorum: CommandLine, bucket: T
     bucket.server.faults = [Fault("HEAD", bucket.name, 403, "AccessDenied")]
     ran = kvorum("backup", bucket.url, "--no-read-back")
     assert len(bucket.names()) == 1
-    assert ran.err.startswith("kvorum: the backup is good, but its size was not compared: cannot")
+    assert ran.err.startswith("kvorum: the backup succeeded, but its size was not compared: cannot")
 
 
 def test_retention(kvorum: CommandLine, bucket: TestBucket) -> None:
@@ -78,8 +78,8 @@ def test_one_that_may_not_be_removed_is_a_warning(kvorum: CommandLine, bucket: T
     bucket.server.faults = [Fault("DELETE", name, 403, "AccessDenied")]
     ran = kvorum("backup", bucket.url, "--keep", "1")
     assert ran.err == (
-        "kvorum: the backup is good, but an older one was not removed: cannot remove "
-        f"{bucket.url}/{name} at http://{bucket.server.host}: access denied; "
+        "kvorum: the backup succeeded, but an old backup was not removed: cannot "
+        f"remove {bucket.url}/{name} at http://{bucket.server.host}: access denied; "
         "the credentials need s3:DeleteObject\n"
     )
 
@@ -87,18 +87,24 @@ def test_one_that_may_not_be_removed_is_a_warning(kvorum: CommandLine, bucket: T
 @pytest.mark.parametrize(
     ("fault", "words"),
     [
-        (Fault("GET", "list-type", 403, "InvalidAccessKeyId"), "does not know AWS_ACCESS_KEY_ID"),
+        (
+            Fault("GET", "list-type", 403, "InvalidAccessKeyId"),
+            "does not recognize AWS_ACCESS_KEY_ID",
+        ),
         (Fault("GET", "list-type", 403, "SignatureDoesNotMatch"), "AWS_SECRET_ACCESS_KEY does not"),
         (Fault("GET", "list-type", 400, "ExpiredToken"), "have expired (AWS_SESSION_TOKEN)"),
-        (Fault("GET", "list-type", 403, "RequestTimeTooSkewed"), "the clock of this machine"),
+        (
+            Fault("GET", "list-type", 403, "RequestTimeTooSkewed"),
+            "this machine's clock differs too much from the store's",
+        ),
         (Fault("GET", "list-type", 301, "PermanentRedirect"), "in another region: set AWS_REGION"),
         (Fault("PUT", "", 403, "AccessDenied"), "access denied; the credentials need s3:PutObject"),
         (Fault("PUT", "", 507, "XMinioStorageFull"), "it is full"),
         (Fault("PUT", "", 418, "Teapot"), "Teapot: as the test says"),
-        (Fault("PUT", "", 503, "SlowDown"), "too many 503 error responses, again and again"),
+        (Fault("PUT", "", 503, "SlowDown"), "too many 503 error responses, after several retries"),
         (Fault("GET", "/kvorum-2", 403, "AccessDenied"), "the credentials need s3:GetObject"),
-        (Fault("GET", "/kvorum-2", change=lambda body: body[:-1] + b"!"), "does not hold what was"),
-        (Fault("GET", "/kvorum-2", change=lambda body: body[:-1]), "does not hold what was"),
+        (Fault("GET", "/kvorum-2", change=lambda body: body[:-1] + b"!"), "differs from what was"),
+        (Fault("GET", "/kvorum-2", change=lambda body: body[:-1]), "differs from what was"),
     ],
 )
 def test_what_goes_wrong_is_told_and_leaves_nothing(
@@ -133,8 +139,8 @@ def test_a_hiccup_is_nothing(kvorum: CommandLine, bucket: TestBucket) -> None:
 def test_a_bucket_that_is_missing(kvorum: CommandLine, server: S3Server) -> None:
     ran = kvorum("backup", "s3://no-such-bucket/x", code=1)
     assert ran.err == (
-        f"kvorum: cannot list s3://no-such-bucket/x at http://{server.host}: there is no such "
-        "bucket: make it, or name another one\n"
+        f"kvorum: cannot list s3://no-such-bucket/x at http://{server.host}: the "
+        "bucket does not exist; create it, or use another one\n"
     )
 
 
@@ -230,8 +236,8 @@ def test_the_role_of_a_service_account(
 @pytest.mark.parametrize(
     ("what", "words"),
     [
-        ("refused", "whoever hands out credentials answered with status 403"),
-        ("unreadable", "the token's file cannot be read"),
+        ("refused", "the credentials endpoint returned status 403"),
+        ("unreadable", "the token file cannot be read"),
     ],
 )
 def test_a_role_that_has_no_credentials(
@@ -252,7 +258,7 @@ def test_a_role_that_has_no_credentials(
     with kvorum.started("backup", "s3://backups", environ=environ) as process:
         code, out, err = ended(process)
     assert (code, out) == (1, "")
-    assert f"no credentials of the role: {words}" in err
+    assert f"cannot get credentials for the IAM role: {words}" in err
     assert TOKEN not in err
     if what != "unreadable":
         assert any(TOKEN in request for request in server.seen), "it was there to be told"
@@ -264,8 +270,8 @@ def test_a_store_that_is_down(
     monkeypatch.setenv("S3_ENDPOINT", unused_endpoint)
     ran = kvorum("backup", "s3://backups", code=1)
     assert ran.err == (
-        f"kvorum: cannot list s3://backups at {unused_endpoint}: Connection refused, again and "
-        "again\n"
+        f"kvorum: cannot list s3://backups at {unused_endpoint}: Connection refused, "
+        "after several retries\n"
     )
 
 
@@ -282,7 +288,7 @@ def test_a_token_service_that_is_down(
     monkeypatch.setenv("AWS_WEB_IDENTITY_TOKEN_FILE", str(tmp_path / "token"))
     monkeypatch.setenv("AWS_ENDPOINT_URL_STS", unused_endpoint)
     ran = kvorum("backup", "s3://backups", code=1)
-    assert "whoever hands out credentials cannot be reached" in ran.err
+    assert "the credentials endpoint cannot be reached" in ran.err
     assert TOKEN not in ran.err
 
 
@@ -318,7 +324,7 @@ def test_a_node_is_restored_from_the_store(
 
 def test_what_is_not_in_the_store(kvorum: CommandLine, bucket: TestBucket) -> None:
     ran = kvorum("snapshot", "status", f"{bucket.url}/none", code=1)
-    assert ran.err == f"kvorum: there is no object {bucket.url}/none\n"
+    assert ran.err == f"kvorum: object not found: {bucket.url}/none\n"
     bucket.put("empty")
     ran = kvorum("snapshot", "status", f"{bucket.url}/empty", code=1)
     assert "it ends inside its head" in ran.err

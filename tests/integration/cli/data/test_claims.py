@@ -108,14 +108,17 @@ class TestLock:
         assert holder_of(kvorum, "locks", name) is None
 
     def test_who_holds_it(self, kvorum: CommandLine, name: str) -> None:
-        assert f"nobody holds {name}" in kvorum("lock", name, "--show", code=3).err
+        assert f"lock {name} is not held" in kvorum("lock", name, "--show", code=3).err
         with kvorum.started("lock", name, "-o", "json") as process:
             held = json.loads(line_of(process))
             shown = kvorum("lock", name, "--show").out
             assert shown == f"held by lease {held['lease']} with token {held['token']}\n"
             told = kvorum("lock", name, "--show", "-o", "json").json
             assert told["holder"] == {"lease": held["lease"], "token": held["token"]}
-        assert "takes no COMMAND" in kvorum("lock", name, "--show", "--", "true", code=2).err
+        assert (
+            "cannot be combined with a COMMAND"
+            in kvorum("lock", name, "--show", "--", "true", code=2).err
+        )
 
     def test_tokens_grow_from_holder_to_holder(self, kvorum: CommandLine, name: str) -> None:
         tokens = []
@@ -166,7 +169,7 @@ class TestLostLock:
             assert line_of(lock) == f"got {int(signal.SIGTERM)}"
             code, _, err = ended(lock)
         assert code == 1
-        assert err.startswith(f"kvorum: the lock {name} is lost")
+        assert err.startswith(f"kvorum: lost the lock {name}")
 
     def test_or_warns(self, kvorum: CommandLine, name: str) -> None:
         with kvorum.started(
@@ -175,7 +178,7 @@ class TestLostLock:
             assert line_of(lock) == "runs"
             self.lose(kvorum, name)
             assert lock.stderr is not None
-            assert lock.stderr.readline().startswith(f"kvorum: the lock {name} is lost")
+            assert lock.stderr.readline().startswith(f"kvorum: lost the lock {name}")
             lock.send_signal(signal.SIGUSR1)
             assert ended(lock)[0] == 9
 
@@ -191,7 +194,7 @@ class TestLostLock:
 class TestElection:
     def test_leads_and_resigns(self, kvorum: CommandLine, name: str) -> None:
         nobody = kvorum("elect", name, "--leader", code=3)
-        assert nobody.err == f"kvorum: nobody leads {name}\n"
+        assert nobody.err == f"kvorum: election {name} has no leader\n"
         with kvorum.started("elect", name, '{"at": "here"}', "-o", "json") as leader:
             told = json.loads(line_of(leader))
             assert (told["name"], told["value"]) == (name, {"at": "here"})

@@ -35,8 +35,11 @@ FILES: dict[str, tuple[str, dict[str, object]]] = {
 UNREADABLE = {
     "a.json": (b'{"a": 1,\n', "line 2: expected a key in quotes"),
     "a.jsonl": (b'{"key": "a", "value": 1}\n\xff\n', "it is not UTF-8"),
-    "a.yaml": (b"a: 1\nb: 2\n", "Its name says no format that is known; --format json, jsonl or"),
-    "b.json": (b'{"isLeader": true, "leaderId": "Node-1", "items": []}', "an answer of a node"),
+    "a.yaml": (b"a: 1\nb: 2\n", "The file extension is not recognized; --format json, jsonl or"),
+    "b.json": (
+        b'{"isLeader": true, "leaderId": "Node-1", "items": []}',
+        "an API response",
+    ),
 }
 
 
@@ -94,8 +97,8 @@ class TestImport:
         path.write_text('{"key": "a", "value": 1}')
         ran = kvorum("import", str(path), "--prefix", own)
         assert ran.err == (
-            f"kvorum: {path} was read as one entry, as `kvorum export` writes it; with --format "
-            "json it is two keys, `key` and `value`\n"
+            f"kvorum: {path} was read as one entry in the format of `kvorum export`; use "
+            "--format json to read it as two keys, `key` and `value`\n"
         )
         assert keys(kvorum, own) == {"a": 1}
         kvorum("import", str(path), "--prefix", own + "x", "--format", "json")
@@ -104,16 +107,38 @@ class TestImport:
     def test_what_was_assumed_is_told(self, kvorum: CommandLine, own: str) -> None:
         ran = kvorum("import", "-", "--prefix", own, stdin=b"A=1\n", code=1)
         assert (
-            "kvorum: - was read as jsonl; --format json, jsonl or env says what it is\n" in ran.err
-        )
+            "kvorum: - was read as jsonl; set the format with --format json, jsonl or env\n"
+        ) in ran.err
 
     @pytest.mark.parametrize(
         ("name", "pack", "advice"),
         [
-            ("a.env.gz", gzip.compress, "`zcat {} |` before this command, and `- --format env`"),
-            ("a b.jsonl.gz", gzip.compress, "`zcat '{}' |` before this command, and `-`"),
-            ("a.json.bz2", bz2.compress, "`bzcat {} |` before this command, and `- --format json`"),
-            ("a", lzma.compress, "`xzcat {} |` before this command, and `-`"),
+            (
+                "a.env.gz",
+                gzip.compress,
+                (
+                    "`zcat {} |` before this command, and replace the file name with `- --format "
+                    "env`"
+                ),
+            ),
+            (
+                "a b.jsonl.gz",
+                gzip.compress,
+                "`zcat '{}' |` before this command, and replace the file name with `-`",
+            ),
+            (
+                "a.json.bz2",
+                bz2.compress,
+                (
+                    "`bzcat {} |` before this command, and replace the file name with `- "
+                    "--format json`"
+                ),
+            ),
+            (
+                "a",
+                lzma.compress,
+                "`xzcat {} |` before this command, and replace the file name with `-`",
+            ),
         ],
     )
     def test_a_packed_file(
@@ -174,7 +199,7 @@ class TestImport:
             ran = kvorum("import", name, *options, "--prefix", own, stdin=text, code=1)
             assert ran.out == ""
             assert ran.err.startswith(f"kvorum: {name} cannot be read as json")
-            assert "this is an answer of a node" in ran.err
+            assert "this is an API response" in ran.err
             assert "--format" not in ran.err
         assert keys(kvorum, own) == {}
 
@@ -183,7 +208,7 @@ class TestImport:
         path.write_text("A=1\nwhat is this\n")
         ran = nobody("import", str(path), "--dry-run", code=1)
         assert ran.out == f"would import 1 key from {path}; 1 failed\n"
-        assert ran.err == "kvorum: line 2: this is no NAME=value: what is this\n"
+        assert ran.err == "kvorum: line 2: expected NAME=value: what is this\n"
 
     @pytest.mark.parametrize("file", UNREADABLE)
     def test_a_file_that_cannot_be_read_to_its_end_is_not_begun(
@@ -284,10 +309,10 @@ class TestInterruptedImport:
     ) -> None:
         self.interrupted(kvorum, own, path)
         other = kvorum("import", str(path), "--prefix", own + "x", code=1)
-        assert "of another prefix or format. --again imports from the start" in other.err
+        assert "of another prefix or format. Use --again to start over" in other.err
         path.write_text('{"key": "a", "value": 1}')
         changed = kvorum("import", str(path), "--prefix", own, code=1)
-        assert "of another file. --again imports from the start" in changed.err
+        assert "of another file. Use --again to start over" in changed.err
         kvorum("import", str(path), "--prefix", own, "--again")
         assert not path.with_name(path.name + SUFFIX).exists()
 
@@ -312,7 +337,7 @@ class TestExport:
         ran = kvorum("export", str(path), "--prefix", filled, "--strip")
         revision = ran.out.split()[5]
         assert ran.out == (
-            f"exported 2 keys at revision {revision} to {path}; 1 with a lease left out\n"
+            f"exported 2 keys at revision {revision} to {path}; 1 skipped (with a lease)\n"
         )
         again = filled.replace("/", "-")
         kvorum("import", str(path), "--prefix", again)
@@ -338,7 +363,7 @@ class TestExport:
         path = tmp_path / "a.json"
         path.write_bytes(kvorum("ls", filled, "-o", "json").raw)
         words = ("import", str(path), "--prefix", "again/")
-        left_out = f"2 keys from {path}; 1 with a lease left out\n"
+        left_out = f"2 keys from {path}; 1 skipped (with a lease)\n"
         assert kvorum(*words, "--dry-run").out == f"would import {left_out}"
         assert kvorum(*words).out == f"imported {left_out}"
         assert kvorum(*words, "-o", "json").json["leftOut"] == 1
@@ -350,7 +375,7 @@ class TestExport:
     ) -> None:
         path = tmp_path / f"a.{ending}"
         ran = kvorum("export", str(path), "--prefix", filled)
-        assert f"{path} gets JSON Lines, whatever its name says" in ran.err
+        assert f"{path} despite its extension" in ran.err
 
     def test_to_standard_output(self, kvorum: CommandLine, filled: str) -> None:
         ran = kvorum("export", "--prefix", filled, "--leased")
@@ -366,7 +391,7 @@ class TestExport:
             "contentType": "image/png",
         }
         refused = kvorum("export", str(tmp_path / "a.json"), "--prefix", own, code=1)
-        assert "it holds bytes of image/png. Take jsonl" in refused.err
+        assert "its value is binary (image/png). Use --format jsonl" in refused.err
         assert list(tmp_path.iterdir()) == []
 
     def test_the_past(self, kvorum: CommandLine, filled: str) -> None:
@@ -406,11 +431,11 @@ class TestExport:
         ran = kvorum("export", "--prefix", "_")
         assert "_backups/" not in ran.out
         assert "_moves/" not in ran.out
-        assert "; 2 of the store's own records left out\n" in ran.err
+        assert "; 2 skipped (internal)\n" in ran.err
         kvorum("export", str(path), "--prefix", "_backups/")
         assert json.loads(path.read_text()) == {"key": "_backups/last", "value": 1}
         ran = kvorum("import", str(path))
-        assert ran.out == (f"imported 0 keys from {path}; 1 of the store's own records left out\n")
+        assert ran.out == (f"imported 0 keys from {path}; 1 skipped (internal)\n")
         assert kvorum("import", str(path), "-o", "json").json["leftOut"] == 1
         ran = kvorum("import", "-", "--prefix", "_backups/", stdin=b'{"key": "last", "value": 2}')
         assert ran.out == "imported 1 key from -\n"
@@ -479,7 +504,7 @@ def test_files_leave_out_what_is_not_utf8(tmp_path: Path) -> None:
         ran = kvorum("export", "-", "--prefix", "k/", code=1)
         assert [item["key"] for item in ran.json_lines] == ["k/a"]
         assert "kvorum: k/\\x90: the key is not UTF-8\n" in ran.err
-        assert ran.err.endswith("; 1 not UTF-8 left out\n")
+        assert ran.err.endswith("; 1 skipped (not UTF-8)\n")
         told = kvorum("export", str(tmp_path / "a"), "--prefix", "k/", "-o", "json", code=1)
         assert (told.json["exported"], told.json["leftOut"]) == (1, 1)
         assert json.loads(told.err) == {"key": "k/\\x90", "error": "the key is not UTF-8"}

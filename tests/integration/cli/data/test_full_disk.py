@@ -76,8 +76,8 @@ def test_the_former_file_stays(kvorum: CommandLine, place: Path, large: str, lin
     assert (left.code, left.out) == (1, "")
     assert left.err.endswith(
         "kvorum: former cannot be written: No space left on device\n"
-        "  There is no room left, and nothing was changed there. Make room, or name a place on "
-        "another disk.\n"
+        "  The disk is full, and nothing on it was changed. Free up space, or write "
+        "to another disk.\n"
     )
     assert left.files == {"former": 2}
 
@@ -86,7 +86,7 @@ def test_no_backup_is_left_that_is_none(kvorum: CommandLine, place: Path, large:
     assert large
     left = on_small_disk(kvorum, place, "kvorum backup .")
     assert (left.code, left.out, left.files) == (1, "", {})
-    assert "cannot be written: No space left on device\n  There is no room left" in left.err
+    assert ("cannot be written: No space left on device\n  The disk is full") in left.err
 
 
 def test_an_import_needs_no_room(kvorum: CommandLine, place: Path, own: str) -> None:
@@ -131,6 +131,7 @@ def test_standard_output(
     left = on_small_disk(kvorum, place, line)
     assert left.code == 1
     assert left.err.endswith(
-        "kvorum: standard output cannot be written: No space left on device\n"
-        "  The output is incomplete. If the command changes data, the change may have been made.\n"
+        "kvorum: cannot write to standard output: No space left on device\n"
+        "  The output is incomplete. If the command changes data, the change may "
+        "have been made.\n"
     )

@@ -53,19 +53,19 @@ class TestRequestId:
         first, again = (kvorum(*words, "--request-id", name) for _ in range(2))
         assert again.out == first.out
         assert first.err == ""
-        warning = f"kvorum: the request id {name} was used before: this is the outcome of that"
+        warning = f"kvorum: request ID {name} was already used: this is the result of the earlier"
         assert again.err.startswith(warning) is (words[0] != "lease")
 
     def test_a_refusal_that_is_repeated_says_so(self, kvorum: CommandLine, own: str) -> None:
         kvorum("put", own, "1")
         words = ("put", own, "2", "--if-absent", "--request-id", own.strip("/"))
-        assert "was used before" not in kvorum(*words, code=4).err
+        assert "was already used" not in kvorum(*words, code=4).err
         kvorum("del", own)
         assert "was used before" in kvorum(*words, code=4).err
         assert json.loads(kvorum(*words, "-o", "json", code=4).err)["exitCode"] == 4
 
     def test_several_keys_have_no_common_one(self, kvorum: CommandLine) -> None:
-        assert "for one KEY" in kvorum("del", "a", "b", "--request-id", "x", code=2).err
+        assert "requires a single KEY" in kvorum("del", "a", "b", "--request-id", "x", code=2).err
 
 
 def test_a_value_that_names_a_file(kvorum: CommandLine, own: str, tmp_path: Path) -> None:
@@ -73,7 +73,7 @@ def test_a_value_that_names_a_file(kvorum: CommandLine, own: str, tmp_path: Path
     file = tmp_path / "value"
     file.write_text("1")
     said = kvorum("put", own, f"@{file}").err
-    assert f"--file {file} stores the content of the file" in said
+    assert f"--file {file} to store the file" in said
     for words in ([f"@{file}", "--string"], [f"@{file}x"], ["@"], ["@" + "x" * 5000]):
         assert kvorum("put", own, *words).err == ""
 

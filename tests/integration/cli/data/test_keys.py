@@ -52,7 +52,7 @@ class TestPutAndGet:
     def test_a_text_that_was_meant_to_be_json(
         self, kvorum: CommandLine, own: str, word: str
     ) -> None:
-        assert "begins like JSON, but is not valid JSON" in kvorum("put", own + "a", word).err
+        assert "looks like JSON but is invalid" in kvorum("put", own + "a", word).err
         assert kvorum("put", own + "a", word, "--string").err == ""
         assert kvorum("put", own + "a", '{"a": 1}').err == ""
 
@@ -106,7 +106,7 @@ class TestPutAndGet:
         assert kvorum("get", own, "-o", "raw").raw == b"\xff5"
 
     def test_a_word_that_is_no_unicode(self, kvorum: CommandLine, own: str) -> None:
-        assert "give it by --raw or --file" in kvorum("put", own, "\udcff", code=2).err
+        assert "; use --raw or --file" in kvorum("put", own, "\udcff", code=2).err
         assert "not Unicode" in kvorum("get", "\udcff", code=None).err
 
     @pytest.mark.parametrize(
@@ -142,7 +142,7 @@ class TestPutAndGet:
         assert kvorum("get", own, "--revision", first, "--stale").out == "1\n"
 
     def test_no_such_key(self, kvorum: CommandLine, own: str) -> None:
-        assert kvorum("get", own + "a", code=3).err == f"kvorum: there is no key {own}a\n"
+        assert kvorum("get", own + "a", code=3).err == f"kvorum: key not found: {own}a\n"
         ran = kvorum("-o", "json", "get", own, code=3)
         assert (ran.out, told(ran.err)) == ("", ("not-found", 3))
 
@@ -150,21 +150,21 @@ class TestPutAndGet:
     def test_a_folder_is_no_key(self, kvorum: CommandLine, own: str, command: str) -> None:
         kvorum("put", own + "a", "1")
         assert kvorum(command, own, code=3).err == (
-            f"kvorum: there is no key {own}\n"
-            f"  This is one key; --prefix {own} means all below it.\n"
+            f"kvorum: key not found: {own}\n  To select all keys under it, use --prefix {own}\n"
         )
 
     def test_conditions(self, kvorum: CommandLine, own: str) -> None:
         revision = kvorum("put", own, "1", "--if-absent", "-o", "raw").out.strip()
         taken = kvorum("put", own, "2", "--if-absent", code=4)
         assert taken.err == (
-            f"kvorum: not done: the key exists, and was last changed at revision {revision}\n"
+            "kvorum: condition not met: the key exists and was last modified at revision "
+            f"{revision}\n"
         )
         kvorum("put", own, "2", "--if-revision", revision)
         stale = kvorum("put", own, "3", "--if-revision", revision, "-o", "json", code=4)
         assert told(stale.err) == ("precondition-failed", 4)
         gone = kvorum("put", own + "x", "3", "--if-revision", revision, code=4)
-        assert gone.err == "kvorum: not done: there is no such key\n"
+        assert gone.err == "kvorum: condition not met: the key does not exist\n"
 
     def test_a_time_to_live(self, kvorum: CommandLine, own: str) -> None:
         kvorum("put", own, "--ttl", "1h", "1")
@@ -173,10 +173,13 @@ class TestPutAndGet:
 
 class TestCas:
     def test_only_what_is_expected(self, kvorum: CommandLine, own: str) -> None:
-        assert kvorum("cas", own, "1", "2", code=3).err == f"kvorum: there is no key {own}\n"
+        assert kvorum("cas", own, "1", "2", code=3).err == f"kvorum: key not found: {own}\n"
         kvorum("put", own, "1")
         kvorum("cas", own, "1", "2")
-        assert kvorum("cas", own, "1", "2", code=4).err == f"kvorum: {own} holds another value\n"
+        assert (
+            kvorum("cas", own, "1", "2", code=4).err
+            == f"kvorum: {own} does not have the expected value\n"
+        )
         assert kvorum("get", own).out == "2\n"
 
     def test_texts(self, kvorum: CommandLine, own: str) -> None:
@@ -214,7 +217,10 @@ class TestFolders:
         assert kvorum("ls", own, "--folders").lines == [name.rstrip("x") for name in names]
 
     def test_only_of_a_prefix(self, kvorum: CommandLine) -> None:
-        assert "--folders takes only" in kvorum("ls", "--folders", "--start", "a", code=2).err
+        assert (
+            "--folders can be combined only"
+            in kvorum("ls", "--folders", "--start", "a", code=2).err
+        )
 
 
 def pipe_without_reader() -> int:
@@ -237,7 +243,7 @@ class TestDelete:
             f"deleted {own}a",
             f"deleted {own}c",
         ]
-        assert ran.err == f"kvorum: there is no key {own}b\n"
+        assert ran.err == f"kvorum: key not found: {own}b\n"
 
     def test_a_range(self, kvorum: CommandLine, own: str) -> None:
         for name in "abc":
@@ -269,7 +275,7 @@ class TestDelete:
             os.close(output)
         assert ran.returncode == code, ran.stderr
         assert kvorum("ls", own, "--count").out == "0\n"
-        assert ("standard output cannot be written" in ran.stderr) is (code == 1)
+        assert ("cannot write to standard output" in ran.stderr) is (code == 1)
 
     def test_more_keys_than_a_node_deletes_at_once(self, kvorum: CommandLine, own: str) -> None:
         lines = "".join(f'{{"key": "{own}{number}", "value": 1}}\n' for number in range(10_001))
@@ -302,7 +308,9 @@ class TestDelete:
     def test_an_empty_prefix_does_not_mean_everything(self, kvorum: CommandLine, own: str) -> None:
         kvorum("put", own, "1")
         ran = kvorum("del", "--prefix", "", code=2)
-        assert ran.err == "kvorum: that would delete every key: say --all if it is meant\n"
+        assert ran.err == (
+            "kvorum: an empty --prefix would delete every key; use --all if you intend that\n"
+        )
         kvorum("get", own)
 
 
@@ -346,7 +354,10 @@ class TestList:
     def test_a_prefix_as_of_other_commands(self, kvorum: CommandLine, five: str) -> None:
         named = kvorum("ls", "--prefix", five, "--keys-only")
         assert named.lines == kvorum("ls", five, "--keys-only").lines
-        assert "one PREFIX" in kvorum("ls", five, "--prefix", five, code=2).err
+        assert (
+            "give PREFIX as an argument or with --prefix, not both"
+            in kvorum("ls", five, "--prefix", five, code=2).err
+        )
 
     def test_keys_alone_as_json(self, kvorum: CommandLine, five: str) -> None:
         first = kvorum("ls", five, "--keys-only", "-o", "json").json_lines[0]
@@ -389,7 +400,10 @@ class TestPastRevisions:
     def test_compaction(self, kvorum: CommandLine, own: str) -> None:
         first = kvorum("put", own, "1", "-o", "raw").out.strip()
         second = kvorum("put", own, "2", "-o", "raw").out.strip()
-        assert kvorum("compact", second).out == f"history begins at revision {second} now\n"
+        assert (
+            kvorum("compact", second).out
+            == f"compacted; the oldest available revision is {second}\n"
+        )
         ran = kvorum("get", own, "--revision", first, "-o", "json", code=1)
         assert told(ran.err) == ("compacted", 1)
         assert f'"oldestRevision":{second}' in ran.err
@@ -421,7 +435,7 @@ class TestNobodyThere:
         first, second = ran.err.splitlines()
         assert "cannot be reached" in first
         assert (
-            second == "  Is a node running there? Name others with --endpoint or KVORUM_ENDPOINT."
+            second == "  Check that a node is running there, or set --endpoint or KVORUM_ENDPOINT."
         )
 
     def test_is_said_soon(self, nobody: CommandLine) -> None:
@@ -440,7 +454,7 @@ class TestNobodyThere:
         for port in ("REST_ADDRESS", "SELF_ADDRESS"):
             ran = CommandLine(f"https://{node.environ[port]}")("get", "a", code=5)
             assert "does not use TLS: use http://" in ran.err
-            assert "Is a node running there?" not in ran.err
+            assert "Check that a node is running there" not in ran.err
 
     def test_another_endpoint_serves(
         self, kvorum: CommandLine, own: str, unused_endpoint: str

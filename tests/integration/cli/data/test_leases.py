@@ -16,7 +16,7 @@ def lease(own: str) -> str:
 
 def test_from_its_beginning_to_its_end(kvorum: CommandLine, own: str, lease: str) -> None:
     assert kvorum("lease", "grant", "5m", "--id", lease).out == (
-        f"lease {lease} lasts 300 s from now\n"
+        f"lease {lease} expires in 300 s\n"
     )
     kvorum("put", own, "1", "--lease", lease)
     heading, row, key = kvorum("lease", "show", lease).lines
@@ -29,10 +29,10 @@ def test_from_its_beginning_to_its_end(kvorum: CommandLine, own: str, lease: str
     assert lease in kvorum("lease", "list", "-o", "raw").lines
     assert re.search(rf"^{lease} +300 s", kvorum("lease", "list").out, re.MULTILINE)
     assert lease in [one["id"] for one in kvorum("lease", "list", "-o", "json").json_lines]
-    assert kvorum("lease", "keepalive", lease).out.startswith(f"lease {lease} lasts ")
+    assert kvorum("lease", "keepalive", lease).out.startswith(f"lease {lease} expires in ")
     renewed = kvorum("lease", "keepalive", lease, "-o", "json").json
     assert renewed.keys() == {"id", "ttlSeconds", "remainingSeconds"}
-    assert kvorum("lease", "revoke", lease).out == f"lease {lease} has ended; 1 key went with it\n"
+    assert kvorum("lease", "revoke", lease).out == f"revoked lease {lease}; deleted 1 key\n"
     kvorum("get", own, code=3)
 
 
@@ -52,7 +52,7 @@ def test_wrong_times(kvorum: CommandLine, capsys: pytest.CaptureFixture[str]) ->
     kvorum("lease", "grant", "500ms", code=1)
     with pytest.raises(SystemExit):
         kvorum("lease", "grant", "soon")
-    assert "'soon' is no time" in capsys.readouterr().err
+    assert "'soon' is not a positive duration" in capsys.readouterr().err
 
 
 class TestForever:

@@ -131,6 +131,5 @@ def test_a_folder_is_no_key(kvorum: CommandLine, own: str) -> None:
     assert kvorum(*watch, str(first)).err == ""
     kvorum("del", own)
     assert kvorum(*watch, str(first)).err == (
-        f"kvorum: there is no key {own} yet\n"
-        f"  This is one key; --prefix {own} means all below it.\n"
+        f"kvorum: key {own} does not exist yet\n  To select all keys under it, use --prefix {own}\n"
     )

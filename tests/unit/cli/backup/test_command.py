@@ -36,9 +36,9 @@ def test_a_node_that_lags_is_not_taken(node: FakeNode, tmp_path: Path) -> None:
     node.offered = (3,)
     ran = CommandLine(node.url)("backup", str(tmp_path), code=5)
     assert ran.err == (
-        f"kvorum: {node.url} offers a backup of revision 3, but the cluster was at 5 when the "
-        "backup began: the node lags behind (see `kvorum status`). `kvorum snapshot save` accepts "
-        "such a backup\n"
+        f"kvorum: {node.url} offers a backup at revision 3, but the cluster was at 5 "
+        "when the backup started: the node is lagging (see `kvorum status`). To "
+        "accept such a backup, use `kvorum snapshot save`\n"
     )
     assert list(tmp_path.iterdir()) == []
     assert node.records == []
@@ -115,8 +115,9 @@ def test_backups_of_another_cluster_stay(node: FakeNode, tmp_path: Path) -> None
     assert (told["removed"], told["kept"]) == ([], 4)
     (warning,) = told["warnings"]
     assert (
-        f"{told['name']} has a lower revision than the one before it, {others[-1].name}" in warning
-    )
+        f"{told['name']} has a lower revision than its predecessor {others[-1].name}. "
+        "They may come from different clusters or overlapping runs,"
+    ) in warning
     assert "a clock was wrong" in warning
     assert all(path.exists() for path in others)
 
@@ -124,25 +125,28 @@ def test_backups_of_another_cluster_stay(node: FakeNode, tmp_path: Path) -> None
 def test_a_proxy_that_leaves_the_length_out(node: FakeNode, tmp_path: Path) -> None:
     node.tells_length = False
     ran = CommandLine(node.url)("backup", str(tmp_path), code=1)
-    assert "does not send the length of the backup" in ran.err
+    assert "did not send the backup's length" in ran.err
 
 
 @pytest.mark.parametrize(
     ("words", "told"),
     [
-        (["s3://"], "names no bucket"),
+        (["s3://"], "has no valid bucket"),
         (["s3:/bucket"], "neither a directory nor s3://bucket/path"),
-        (["s3://b//x"], "names no bucket"),
-        (["s3://bucket/a//b"], "parts of it are empty"),
-        (["s3://bucket/../b"], "no directories . and .."),
+        (["s3://b//x"], "has no valid bucket"),
+        (["s3://bucket/a//b"], "it has an empty"),
+        (["s3://bucket/../b"], "S3 path cannot contain . or .. segments"),
         (["s3://bucket/" + "x" * 1000], "longer than 900 bytes"),
-        (["s3://user:secret@bucket"], "credentials do not belong into s3://bucket/path"),
-        (["gs://user:secret@bucket"], "this is neither a directory nor s3://"),
-        ([""], "it is empty"),
-        (["x", "--keep", "0"], "'0' is no number of backups: a whole number from 1 to 100,000"),
-        (["x", "--keep", "many"], "'many' is no number of backups"),
-        (["x", "--prefix", "a/b"], "'a/b' cannot begin a name"),
-        (["x", "--prefix", ""], "cannot begin a name"),
+        (["s3://user:secret@bucket"], "an s3:// URL must not contain credentials;"),
+        (["gs://user:secret@bucket"], "the URL is neither a directory nor s3://"),
+        ([""], "must not be empty"),
+        (
+            ["x", "--keep", "0"],
+            "'0' is not a valid number of backups: expected an integer from 1 to 100,000",
+        ),
+        (["x", "--keep", "many"], "'many' is not a valid number of backups"),
+        (["x", "--prefix", "a/b"], "'a/b' is not a valid prefix"),
+        (["x", "--prefix", ""], "is not a valid prefix"),
     ],
 )
 def test_wrong_usage(words: list[str], told: str, capsys: pytest.CaptureFixture[str]) -> None:

@@ -89,7 +89,7 @@ def test_a_disk_that_gives_back_something_else(fs: MemoryFileSystem, backup: byt
             fs.replace(path, flipped(backup, 50))
 
     fs.fault = bad
-    with pytest.raises(CommandFailed, match=f"{NAME} does not hold what was written there"):
+    with pytest.raises(CommandFailed, match=f"{NAME} differs from what was written"):
         keep(fs, backup)
     assert fs.names(PLACE) == []
 
@@ -115,7 +115,7 @@ def test_two_of_one_second_do_not_meet(fs: MemoryFileSystem, backup: bytes) -> N
     fs.replace(PLACE / UNFINISHED, b"of another process")
     with pytest.raises(CommandFailed) as caught:
         keep(fs, backup)
-    assert "is another backup being made?" in str(caught.value)
+    assert "is another backup running?" in str(caught.value)
     assert fs.read(PLACE / UNFINISHED) == b"of another process"
 
 

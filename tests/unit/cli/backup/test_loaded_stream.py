@@ -84,7 +84,7 @@ def test_what_was_not_announced_is_not_kept(backup: bytes) -> None:
 def test_a_download_that_breaks_off_says_so(backup: bytes) -> None:
     def broken() -> Iterator[bytes]:
         yield backup
-        raise ConnectionError("it broke off after the last byte")
+        raise ConnectionError("the connection was lost after the last byte")
 
     stream = LoadedStream("b.snapshot", broken(), len(backup), tell)
     with pytest.raises(ConnectionError):

@@ -46,7 +46,7 @@ class FakeBucket:
 
     def _maybe_fail(self, operation: str) -> None:
         if operation in self._fails:
-            raise StoreTrouble(f"cannot {operation} it: it broke off")
+            raise StoreTrouble(f"cannot {operation} it: the connection was lost")
 
 
 def keep(bucket: FakeBucket, content: bytes, *, reads_back: bool = True) -> ObjectPlace:
@@ -66,7 +66,7 @@ def test_it_is_kept(backup: bytes) -> None:
 def test_an_answer_that_is_lost_leaves_nothing_unverified(backup: bytes, operation: str) -> None:
     """The object may be there all the same: nobody has verified it."""
     bucket = FakeBucket(operation)
-    with pytest.raises(StoreTrouble, match="it broke off"):
+    with pytest.raises(StoreTrouble, match="the connection was lost"):
         keep(bucket, backup)
     assert bucket.objects == {}
 
@@ -75,8 +75,8 @@ def test_what_may_be_left_is_told(backup: bytes) -> None:
     with pytest.raises(CommandFailed) as caught:
         keep(FakeBucket("read", "remove"), backup)
     assert str(caught.value) == (
-        "cannot read it: it broke off. An object that was not verified may be left, because "
-        "its removal failed too: cannot remove it: it broke off"
+        "cannot read it: the connection was lost. An unverified object may remain, "
+        "because deleting it also failed: cannot remove it: the connection was lost"
     )
 
 

@@ -81,9 +81,9 @@ def test_whoever_reads_a_key_can_read_the_renewed_one(tmp_path: Path) -> None:
 def test_half_an_authority_is_not_replaced(tmp_path: Path) -> None:
     certs(tmp_path)
     (tmp_path / "ca.key").unlink()
-    assert "ca.key is missing, so the authority there cannot sign" in certs(tmp_path, code=1).err
+    assert "ca.key is missing, so the CA cannot sign certificates" in certs(tmp_path, code=1).err
     (tmp_path / "ca.key").write_text("nonsense")
-    assert "are no authority of this command" in certs(tmp_path, code=1).err
+    assert "are not a CA created by `kvorum certs`" in certs(tmp_path, code=1).err
 
 
 @pytest.mark.parametrize(

@@ -57,7 +57,7 @@ def test_a_renewal_that_failed_is_repeated_soon(
     answering(cluster, RENEWED, *failure, *failure, RENEWED, ENDED)
     ran = kvorum(*KEEPALIVE, code=3)
     assert waiting.pauses == pytest.approx([3.0, 0.45, 0.45, 3.0])
-    assert ran.err.count("not renewed, will try again") == 2
+    assert ran.err.count("renewal failed, retrying") == 2
 
 
 def test_a_token_that_stays_refused_ends_it_with_the_lease(
@@ -89,4 +89,4 @@ def test_a_lease_that_cannot_be_revoked_does_not_hide_why_it_ends(
 
     cluster.instead = answer
     ran = kvorum(*KEEPALIVE, "--revoke", code=3)
-    assert "not revoked, the lease ends after its time to live: it is not yours" in ran.err
+    assert "not revoke the lease, so it will expire after its TTL: it is not yours" in ran.err

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from kvorum.cli.arguments import make_parser, parse
+from kvorum.cli.arguments import NEEDS_SERVER_PACKAGE, make_parser, parse
 from kvorum.cli.console import EXIT_CODES, Exit
 from kvorum.cli.parsers.common import duration_s, load
 
@@ -31,6 +31,13 @@ def test_the_code_of_a_command_exists(name: str) -> None:
 @pytest.mark.parametrize("name", COMMANDS)
 def test_help_has_examples_of_the_command(name: str) -> None:
     assert f"\n  {name}" in COMMANDS[name].format_help().partition("examples:")[2]
+
+
+def test_help_lists_every_command_once_under_a_topic() -> None:
+    listing = make_parser().format_help().partition("commands:")[2].partition("options:")[0]
+    rows = [line.split() for line in listing.splitlines() if line.startswith("    ")]
+    assert sorted(row[0] for row in rows) == sorted({name.split()[1] for name in COMMANDS})
+    assert {row[0] for row in rows if row[1] == "*"} == NEEDS_SERVER_PACKAGE
 
 
 def test_all_exit_codes_are_listed() -> None:
@@ -65,7 +72,7 @@ def test_a_wrong_environment_is_named(capsys: pytest.CaptureFixture[str]) -> Non
     with pytest.raises(SystemExit) as caught:
         parse(["transfer"], {"KVORUM_ENDPOINT": "nowhere"})
     assert caught.value.code == 2
-    assert "KVORUM_ENDPOINT: 'nowhere' is no URL of a node" in capsys.readouterr().err
+    assert "KVORUM_ENDPOINT: 'nowhere' has no port; expected a URL" in capsys.readouterr().err
 
 
 def test_a_wrong_environment_does_not_concern_commands_that_ask_nobody() -> None:
@@ -82,7 +89,7 @@ def test_times(text: str, seconds: float) -> None:
 
 @pytest.mark.parametrize("text", ["", "s", "0", "-1s", "5 weeks", "1e400", "nan", "inf", "5sm"])
 def test_wrong_times(text: str) -> None:
-    with pytest.raises(Exception, match="is no time, such as 500ms"):
+    with pytest.raises(Exception, match="is not a positive duration, such as 500ms"):
         duration_s(text)
 
 
@@ -102,14 +109,14 @@ def test_an_empty_name_is_not_this_directory(
 ) -> None:
     with pytest.raises(SystemExit):
         parse(words, {})
-    assert "the name is empty" in capsys.readouterr().err
+    assert "must not be empty" in capsys.readouterr().err
 
 
 def test_a_prefix_is_no_file_to_write(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit):
         parse(["export", "config/"], {})
     told = capsys.readouterr().err
-    assert "this is a folder; choose keys with --prefix config/" in told
+    assert "expected a file, not a directory; to select keys, use --prefix config/" in told
 
 
 class TestOptionsAnywhere:
@@ -158,4 +165,4 @@ class TestCommandLineOfALock:
     def test_stands_after_dashes(self, capsys: pytest.CaptureFixture[str]) -> None:
         with pytest.raises(SystemExit):
             parse(["lock", "a", "cmd"], {})
-        assert "cmd; a COMMAND stands after --" in capsys.readouterr().err
+        assert "cmd; put the COMMAND after --" in capsys.readouterr().err

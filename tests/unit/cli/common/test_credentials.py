@@ -76,12 +76,12 @@ def test_the_file_of_a_user_is_not_sent_for_another_one(
     run.environ |= {"KVORUM_USER": "root", "KVORUM_PASSWORD_FILE": str(file)}
     assert credentials_of(parse(["get", "a"], run.environ)) == {"user": "root", "password": "roots"}
     by_option = credentials_of(parse(["--user", "ann", "get", "a"], run.environ))
-    assert by_option["password"] == "typed: Password of ann: "
-    assert "commands go on as root until" in run("login", "ann").err
+    assert by_option["password"] == "typed: Password for ann: "
+    assert "commands will run as root until" in run("login", "ann").err
     assert "typed: " in sent[-1].decode()
     assert run("login").err == ""
     assert "roots" in sent[-1].decode()
-    assert "commands go on as root until" in run("--user", "bob", "login", "ann").err
+    assert "commands will run as root until" in run("--user", "bob", "login", "ann").err
     run.environ["KVORUM_USER"] = ""
     assert run("login", "ann").err == ""
     assert run("--user", "bob", "login", "ann").err == ""
@@ -130,4 +130,4 @@ def test_a_file_that_the_shell_has_emptied_is_told(tmp_path: Path) -> None:
         with output.open("wb") as stdout:
             ran = subprocess.run(words, stdout=stdout, stderr=subprocess.PIPE, check=False)
         assert b"token is empty" in ran.stderr
-        assert (b"the shell has emptied it" in ran.stderr) is is_told
+        assert (b"the shell truncated it" in ran.stderr) is is_told

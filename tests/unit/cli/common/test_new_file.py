@@ -113,8 +113,8 @@ def test_a_link_is_followed_even_to_what_is_not_there_yet(tmp_path: Path) -> Non
 @pytest.mark.parametrize(
     ("number", "hint"),
     [
-        (errno.ENOSPC, "Make room"),
-        (errno.EDQUOT, "Make room"),
+        (errno.ENOSPC, "Free up space"),
+        (errno.EDQUOT, "Free up space"),
         (errno.EFBIG, "ulimit -f"),
         (errno.EROFS, "read-only"),
         (errno.EACCES, "permission to create files in /place"),

@@ -76,7 +76,7 @@ def told(error: ClientError | CommandFailed, *, as_json: bool) -> str:
         (Full("the store is full"), 1),
         (Unavailable("nobody answers"), 2),
         (WriteUnconfirmed("who knows"), 2),
-        (CommandFailed(Exit.USAGE, "name a KEY"), 1),
+        (CommandFailed(Exit.USAGE, "give either a KEY"), 1),
         (InvalidRequest(""), 1),
     ],
 )
@@ -89,7 +89,7 @@ def test_an_error_takes_one_or_two_lines(error: ClientError | CommandFailed, lin
 def test_what_a_condition_met_may_be_forgotten() -> None:
     problem = Problem(412, "precondition-failed", "the key had changed")
     forgotten = PreconditionFailed("x", problem=problem)
-    assert told(forgotten, as_json=False) == "kvorum: not done: the key had changed\n"
+    assert told(forgotten, as_json=False) == "kvorum: condition not met: the key had changed\n"
     assert "modRevision" not in told(forgotten, as_json=True)
 
 
@@ -98,13 +98,13 @@ def test_an_unknown_outcome_is_told_in_words_of_the_shell() -> None:
     error = WriteUnconfirmed(advice, request_id="a-1")
     assert told(error, as_json=False) == (
         "kvorum: gave up. It may or may not be applied\n"
-        "  Check whether the change was made before you try again.\n"
+        "  Check whether the write was applied before you retry.\n"
     )
     console = Console(io.StringIO(), io.StringIO(), io.StringIO())
     report(error, console, as_json=False, takes_request_id=True)
     assert isinstance(console.stderr, io.StringIO)
     assert console.stderr.getvalue().endswith(
-        "\n  Run it again with --request-id a-1: the change is then made only once.\n"
+        "\n  Retry with --request-id a-1, so that the write is applied only once.\n"
     )
 
 

@@ -50,14 +50,14 @@ async def test_leader_is_announced_and_a_signal_stops_everything(
     fakes: Directory, start_dev: StartDev
 ) -> None:
     dev = await start_dev()
-    await dev.until("Node-2 leads in term 4")
-    await dev.until("Ctrl-C stops all nodes")
+    await dev.until("Node-2 is the leader in term 4")
+    await dev.until("Ctrl-C to stop all nodes")
     pids = [await fakes.pid(number) for number in (1, 2, 3)]
     assert all(is_alive(pid) for pid in pids)
     dev.process.send_signal(signal.SIGHUP)
     assert await dev.end() == 0
     assert not any(is_alive(pid) for pid in pids)
-    assert dev.seen.endswith("kvorum: all nodes started here have stopped\n")
+    assert dev.seen.endswith("kvorum: all nodes have stopped\n")
     assert "Traceback" not in dev.seen
 
 
@@ -68,13 +68,13 @@ async def test_it_outlives_its_terminal_if_it_is_to(fakes: Directory, start_dev:
         dev = await start_dev()
     finally:
         signal.signal(signal.SIGHUP, before)
-    await dev.until("Ctrl-C stops all nodes")
+    await dev.until("Ctrl-C to stop all nodes")
     dev.process.send_signal(signal.SIGHUP)
     os.kill(await fakes.pid(1), signal.SIGKILL)
-    await dev.until("2 of 3 nodes run")
+    await dev.until("2 of 3 nodes are running")
     dev.process.send_signal(signal.SIGTERM)
     assert await dev.end() == 0
-    assert dev.seen.endswith("kvorum: all nodes started here have stopped\n")
+    assert dev.seen.endswith("kvorum: all nodes have stopped\n")
 
 
 async def test_next_steps_use_the_real_addresses(
@@ -82,15 +82,15 @@ async def test_next_steps_use_the_real_addresses(
 ) -> None:
     monkeypatch.setenv("PATH", "/usr/bin:/bin")
     dev = await start_dev()
-    await dev.until("Ctrl-C stops all nodes")
+    await dev.until("Ctrl-C to stop all nodes")
     first, second, _ = fakes.rest_ports
     assert f"curl -X POST http://127.0.0.1:{first}/key/greeting" in dev.seen
     assert f"curl http://127.0.0.1:{second}/key/greeting" in dev.seen
     assert f"http://127.0.0.1:{first}/swagger/index.html" in dev.seen
     assert f'    export PATH="{Path(sys.executable).parent}:$PATH"' in dev.seen
     assert f"    export KVORUM_ENDPOINT=http://127.0.0.1:{first}" in dev.seen
-    way_back = f"then, in a terminal of its own, {fakes.path}/run2.sh"
-    assert f"kill -9 {await fakes.pid(2)}; {way_back}" in dev.seen
+    way_back = f"Restart it:        {fakes.path}/run2.sh"
+    assert f"kill -9 {await fakes.pid(2)}\n  {way_back}" in dev.seen
     assert f"tail -f {fakes.path}/data/*.log" in dev.seen
 
 
@@ -101,7 +101,7 @@ async def test_logs_are_for_people_and_the_previous_one_is_kept(
     old.parent.mkdir()
     old.write_text("the run before\n")
     dev = await start_dev()
-    await dev.until("leads")
+    await dev.until("is the leader")
     assert await fakes.in_log(1, r"format (\w+)") == "human"
     assert old.with_name("Node-1.log.old").read_text() == "the run before\n"
 
@@ -110,10 +110,10 @@ async def test_death_of_a_node_is_reported_and_the_others_go_on(
     fakes: Directory, start_dev: StartDev
 ) -> None:
     dev = await start_dev()
-    await dev.until("Ctrl-C stops all nodes")
+    await dev.until("Ctrl-C to stop all nodes")
     os.kill(await fakes.pid(3), signal.SIGKILL)
-    await dev.until("Node-3 was killed by SIGKILL; 2 of 3 nodes run")
-    await dev.until(r"start it again: /.*/run3\.sh")
+    await dev.until("Node-3 was killed by SIGKILL; 2 of 3 nodes are running")
+    await dev.until("restart it with: /.*/run3\\.sh")
     assert is_alive(await fakes.pid(1))
 
 
@@ -124,7 +124,7 @@ async def test_nodes_with_users_are_asked_by_their_sockets(
         command = f"exec {sys.executable} {FAKE_NODE} {port} Node-2 data/Node-{number}/kvorum.sock"
         directory.write_script(number, command)
     dev = await start_dev()
-    await dev.until("Node-2 leads in term 4")
+    await dev.until("Node-2 is the leader in term 4")
 
 
 async def test_nodes_that_cannot_start_end_it_with_their_last_words(
@@ -137,9 +137,9 @@ async def test_nodes_that_cannot_start_end_it_with_their_last_words(
     dev = await start_dev()
     assert await dev.end() == 1
     for number in (1, 2):
-        assert f"Node-{number} exited with 1; " in dev.seen
+        assert f"Node-{number} exited with code 1; " in dev.seen
         assert f"Node-{number} | kvorum: no space left" in dev.seen
-    assert "; 1 of 3 nodes run" in dev.seen
+    assert "; 1 of 3 nodes are running" in dev.seen
     assert dev.seen.count("2 nodes are needed for a leader; giving up") == 1
     assert not is_alive(await fakes.pid(3))
 
@@ -171,13 +171,13 @@ def test_two_nodes_with_one_id_are_refused(
     directory: Directory, refused: Callable[[int], str]
 ) -> None:
     directory.write_env(2, SELF_ID="Node-1")
-    assert "SELF_ID Node-1 belongs to more than one node" in refused(2)
+    assert "SELF_ID Node-1 is used by more than one node" in refused(2)
 
 
 def test_directory_without_env_files(directory: Directory, refused: Callable[[int], str]) -> None:
     for number in (1, 2, 3):
         (directory.path / f"{number}.env").unlink()
-    assert "holds no 1.env" in refused(2)
+    assert "no env files (1.env" in refused(2)
 
 
 async def test_second_signal_kills_what_does_not_stop(
@@ -185,7 +185,7 @@ async def test_second_signal_kills_what_does_not_stop(
 ) -> None:
     fakes.write_script(1, "trap '' TERM; echo pid $$; while :; do sleep 0.1; done")
     dev = await start_dev()
-    await dev.until("leads")
+    await dev.until("is the leader")
     stubborn = await fakes.pid(1)
     dev.process.send_signal(signal.SIGINT)
     await dev.until("stopping")

@@ -80,7 +80,9 @@ def test_the_next_time_nothing_has_changed_even_if_ports_are_in_use(tmp_path: Pa
 
 def test_a_cluster_keeps_its_size(tmp_path: Path) -> None:
     made_up_files(tmp_path / "dev", 3, lambda _: False)
-    with pytest.raises(ConfigurationError, match=r"holds a cluster of 3.*kvorum dev 3.*--dir"):
+    with pytest.raises(
+        ConfigurationError, match="already has a 3-node cluster.*kvorum dev 3.*--dir"
+    ):
         made_up_files(tmp_path / "dev", 5, lambda _: False)
 
 
@@ -94,7 +96,7 @@ def test_what_an_interrupted_run_left_does_no_harm(tmp_path: Path) -> None:
 
 def test_a_place_where_nothing_can_be_written(tmp_path: Path) -> None:
     (tmp_path / "file").touch()
-    with pytest.raises(ConfigurationError, match="cannot be made: Not a directory"):
+    with pytest.raises(ConfigurationError, match="cannot be created: Not a directory"):
         made_up_files(tmp_path / "file" / "dev", 3, lambda _: False)
 
 
@@ -118,9 +120,9 @@ def test_a_cluster_without_certificates_does_not_get_any(tmp_path: Path) -> None
     ("line", "told"),
     [
         ("3 --env-file 1.env", "either a number of nodes or env files"),
-        ("--dir dev", "--dir is for a made-up cluster: kvorum dev 3 --dir DIR"),
-        ("--tls", "--tls is for a made-up cluster: kvorum dev 3 --tls"),
-        ("--users", "--users is for a made-up cluster: kvorum dev 3 --users"),
+        ("--dir dev", "--dir requires a number of nodes: kvorum dev 3 --dir DIR"),
+        ("--tls", "--tls requires a number of nodes: kvorum dev 3 --tls"),
+        ("--users", "--users requires a number of nodes: kvorum dev 3 --users"),
     ],
 )
 def test_what_makes_no_sense_together(line: str, told: str) -> None:

@@ -61,16 +61,16 @@ class TestJson:
         ("text", "line", "words"),
         [
             ("", 1, "expected {, found end"),
-            ("[1] 2", 1, "there is more after the array"),
+            ("[1] 2", 1, "unexpected text after the array"),
             ('[\n{"key": "a", "value": 1}', 2, "expected , or ], found end"),
             ('{"a": 1,\n}', 2, "expected a key in quotes"),
             ('{"a" 1}', 1, "expected :, found 1"),
             ('{"a": 1\n "b": 2}', 2, 'expected , or }, found "'),
-            ('{"a":\n\n nope}', 3, "this is not JSON"),
-            ('{"a":\n {"b": \n1,}}', 3, "this is not JSON"),
-            ('{"a": NaN}', 1, "this is not JSON"),
+            ('{"a":\n\n nope}', 3, "invalid JSON"),
+            ('{"a":\n {"b": \n1,}}', 3, "invalid JSON"),
+            ('{"a": NaN}', 1, "invalid JSON"),
             ('{"a": 1', 1, "found end"),
-            ('{"a": 1}\n{}', 2, "there is more after the object"),
+            ('{"a": 1}\n{}', 2, "unexpected text after the object"),
         ],
     )
     def test_what_is_no_object(self, text: str, line: int, words: str) -> None:
@@ -161,11 +161,11 @@ class TestLines:
     @pytest.mark.parametrize(
         ("members", "words"),
         [
-            ('"value": 1, "ttlSeconds": 5', "keys that expire cannot be imported"),
-            ('"value": 1, "ttl": "5s"', "keys that expire cannot be imported"),
-            ('"valueBase64": "", "ttlSeconds": 5', "keys that expire cannot be imported"),
+            ('"value": 1, "ttlSeconds": 5', "keys with a TTL cannot be imported"),
+            ('"value": 1, "ttl": "5s"', "keys with a TTL cannot be imported"),
+            ('"valueBase64": "", "ttlSeconds": 5', "keys with a TTL cannot be imported"),
             ('"keyBase64": "/w==", "value": 1', "the key is not UTF-8"),
-            ('"value": "YQ==", "mod_revision": 5', "a key in UTF-8 and Base64"),
+            ('"value": "YQ==", "mod_revision": 5', "Base64-encoded UTF-8 key"),
             ('"value": "a b", "flags": 0', "its value is not Base64"),
             ('"value": 8080, "flags": 0', "its value is not Base64"),
         ],
@@ -192,9 +192,9 @@ class TestLines:
 
     def test_a_line_without_an_end_is_bounded(self, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setattr("kvorum.cli.file_formats.LINE_CHARS_MAX", 100)
-        with pytest.raises(Unreadable, match="line 2: it is longer"):
+        with pytest.raises(Unreadable, match="line 2: the entry is longer"):
             read('{"key": "b", "value": 2}\n' + "x" * 200, "jsonl")
-        with pytest.raises(Unreadable, match="line 2: it is longer"):
+        with pytest.raises(Unreadable, match="line 2: the entry is longer"):
             read('{"key": "b", "value": 2}\n' + '{"key":\n' * 200, "jsonl")
 
 
@@ -370,10 +370,14 @@ class TestWhatAFormatCannotSay:
             (
                 item("a", b"\xff", "image/png"),
                 "json",
-                "a cannot be written as json: it holds bytes",
+                "a cannot be written as json: its value is binary",
             ),
-            (item("A", b"\xff", "image/png"), "env", "A cannot be written as env: it holds"),
-            (item("a/b", b"1"), "env", "a/b cannot be written as env: that is no name"),
+            (item("A", b"\xff", "image/png"), "env", "A cannot be written as env: its value is"),
+            (
+                item("a/b", b"1"),
+                "env",
+                "a/b cannot be written as env: it is not a valid variable name",
+            ),
         ],
     )
     def test_is_refused_by_name(self, one: KeyValue, form: str, words: str) -> None:

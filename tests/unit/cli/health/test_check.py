@@ -108,10 +108,10 @@ class TestVerdicts:
         ("seconds", "level", "words"),
         [
             (0.0101, Level.SLOW, "p99 10 ms (fit up to 10 ms): every write waits for it"),
-            (0.01, Level.FIT, "sync of the log, p99 10 ms (fit up to 10 ms)"),
+            (0.01, Level.FIT, "WAL fsync p99 10 ms (fit up to 10 ms)"),
             (0.1, Level.SLOW, "p99 100 ms (fit up to 10 ms)"),
-            (0.2, Level.UNFIT, "p99 200 ms (unfit above 100 ms): give the data directory"),
-            (INFINITE, Level.UNFIT, "p99 beyond all measure"),
+            (0.2, Level.UNFIT, "p99 200 ms (unfit above 100 ms): put the data directory"),
+            (INFINITE, Level.UNFIT, "p99 too high to measure"),
         ],
     )
     def test_a_number_is_told_with_its_threshold(
@@ -147,17 +147,17 @@ class TestDisk:
         found = self.report(0.004)
         assert (found.latencies.count, round(found.latencies.quantile(0.99), 3)) == (250, 0.004)
         assert [each.level for each in found.findings] == [Level.FIT]
-        assert "All of it is fit." in disk_words(found)
+        assert "All checks passed." in disk_words(found)
 
     @pytest.mark.parametrize(
         ("step_s", "file_system", "level", "words"),
         [
             (0.05, "ext4", Level.SLOW, "every write waits for it"),
-            (0.3, "ext4", Level.UNFIT, "give the data directory a disk of its own"),
-            (0.001, "tmpfs", Level.UNFIT, "tmpfs is memory"),
-            (0.00001, "ext4", Level.SLOW, "reaches no medium"),
-            (0.001, "nfs4", Level.SLOW, "a disk of another machine"),
-            (0.001, "overlay", Level.SLOW, "take a volume"),
+            (0.3, "ext4", Level.UNFIT, "put the data directory on a dedicated disk"),
+            (0.001, "tmpfs", Level.UNFIT, "tmpfs is in memory"),
+            (0.00001, "ext4", Level.SLOW, "only reaches a cache"),
+            (0.001, "nfs4", Level.SLOW, "a network file system"),
+            (0.001, "overlay", Level.SLOW, "use a volume"),
         ],
     )
     def test_what_is_wrong_with_it(
@@ -237,14 +237,15 @@ class TestCluster:
             ("network between nodes", Level.FIT),
             ("processor of Node-1", Level.FIT),
         ]
-        assert "round to a majority, median 2.0 ms" in found[1].text
-        assert cluster_words(report(), found).endswith("\nAll of it is fit.")
+        assert "median quorum round trip 2.0 ms" in found[1].text
+        assert cluster_words(report(), found).endswith("\nAll checks passed.")
 
     def test_members_that_were_not_measured_are_named(self) -> None:
         partial = report(missing=("Node-2", "h:3"))
         assert cluster_words(partial, findings_of(partial)).endswith(
-            "\nAll that was measured is fit.\n"
-            "Not measured: Node-2, h:3. Name the endpoint of each member with --endpoint."
+            "\n"
+            "Everything that was measured is fit.\n"
+            "Not measured: Node-2, h:3. List every member in --endpoint."
         )
         told = cluster_fields(partial, findings_of(partial))
         assert (told["level"], told["notMeasured"]) == (Level.FIT, ["Node-2", "h:3"])
@@ -252,20 +253,24 @@ class TestCluster:
     def test_an_endpoint_that_was_not_measured_is_not_called_slow(self) -> None:
         silent = report(silent=("http://h:2: refused",))
         words = cluster_words(silent, findings_of(silent))
-        assert words.endswith("\nAll that was measured is fit.")
+        assert words.endswith("\nEverything that was measured is fit.")
 
     @pytest.mark.parametrize(
         ("measured", "level", "words"),
         [
-            (report(sync_s=0.05), Level.SLOW, "sync of the log, p99 50 ms"),
-            (report(loop_s=0.3), Level.UNFIT, "needs a processor of its own"),
-            (report(steps={READS_LINEARIZABLE: constant(0.2)}), Level.UNFIT, "nearer, or raise"),
-            (report(leader_changes=1), Level.UNFIT, "another node came to lead"),
+            (report(sync_s=0.05), Level.SLOW, "WAL fsync p99 50 ms"),
+            (report(loop_s=0.3), Level.UNFIT, "a dedicated CPU"),
+            (
+                report(steps={READS_LINEARIZABLE: constant(0.2)}),
+                Level.UNFIT,
+                "closer together, or raise",
+            ),
+            (report(leader_changes=1), Level.UNFIT, "the leader changed"),
             (report(silent=("http://h:1: refused",)), Level.SLOW, "http://h:1: refused"),
             (
                 report(steps={"puts": constant(0.1, 8, failed=2)}),
                 Level.UNFIT,
-                "2 of 10 failed in puts: it is full",
+                "2 of 10 requests failed (puts): it is full",
             ),
         ],
     )
@@ -282,8 +287,8 @@ class TestCluster:
         assert [each.subject for each in findings_of(silent)] == ["network between nodes"]
 
     def test_a_client_that_is_busy_itself_says_so(self) -> None:
-        assert "This one client set the pace" in cluster_words(report(busy=0.9), [])
-        assert "set the pace" not in cluster_words(report(busy=0.5), [])
+        assert "This client's CPU was the bottleneck" in cluster_words(report(busy=0.9), [])
+        assert "CPU was the bottleneck" not in cluster_words(report(busy=0.5), [])
 
     def test_for_programs(self) -> None:
         slow = report(sync_s=INFINITE)
@@ -308,11 +313,11 @@ class TestCommand:
     @pytest.mark.parametrize(
         ("options", "code", "words"),
         [
-            ("--disk /nowhere/at/all", 1, "/nowhere/at/all is no directory"),
-            ("--writers 1,many", 2, "--writers '1,many' is no list of numbers from 1 to 1000"),
-            ("--writers 0", 2, "no list of numbers"),
-            ("--writers 1001", 2, "no list of numbers"),
-            ("--seconds 11m", 2, "--seconds: 600 at most for each step"),
+            ("--disk /nowhere/at/all", 1, "/nowhere/at/all is not a directory"),
+            ("--writers 1,many", 2, "--writers '1,many' is not a list of numbers from 1 to 1000"),
+            ("--writers 0", 2, "not a list of numbers"),
+            ("--writers 1001", 2, "not a list of numbers"),
+            ("--seconds 11m", 2, "--seconds must be at most 600"),
             ("--value-bytes 0", 2, "--value-bytes must be 1 to 1048576"),
         ],
     )

@@ -87,7 +87,7 @@ def test_a_voter_whose_disk_stands_still_does_not_count_as_well() -> None:
     picture = Picture.of(ClusterSample(tuple(told_by(status(members=members), "http://h:8081"))))
     assert picture.rows[1].state is Health.DISK_STALLED
     assert "the disk of Node-2 does not answer" in {alarm.text for alarm in picture.alarms}
-    assert "1 of 3 voters well, 0 may fail" in plain(picture)
+    assert "1 of 3 voters healthy, 0 may fail" in plain(picture)
 
 
 def test_a_node_that_was_removed_is_there_and_says_why_it_does_not_serve() -> None:
@@ -97,7 +97,7 @@ def test_a_node_that_was_removed_is_there_and_says_why_it_does_not_serve() -> No
         [row] = [row for row in picture.rows if row.name == "Node-9"]
         assert row.state is Health.NOT_SERVING
         texts = [alarm.text for alarm in picture.alarms]
-        assert "Node-9 stopped serving: it is no member of the cluster" in texts
+        assert "Node-9 stopped serving: it is not a member of the cluster" in texts
 
 
 @pytest.mark.parametrize("code", [404, 400])

@@ -42,9 +42,9 @@ class TestWell:
 
     def test_the_table(self) -> None:
         lines = shown(three()).splitlines()
-        assert lines[0] == "cluster c1: Node-1 leads, term 3; 3 of 3 voters well, 1 may fail"
-        assert lines[1].startswith("store: 12 keys, 3.3 KiB of 977 KiB; revision 31, history since")
-        assert lines[1].endswith("; 1 lease, 2 watches here")
+        assert lines[0] == "cluster c1: leader Node-1, term 3; 3 of 3 voters healthy, 1 may fail"
+        assert lines[1].startswith("store: 12 keys, 3.3 KiB of 977 KiB; revision 31, history from")
+        assert lines[1].endswith("; 1 lease, 2 watches on this node")
         assert "revision 31, all history kept;" in shown(three(store={"compactedRevision": 0}))
         table = [" ".join(line.split()) for line in lines[3:5]]
         assert table == [
@@ -118,7 +118,7 @@ class TestAlarms:
         found = [member(n, active=n != 5) for n in range(1, 6)]
         sample = ClusterSample((node(1, found),))
         assert kinds(sample) == [Kind.SILENT]
-        assert "4 of 5 voters well, 1 may fail" in shown(sample)
+        assert "4 of 5 voters healthy, 1 may fail" in shown(sample)
 
     def test_an_endpoint_that_fell_silent_is_known_by_its_name(self) -> None:
         found = members(active=False)
@@ -190,17 +190,17 @@ class TestNotes:
             "Node-2": Health.OK,
             "Node-3": Health.UNKNOWN,
         }
-        assert "note: Node-1, which leads, was not asked" in shown(sample)
+        assert "note: the leader, Node-1, was not queried" in shown(sample)
         assert kinds(sample) == [], "nobody knows of a failure"
-        assert "leads, term 3, 3 voters" in shown(sample)
+        assert "leader Node-1, term 3, 3 voters" in shown(sample)
 
     def test_one_voter(self) -> None:
         sample = ClusterSample((node(1, [member(1)]),))
-        assert "with one voter nothing is replicated" in shown(sample)
+        assert "with a single voter, data is not replicated" in shown(sample)
         assert kinds(sample) == []
 
     def test_a_change_under_way(self) -> None:
-        assert "a change of voters is under way" in shown(three(is_joint=True))
+        assert "a membership change is in progress" in shown(three(is_joint=True))
 
 
 def test_a_terminal_is_not_at_the_mercy_of_what_an_endpoint_says() -> None:
@@ -226,6 +226,6 @@ def test_a_terminal_is_kept_up_to_date_until_ctrl_c(monkeypatch: pytest.MonkeyPa
     arguments = parse(["status", "--interval", "1ms"], {})
     code = load(arguments.run)(arguments, Console(io.StringIO(), out, io.StringIO()))
     assert code == Exit.CONFLICT, "as it was seen last"
-    first, _, then = out.getvalue().partition("2 of 3 voters well")
-    assert "3 of 3 voters well" in first
+    first, _, then = out.getvalue().partition("2 of 3 voters healthy")
+    assert "3 of 3 voters healthy" in first
     assert "one more failure would stop the cluster" in then

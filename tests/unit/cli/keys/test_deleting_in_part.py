@@ -81,7 +81,7 @@ def test_a_range_until_ctrl_c(monkeypatch: pytest.MonkeyPatch) -> None:
     err = io.StringIO()
     with pytest.raises(KeyboardInterrupt):
         run_del(arguments, Console(io.StringIO(), io.StringIO(), err))
-    told = "stopped; deleted 10000 keys at revision 6, and perhaps up to 10,000 more"
+    told = "stopped; deleted 10000 keys at revision 6, and possibly up to 10,000 more"
     assert err.getvalue() == f"kvorum: {told}\n"
 
 
@@ -89,13 +89,13 @@ def test_several_keys(monkeypatch: pytest.MonkeyPatch) -> None:
     run = run_of(monkeypatch, answers(written(6), last=UNKNOWN))
     err = run("del", "a", "b b", "c", "--timeout", "1s", code=Exit.UNKNOWN).err
     assert err.startswith("kvorum: deleted 1 key before b b, then: ")
-    assert "\n  Run it again for b b alone with --request-id " in err
-    assert err.endswith(", then for the keys after it.\n")
+    assert ("\n  Retry b b alone with --request-id ") in err
+    assert err.endswith(", then delete the keys after it.\n")
     assert "kvorum del" not in err, "pasted, it would go to the default endpoint"
 
     run = run_of(monkeypatch, answers(written(6), last=NOBODY))
     err = run("del", "a", "b", "c", "--timeout", "1s", code=Exit.FAILED).err
-    assert "Go on with b and the keys after it." in err
+    assert "Retry with b and the keys after it." in err
 
     run = run_of(monkeypatch, answers(last=NOBODY))
     run("del", "a", "b", "--timeout", "1s", code=Exit.UNAVAILABLE)

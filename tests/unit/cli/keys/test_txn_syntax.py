@@ -138,7 +138,7 @@ def test_numbers_lose_no_digits() -> None:
     ],
 )
 def test_a_value_takes_in_nothing_else(line: str) -> None:
-    with pytest.raises(TxnSyntaxError, match="line 1: there is more after the value"):
+    with pytest.raises(TxnSyntaxError, match="line 1: unexpected text after the value"):
         parse_txn(f"{line}\nget x")
 
 
@@ -147,24 +147,24 @@ def test_a_value_takes_in_nothing_else(line: str) -> None:
     [
         ("", "the transaction is empty"),
         ("# nothing", "the transaction is empty"),
-        ("fly a", "line 1: 'fly' is not if, then, else, put, delete or get"),
+        ("fly a", "line 1: unexpected 'fly'; expected if, then, else, put, delete or get"),
         ("put a", "line 1: the value is missing"),
         ("put", "line 1: the key is missing"),
-        ("put --tll 5s a 1", "line 1: --tll is unknown here; there is --ttl, --lease"),
-        ("put --ttl never a 1", "line 1: 'never' is no time"),
-        ("put a b --ttl never", "line 1: 'never' is no time"),
+        ("put --tll 5s a 1", "line 1: unknown option --tll; allowed here: --ttl, --lease"),
+        ("put --ttl never a 1", "line 1: 'never' is not a positive duration"),
+        ("put a b --ttl never", "line 1: 'never' is not a positive duration"),
         ("put a b --ttl", "line 1: --ttl is missing"),
         ("put a --ttl 5s", "line 1: the value is missing"),
-        ("get a b", "line 1: 'b' is too much"),
-        ("get --limit x a", "line 1: 'x' is no whole number"),
-        ("delete --limit 3 a", "line 1: --limit is unknown here"),
-        ("get a\nif a exists", "line 2: conditions come before everything else"),
+        ("get a b", "line 1: unexpected 'b' at the end of the line"),
+        ("get --limit x a", "line 1: 'x' is not a non-negative integer"),
+        ("delete --limit 3 a", "line 1: unknown option --limit; allowed here"),
+        ("get a\nif a exists", "line 2: conditions must come before operations"),
         ("if a\nget a", "line 1: =, !=, < or > is missing"),
         ("if a == 1\nget a", "line 1: '==' is not =, !=, < or >"),
-        ("if version a = x\nget a", "line 1: 'x' is no whole number"),
-        ("if a exists\nget a\nelse\nget b\nelse\nget c", "line 5: 'else' is not"),
-        ("if a exists\nget a\nthen\nget b", "line 3: 'then' is not"),
-        ("get a\nelse\nget b", "there is an `else` without an `if`"),
+        ("if version a = x\nget a", "line 1: 'x' is not a non-negative integer"),
+        ("if a exists\nget a\nelse\nget b\nelse\nget c", "line 5: unexpected 'else'"),
+        ("if a exists\nget a\nthen\nget b", "line 3: unexpected 'then'"),
+        ("get a\nelse\nget b", "`else` without an `if`"),
         ('get "a', "line 1:"),
     ],
 )

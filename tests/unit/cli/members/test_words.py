@@ -51,14 +51,15 @@ def test_a_follower_says_that_it_does_not_know() -> None:
     text = member_table(answer(member(2, active=None, lag=None), is_leader=False, is_joint=True))
     assert "localhost:8002  Node-2  voter  -      -\n" in text
     assert text.endswith(
-        "a change of voters is under way\n"
-        "only the leader (Node-1) knows state and lag; this is another node"
+        "a membership change is in progress\n"
+        "state and lag are known only to the leader (Node-1), and this response is "
+        "from another node"
     )
 
 
 def test_without_a_leader_that_is_said() -> None:
     text = member_table(answer(member(2), is_leader=False, leader_id=""))
-    assert "only the leader (none is known here: see /readyz)" in text
+    assert "state and lag are known only to the leader (unknown; see /readyz)" in text
 
 
 @pytest.mark.parametrize(
@@ -78,9 +79,9 @@ def test_how_many_may_fail(count: int, words: str) -> None:
 def test_after_adding_comes_starting_and_promoting() -> None:
     new = member(6, id="localhost:8006#1f", role="learner")
     text = after_adding(new, answer(member(1), new))
-    assert "SELF_ADDRESS=localhost:8006," in text
+    assert "SELF_ADDRESS=localhost:8006 " in text
     assert "cannot reach" not in text
-    assert "LAG 0, make it a voter by `member promote localhost:8006`" in text
+    assert "LAG 0, run `member promote localhost:8006`" in text
     assert "kvorum member" not in text, "pasted, it would go to the default endpoint"
 
 

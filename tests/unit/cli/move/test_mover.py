@@ -162,7 +162,7 @@ async def test_compaction_makes_it_compare_again() -> None:
     move.old.compacts_after_pages = 3
     await move.copy()
     await move.level()
-    assert move.notes == ["old has compacted revisions that are needed: comparing all keys again"]
+    assert move.notes == ["old compacted revisions that are still needed: comparing all keys again"]
 
 
 @pytest.mark.parametrize("lost", ["old", "new"])
@@ -180,8 +180,8 @@ async def test_a_comparison_waits_for_both_stores_while_it_follows(lost: str) ->
         store.is_out_of_reach = False
         await move.level()
     assert move.notes == [
-        "old has compacted revisions that are needed: comparing all keys again",
-        f"{lost} is out of reach; trying again",
+        "old compacted revisions that are still needed: comparing all keys again",
+        f"{lost} is out of reach; retrying",
     ]
 
 
@@ -196,7 +196,7 @@ async def test_a_source_that_is_lost_just_after_the_copy_is_waited_for() -> None
         move.old.is_out_of_reach = False
         await move.old.put(a="2")
         await move.level()
-    assert move.notes == ["old is out of reach; trying again"]
+    assert move.notes == ["old is out of reach; retrying"]
 
 
 @in_virtual_time
@@ -224,7 +224,7 @@ async def test_a_target_that_was_restored_gets_everything_again() -> None:
         move.new.is_out_of_reach = False
         await asyncio.sleep(5)
         assert move.new.values == move.old.values
-        assert any("has lost what was written there" in note for note in move.notes)
+        assert any("has lost migrated data" in note for note in move.notes)
 
 
 @in_virtual_time
@@ -240,7 +240,7 @@ async def test_nor_is_anything_missing_if_the_source_was_quiet_meanwhile() -> No
         await move.old.put(c="1")
         await soon(lambda: b"c" in move.new.values)
         await move.level()
-    assert move.notes == ["new has lost what was written there: comparing all keys again"]
+    assert move.notes == ["new has lost migrated data: comparing all keys again"]
 
 
 @in_virtual_time
@@ -312,7 +312,7 @@ async def test_a_write_without_an_answer_is_repeated() -> None:
         move.new.loses_answers = 2
         await move.old.put(a="2")
         await move.level()
-    assert move.notes == ["new is silent; trying again"]
+    assert move.notes == ["new is silent; retrying"]
 
 
 @in_virtual_time
@@ -452,7 +452,7 @@ async def test_two_moves_into_one_store_are_noticed() -> None:
     move.again()
     await move.copy()
     await move.old.put(a="2")
-    with pytest.raises(StoreFailed, match="another move writes to new"):
+    with pytest.raises(StoreFailed, match="another migration is writing to new"):
         await first
 
 
@@ -495,6 +495,6 @@ async def test_a_target_that_refuses_everything_is_not_asked_for_each_key() -> N
     move.again()
     for number in range(40):
         await move.old.put(**{f"k{number}": "1"})
-    with pytest.raises(StoreFailed, match="refuses the move's own key"):
+    with pytest.raises(StoreFailed, match="rejected the migration's marker key"):
         await move.copy()
     assert closed.asked < 10

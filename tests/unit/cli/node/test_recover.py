@@ -75,8 +75,8 @@ def test_it_makes_a_new_cluster_and_says_what_is_next(
 
 def test_it_is_loud_about_what_may_be_lost(fs: MemoryFileSystem) -> None:
     run = Recovery(fs, confirmed=True)
-    assert run.err.startswith("kvorum: UNSAFE. This creates a new cluster")
-    assert "cluster 5f0c2a9e3b7d1846 is lost for good" in run.err
+    assert run.err.startswith("kvorum: UNSAFE. This creates a new single-node cluster")
+    assert "cluster 5f0c2a9e3b7d1846 is permanently lost" in run.err
     assert "acknowledged writes that Node-1 had not received" in run.err
     assert "revisions of lost writes, for other data: ETags, fencing tokens" in run.err
     assert "`kvorum snapshot restore`. Its revisions are greater than any before" in run.out
@@ -125,7 +125,7 @@ def test_a_running_node_is_left_alone(fs: MemoryFileSystem) -> None:
 def test_another_directory_is_called_that() -> None:
     run = Recovery(MemoryFileSystem(), confirmed=True)
     assert run.code == 1
-    assert f"kvorum: {DIRECTORY} is no data directory of a node: identity.json: " in run.err
+    assert f"kvorum: {DIRECTORY} is not a kvorum data directory: identity.json: " in run.err
 
 
 def test_a_disk_that_takes_no_writes_is_named(

@@ -190,7 +190,7 @@ def test_slow_checksums_are_warned_of(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("google_crc32c.implementation", "python")
     stderr = io.StringIO()
     assert serve(ENV_FILE, {}, run=lambda _: 0, stderr=stderr) == 0
-    assert "google-crc32c was installed without its part in C" in stderr.getvalue()
+    assert "google-crc32c was installed without its C extension" in stderr.getvalue()
 
 
 def test_elsewhere_than_on_linux_a_sentence_says_so(monkeypatch: pytest.MonkeyPatch) -> None:

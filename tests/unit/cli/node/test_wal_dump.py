@@ -98,9 +98,9 @@ def test_everything_is_told_in_its_order() -> None:
         "  member     localhost:8001, directory u1",
         "  cluster    c1, formed by localhost:8001",
     ]
-    assert lines[4] == "segment 0000000000000001.wal, 2.0 KiB, from record 1, the newest"
+    assert lines[4] == "segment 0000000000000001.wal, 2.0 KiB, from record 1, active"
     assert "1 entry; term 1, voted for localhost:8001, committed up to 0" in lines[5]
-    assert lines[6] == "           1  term 1  opens the term"
+    assert lines[6] == "           1  term 1  no-op at the start of the term"
     assert "2 commands" in lines[8]
     assert lines[9].strip() == 'put colour value="green"  (r-1)'
     assert lines[10].strip() == "delete size  (r-2)"
@@ -164,7 +164,7 @@ def test_what_a_rescue_would_keep_is_told_of_a_file_that_was_cut_short() -> None
     told = dumped(fs, as_json=True).found("verdict")[0]["recoverable"]
     report = rescue(fs, DATA, cluster_id="c2", uid="u2")
     assert line.endswith(
-        f"`kvorum recover` would keep all up to entry {report.last.index} of term 1"
+        f"`kvorum recover` would keep the log up to entry {report.last.index} of term 1"
     )
     assert told == {"term": 1, "index": report.last.index}
 
@@ -181,7 +181,7 @@ def test_snapshots_are_told_too() -> None:
     run = dumped(fs)
     assert run.code == 0, "the older one will do"
     assert f"  DAMAGED {newest}: damaged near byte" in run.out
-    assert "a node would start from the snapshot of entry 10 and 30 entries behind it" in run.out
+    assert "a node would start from the snapshot at entry 10 and 30 entries after it" in run.out
 
 
 def test_entries_that_replace_others_say_so() -> None:
@@ -211,13 +211,13 @@ def test_an_interrupted_restore_is_named() -> None:
     fs.replace(DATA / "identity.json", identity.encode())
     run = dumped(fs)
     assert run.code == 1
-    assert "unfinished a restore was begun here, and not completed" in run.out
+    assert "unfinished a restore was started but not completed" in run.out
 
 
 def test_another_directory_is_called_that() -> None:
     run = dumped(MemoryFileSystem())
     assert (run.code, run.out) == (1, "")
-    assert run.err == "kvorum: /data is no data directory of a node: it has no wal/\n"
+    assert run.err == "kvorum: /data is not a kvorum data directory: it has no wal/\n"
 
 
 class TestCommands:

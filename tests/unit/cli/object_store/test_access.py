@@ -46,20 +46,23 @@ def test_a_role() -> None:
 @pytest.mark.parametrize(
     ("environ", "words"),
     [
-        ({}, "there are no credentials for the object store: set AWS_ACCESS_KEY_ID and"),
+        ({}, "no credentials for the object store: set AWS_ACCESS_KEY_ID and"),
         ({"AWS_ACCESS_KEY_ID": "id"}, "AWS_ACCESS_KEY_ID is set, but AWS_SECRET_ACCESS_KEY is not"),
         (
             {"AWS_SECRET_ACCESS_KEY": "secret"},
             "AWS_SECRET_ACCESS_KEY is set, but AWS_ACCESS_KEY_ID",
         ),
-        ({**KEYS, "S3_ENDPOINT": "minio:9000"}, "'minio:9000', which is no URL such as"),
+        ({**KEYS, "S3_ENDPOINT": "minio:9000"}, "'minio:9000', but must be a URL such as"),
         (
             {**KEYS, "S3_ENDPOINT": "http://minio/bucket"},
-            "the bucket belongs into s3://bucket/path",
+            "the bucket as s3://bucket/path",
         ),
-        ({**KEYS, "S3_ENDPOINT": "http://[::1"}, "S3_ENDPOINT is no URL"),
-        ({**KEYS, "S3_ENDPOINT": "http://minio:port"}, "S3_ENDPOINT is no URL"),
-        ({**KEYS, "S3_ENDPOINT": "http://u:secret@minio"}, "S3_ENDPOINT must hold no credentials"),
+        ({**KEYS, "S3_ENDPOINT": "http://[::1"}, "S3_ENDPOINT is not a valid URL"),
+        ({**KEYS, "S3_ENDPOINT": "http://minio:port"}, "S3_ENDPOINT is not a valid URL"),
+        (
+            {**KEYS, "S3_ENDPOINT": "http://u:secret@minio"},
+            "S3_ENDPOINT must not contain credentials",
+        ),
     ],
 )
 def test_what_is_wrong_is_told_without_secrets(environ: dict[str, str], words: str) -> None:
@@ -79,7 +82,9 @@ def test_without_the_library_the_way_to_it_is_told(monkeypatch: pytest.MonkeyPat
     monkeypatch.setitem(sys.modules, "minio", None)
     with pytest.raises(CommandFailed) as caught:
         open_bucket(S3Location("bucket"), KEYS)
-    assert str(caught.value) == "s3://bucket needs the library minio: pip install 'minio>=7.2,<8'"
+    assert (
+        str(caught.value) == "s3://bucket requires the minio library: pip install 'minio>=7.2,<8'"
+    )
 
 
 def test_locations() -> None:

@@ -159,12 +159,12 @@ def test_each_step_is_told_with_its_time() -> None:
     ).before()
     assert run.cluster.asked == ["POST kv-0", "DELETE kv-4", "DELETE kv-3"]
     assert run.told == [
-        "3 replicas are wanted; members: kv-0, kv-1, kv-2, kv-3, kv-4 (leader)",
-        "kv-0 leads now",
-        "kv-4, kv-3: not ready from now on; 10 s until nobody asks them any more",
-        "kv-4 is removed: 4 voters, of which 1 may fail",
-        "kv-3 is removed: 3 voters, of which 1 may fail",
-        "the pods may change now: 3 voters, of which 1 may fail",
+        "desired replicas: 3; members: kv-0, kv-1, kv-2, kv-3, kv-4 (leader)",
+        "kv-0 is now the leader",
+        "draining kv-4, kv-3; waiting 10 s for clients to move away",
+        "removed kv-4: 4 voters, of which 1 may fail",
+        "removed kv-3: 3 voters, of which 1 may fail",
+        "the pods can now be changed: 3 voters, of which 1 may fail",
     ]
     time = run.out.getvalue().partition("  ")[0]
     assert re.fullmatch(r"\d\d:04:05\.678", time), "local time"
@@ -177,7 +177,7 @@ def test_nodes_that_go_serve_until_clients_have_heard_of_it() -> None:
     run.before()
     assert run.cluster.drained == ["kv-4"]
     assert run.clock_s == pytest.approx(100 + LIMITS.steady_s + LIMITS.drain_s, abs=1)
-    assert "kv-3 cannot be told to leave: there is no such route" in run.told
+    assert "kv-3 could not be drained: there is no such route" in run.told
 
 
 def test_nobody_waits_for_nodes_that_are_down_or_know_no_drain() -> None:
@@ -195,7 +195,7 @@ def test_nothing_is_done_before_all_have_been_well_for_a_while() -> None:
     failed = run.fails(run.before)
     assert run.cluster.asked == []
     assert run.clock_s == pytest.approx(111.5, abs=0.5)
-    assert "kv-2 does not answer" in str(failed)
+    assert "kv-2 is not responding" in str(failed)
     assert "Nothing was changed." in str(failed)
     assert "kubectl -n db logs kv-2" in str(failed)
     assert "THE WAY OUT." in str(failed)
@@ -205,10 +205,10 @@ def test_nothing_is_done_before_all_have_been_well_for_a_while() -> None:
 def test_nobody_is_asked_to_lead_who_refuses_requests() -> None:
     """It would not, and each attempt holds up writes."""
     run = Run(an_answer(*voters(0, 1, 2, leader=1)))
-    run.cluster.told = {ORDINALS.address(0): "refuses requests: its state differs"}
+    run.cluster.told = {ORDINALS.address(0): "rejects requests: its state differs"}
     failed = run.fails(run.before)
     assert run.cluster.asked == []
-    assert "of the voters that stay, kv-0 refuses requests: its state differs" in str(failed)
+    assert "a remaining voter is unhealthy: kv-0 rejects requests: its state differs" in str(failed)
 
 
 def test_it_is_silent_about_what_passes_at_once_and_tells_the_rest_now_and_then() -> None:
@@ -216,7 +216,7 @@ def test_it_is_silent_about_what_passes_at_once_and_tells_the_rest_now_and_then(
     run.cluster.at_first = [*[UNREACHED] * 2, *[an_answer(*voters(0, 1), silent(2))] * 25]
     run.before()
     waits = [line for line in run.told if line.startswith("waiting")]
-    assert waits == ["waiting: of the voters that stay, kv-2 does not answer"] * 2
+    assert waits == ["waiting: a remaining voter is unhealthy: kv-2 is not responding"] * 2
 
 
 def test_the_patience_with_one_trouble_does_not_count_for_the_next() -> None:
@@ -225,17 +225,17 @@ def test_the_patience_with_one_trouble_does_not_count_for_the_next() -> None:
     a_moment: list[Members | CommandFailed] = [an_answer(*voters(0, 1), silent(2)), *[THREE] * 30]
     run.cluster.at_first = a_moment * 4
     run.before()
-    assert run.told[-1].startswith("the pods may change now")
+    assert run.told[-1].startswith("the pods can now be changed")
 
 
 def test_a_cluster_that_cannot_be_asked_is_given_up() -> None:
     run = Run(THREE)
     run.cluster.at_first = [UNREACHED] * 1000
     failed = run.fails(run.before)
-    assert "the release or the namespace is called otherwise" in str(failed)
+    assert "the release name or namespace is wrong" in str(failed)
     assert str(failed).endswith("THE WAY OUT.\n  INSTALL IT.")
     assert failed.code == Exit.UNAVAILABLE
-    assert "bring back a majority first" in str(failed)
+    assert "restore a majority first" in str(failed)
     assert run.clock_s == pytest.approx(115, abs=0.5)
 
 
@@ -255,7 +255,7 @@ def test_a_change_that_failed_is_asked_for_again_if_it_is_still_due(code: Exit) 
     run.cluster.refusals = [CommandFailed(code, "the leader changed")] * 3
     run.before()
     assert run.cluster.asked == ["POST kv-3"] * 4
-    assert run.told[-1].startswith("the pods may change now")
+    assert run.told[-1].startswith("the pods can now be changed")
 
 
 def test_one_that_came_to_pass_although_nobody_knew_is_not() -> None:
@@ -263,7 +263,7 @@ def test_one_that_came_to_pass_although_nobody_knew_is_not() -> None:
     run.cluster.refusals, run.cluster.happens = [CommandFailed(Exit.UNKNOWN, "who knows")], True
     run.before()
     assert run.cluster.asked == ["POST kv-3"]
-    assert run.told[-1].startswith("the pods may change now")
+    assert run.told[-1].startswith("the pods can now be changed")
 
 
 def test_a_change_that_is_refused_for_ever_is_given_up_with_its_reason() -> None:
@@ -279,7 +279,7 @@ def test_after_waits_as_long_as_it_may_and_says_who_is_missing() -> None:
     run = Run(an_answer(*voters(0, 1, 2), silent(3, "learner")), replicas=4)
     failed = run.fails(run.after)
     assert run.clock_s == pytest.approx(160, abs=1)
-    assert str(failed).startswith("not ready in time: kv-3 does not answer")
+    assert str(failed).startswith("not ready in time: kv-3 is not responding")
     assert "kubectl -n db describe pod kv-3" in str(failed)
     assert 10 < len([line for line in run.told if line.startswith("waiting")]) < 14
 
@@ -293,9 +293,9 @@ def test_after_lets_learners_vote_one_by_one() -> None:
     ).after()
     assert run.cluster.asked == ["POST kv-3", "POST kv-4"]
     assert run.told[1:] == [
-        "kv-3 votes now: 4 voters, of which 1 may fail",
-        "kv-4 votes now: 5 voters, of which 2 may fail",
-        "all 5 vote and have caught up: 5 voters, of which 2 may fail",
+        "promoted kv-3 to voter: 4 voters, of which 1 may fail",
+        "promoted kv-4 to voter: 5 voters, of which 2 may fail",
+        "all 5 nodes are voters and have caught up: 5 voters, of which 2 may fail",
     ]
 
 
@@ -303,8 +303,8 @@ def test_members_that_stay_as_they_are_are_named() -> None:
     elsewhere = replace(silent(9), id="vm:8001", address="vm:8001")
     run = Run(an_answer(*voters(0, 1, 2, 3), elsewhere)).after()
     assert run.told[1:3] == [
-        "vm:8001 fits no number of the pattern: it stays as it is",
-        "kv-3 is still a member, beyond 3 replicas: `kvorum rollout before` removes it",
+        "vm:8001 does not match the address pattern and is left unchanged",
+        ("kv-3 is still a member, beyond 3 replicas; run `kvorum rollout before` to remove it"),
     ]
 
 
@@ -316,7 +316,7 @@ def test_as_json_each_step_is_an_object() -> None:
         "time": "2026-01-02T03:04:05.678Z",
         "elapsedSeconds": 0.0,
         "step": "promote",
-        "text": "kv-2 votes now: 3 voters, of which 1 may fail",
+        "text": "promoted kv-2 to voter: 3 voters, of which 1 may fail",
         "member": ORDINALS.address(2),
     }
 

@@ -42,10 +42,10 @@ def test_by_the_socket_only_the_leader_can_be_asked(
     if leads:
         assert view.look().is_leader
     else:
-        with pytest.raises(CommandFailed, match=r"^kv-2 leads: name a user") as caught:
+        with pytest.raises(CommandFailed, match=r"^kv-2 is the leader, .*--user") as caught:
             view.look()
         assert caught.value.code == Exit.FAILED
-        with pytest.raises(CommandFailed, match=r"^kv-2.*leaves: name a user"):
+        with pytest.raises(CommandFailed, match=r"^kv-2.* must be drained, .*--user"):
             view.drain("kv-2.kv:8001", "m2", 10)
     assert set(asked) == {"localhost"}
 
@@ -73,8 +73,8 @@ def test_members_say_themselves_what_is_wrong(
     assert view.format_level() == (99 if knows_status else 0)
     assert view.troubles() == (
         {
-            refuses["id"]: "refuses requests: its state differs",
-            stalled["id"]: "waits for its disk, which does not answer",
+            refuses["id"]: "rejects requests: its state differs",
+            stalled["id"]: "has a stalled disk",
         }
         if knows_status
         else {}

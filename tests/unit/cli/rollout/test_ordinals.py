@@ -46,12 +46,12 @@ def test_both_places_have_the_same_number() -> None:
 @pytest.mark.parametrize(
     ("pattern", "why"),
     [
-        ("kv-0.kv:8001", "has no {} in the place of a node's number"),
+        ("kv-0.kv:8001", "has no {} placeholder for the node's number"),
         ("kv-{}.kv", "must end in a port"),
         ("kv {}:8001", "has no valid host name"),
-        ("{}.0.0.0:8001", "is no address that other nodes can dial"),
+        ("{}.0.0.0:8001", "is a wildcard address, which other nodes cannot connect to"),
         ("", "has no {}"),
-        ("[fd00::{}]:8001", "numbers IPv6 addresses"),
+        ("[fd00::{}]:8001", "has a placeholder in an IPv6 address"),
     ],
 )
 def test_what_is_no_pattern_is_refused(pattern: str, why: str) -> None:

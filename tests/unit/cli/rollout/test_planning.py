@@ -76,7 +76,12 @@ def brief(step: Step) -> str:
         ("a learner is to go", 3, [*voters(0, 1, 2), to_come(3)], "RemoveMember kv-3"),
         ("one is left", 1, voters(0, 1), "RemoveMember kv-1"),
         ("one alone", 1, voters(0), "Finished"),
-        ("the first is no voter", 3, [a_learner(0), *voters(1, 2, 3, leader=3)], "LetVote kv-0"),
+        (
+            "the first is no voter",
+            3,
+            [a_learner(0), *voters(1, 2, 3, leader=3)],
+            "LetVote kv-0",
+        ),
         ("two are all that is wanted", 2, voters(0, 1), "Finished"),
     ],
 )
@@ -97,9 +102,13 @@ def test_but_not_with_a_leader_that_has_to_go() -> None:
 @pytest.mark.parametrize(
     ("what", "member", "ailment"),
     [
-        ("down", silent(2), "kv-2 does not answer"),
-        ("not heard by a new leader", a_member(2, match_index=0, lag=9), "kv-2 has not been heard"),
-        ("behind", a_member(2, lag=1065), "kv-2 lacks 1,065 entries"),
+        ("down", silent(2), "kv-2 is not responding"),
+        (
+            "not heard by a new leader",
+            a_member(2, match_index=0, lag=9),
+            "kv-2 has not responded to the leader",
+        ),
+        ("behind", a_member(2, lag=1065), "kv-2 is 1,065 entries behind"),
     ],
 )
 def test_a_voter_that_stays_has_to_be_well(what: str, member: Member, ailment: str) -> None:
@@ -110,22 +119,22 @@ def test_a_voter_that_stays_has_to_be_well(what: str, member: Member, ailment: s
     assert not step.is_patient
     forced = before(a_view(3, *voters(0, 1), member), force=True)
     assert isinstance(forced, Finished)
-    assert f"if all were well; {ailment}" in forced.told
+    assert f"once all are healthy; {ailment}" in forced.told
 
 
 def test_a_voter_that_is_in_trouble_is_not_well() -> None:
     view = replace(
-        a_view(3, *voters(0, 1, 2, leader=1)), troubles={ORDINALS.address(0): "refuses requests"}
+        a_view(3, *voters(0, 1, 2, leader=1)), troubles={ORDINALS.address(0): "rejects requests"}
     )
-    assert "kv-0 refuses requests" in brief(before(view))
+    assert "kv-0 rejects requests" in brief(before(view))
     assert brief(before(view, force=True)) == "Finished", "nobody else would lead any better"
-    assert brief(next_after(view)) == "Wait: kv-0 refuses requests"
+    assert brief(next_after(view)) == "Wait: kv-0 rejects requests"
 
 
 def test_no_force_makes_up_for_a_majority() -> None:
     step = before(a_view(2, *voters(0), silent(1), *voters(2)), force=True)
     assert isinstance(step, Wait)
-    assert "no majority (1 of 2)" in step.why
+    assert "only 1 of the 2 remaining voters are healthy, which is not a majority" in step.why
 
 
 def test_a_learner_that_does_not_run_yet_holds_nobody_up() -> None:
@@ -136,7 +145,9 @@ def test_one_that_runs_is_waited_for_if_nobody_could_be_spared_otherwise() -> No
     """As after a lost disk: a restart of either voter would stop all writes."""
     behind = a_learner(2, lag=500)
     step = before(a_view(3, *voters(0, 1), behind))
-    assert brief(step) == "Wait: none can be spared until a third one votes; kv-2 lacks 500 entries"
+    assert brief(step) == (
+        "Wait: no voter can be restarted until there is a third; kv-2 is 500 entries behind"
+    )
     assert brief(before(a_view(3, *voters(0, 1), a_learner(2)))) == "LetVote kv-2"
     assert brief(before(a_view(4, *voters(0, 1, 2), a_learner(3, lag=500)))) == "Finished"
 
@@ -146,7 +157,9 @@ def test_voters_leave_only_after_those_that_stay_can_vote() -> None:
     view = a_view(3, *voters(0, 3, 4), a_learner(1), a_learner(2, lag=500))
     assert brief(before(view)) == "LetVote kv-1"
     view = a_view(3, *voters(0, 3, 4), a_learner(1, lag=500), a_learner(2, lag=500))
-    assert brief(before(view)).startswith("Wait: none can be spared until a third one votes; kv-1")
+    assert brief(before(view)).startswith(
+        "Wait: no voter can be restarted until there is a third; kv-1"
+    )
     assert brief(before(a_view(3, *voters(0), a_learner(1)))) == "AddMember kv-2"
 
 
@@ -172,7 +185,7 @@ def test_members_elsewhere_stay() -> None:
 def test_a_pattern_that_fits_nobody_is_a_slip() -> None:
     elsewhere = replace(a_member(0), id="vm:8001", address="vm:8001")
     for step in (before(a_view(3, elsewhere)), next_after(a_view(3, elsewhere))):
-        assert brief(step).startswith("Refuse: no member of this cluster is at an address like")
+        assert brief(step).startswith("Refuse: no member of this cluster has an address matching")
 
 
 # --- after -----------------------------------------------------------------------------
@@ -186,7 +199,7 @@ def test_a_pattern_that_fits_nobody_is_a_slip() -> None:
         ("nobody ran it before", 4, voters(0, 1, 2), "AddMember kv-3"),
         ("one has caught up", 5, [*voters(0, 1, 2), to_come(3), a_learner(4)], "LetVote kv-4"),
         ("in order", 5, [a_learner(4), *voters(0, 1, 2), a_learner(3)], "LetVote kv-3"),
-        ("a voter restarts", 3, [*voters(0, 1), silent(2)], "Wait: kv-2 does not answer"),
+        ("a voter restarts", 3, [*voters(0, 1), silent(2)], "Wait: kv-2 is not responding"),
         ("one is to go", 2, [*voters(0, 1), silent(2)], "Finished"),
     ],
 )
@@ -196,7 +209,7 @@ def test_after(what: str, replicas: int, members: list[Member], expected: str) -
 
 def test_after_says_who_is_waited_for() -> None:
     step = next_after(a_view(5, *voters(0, 1, 2), silent(3, "learner"), a_learner(4, lag=1204)))
-    assert brief(step) == "Wait: kv-3 does not answer; kv-4 lacks 1,204 entries"
+    assert brief(step) == "Wait: kv-3 is not responding; kv-4 is 1,204 entries behind"
 
 
 # --- from anywhere to anywhere ---------------------------------------------------------

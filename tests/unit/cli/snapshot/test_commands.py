@@ -101,7 +101,7 @@ class TestSaveCommand:
     def test_a_file_is_not_replaced_unasked(self, backup: Path) -> None:
         run = kvorum(f"snapshot save {backup}")
         assert run.code == 4
-        assert run.err == f"kvorum: {backup} exists: --force replaces it\n"
+        assert run.err == f"kvorum: {backup} already exists; use --force to replace it\n"
 
     def test_a_directory_that_does_not_exist(self, tmp_path: Path) -> None:
         run = kvorum(f"snapshot save {tmp_path}/none/b.snapshot")
@@ -120,7 +120,9 @@ class TestSaveCommand:
         with pytest.raises(SystemExit) as caught:
             kvorum("snapshot save -")
         assert caught.value.code == 2
-        assert "a backup is read back, so it needs a file" in capsys.readouterr().err
+        assert (
+            "a backup cannot go to standard output, because it is verified by reading it back"
+        ) in capsys.readouterr().err
         assert parse(["snapshot", "save", "./-"], {}).file == "./-"
 
     def test_nobody_there(self, tmp_path: Path) -> None:
@@ -154,7 +156,7 @@ class TestStatus:
         assert (run.code, run.err) == (0, "")
         assert "revision            5" in run.out
         assert "voters              x:1" in run.out
-        assert run.out.endswith("sound: every block was read and loaded\n")
+        assert run.out.endswith("verified: every block was read and loaded\n")
 
     def test_for_programs(self, backup: Path) -> None:
         told = json.loads(kvorum(f"-o json snapshot status {backup}").out)
@@ -226,13 +228,13 @@ class TestRestore:
             kvorum(f"snapshot restore {backup} --restore-id 00f6d36cc4e07076")
         told = capsys.readouterr().err
         assert "'00f6d36cc4e07076' is no id of a restore" in told
-        assert "the restore of the first node prints it" in told
+        assert "the ID printed by the first node's restore" in told
 
     def test_an_id_of_a_former_restore_is_told(self, backup: Path, tmp_path: Path) -> None:
         line = f"snapshot restore {backup} --data-dir {tmp_path}/"
         late = kvorum(f"{line}one --restore-id 20260131T235959.123456-1f2e3d4c")
         assert late.code == 0
-        assert "minutes old. It is only for the other nodes of the same restore" in late.err
+        assert "minutes old. Use it only for the other nodes of the same restore" in late.err
         fresh = json.loads(kvorum(f"{line}two -o json").out)["restoreId"]
         assert kvorum(f"{line}three --restore-id {fresh}").err == ""
 
@@ -241,7 +243,7 @@ class TestRestore:
         run = kvorum(f"snapshot restore {backup} --restore-id {early} --data-dir {tmp_path}/one")
         assert run.code == 0
         assert "revision 5 of the backup is now revision 1000000005." in run.out
-        assert "use another --bump-revision" in run.err
+        assert "different --bump-revision" in run.err
 
     @pytest.mark.parametrize("mode", list(Mode))
     def test_a_cluster_that_is_open_is_told(self, tmp_path: Path, mode: Mode) -> None:
@@ -249,9 +251,12 @@ class TestRestore:
         users.enable()
         users.do(SetMode(mode))
         line = f"snapshot restore {write_backup(tmp_path / 'backup', users.machine)} --data-dir"
-        told = "kvorum: everybody may read and write until you run `kvorum auth enable`"
+        told = (
+            "kvorum: authentication is not enforced, as it was not when the backup was "
+            "taken. All clients have full access until you run `kvorum auth enable`"
+        )
         run = kvorum(f"{line} {tmp_path}/one")
-        assert "1 user came along" in run.out
+        assert "Restored 1 user." in run.out
         assert run.err.startswith(told) == (mode is not Mode.ON)
         assert kvorum(f"{line} {tmp_path}/two --without-users").err == ""
 
@@ -289,4 +294,4 @@ class TestRestore:
     ) -> None:
         with pytest.raises(SystemExit):
             kvorum(f"snapshot restore {backup} --bump-revision={bump}")
-        assert "is no number of revisions" in capsys.readouterr().err
+        assert "is not a valid number of revisions" in capsys.readouterr().err
