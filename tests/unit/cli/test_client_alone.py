@@ -110,7 +110,14 @@ def test_its_commands_need_nothing_else() -> None:
     assert done.returncode == 0, done.stderr
 
 
-@pytest.mark.parametrize("command", ["serve", "dev 3", "status", "completion bash"])
+def test_help_marks_exactly_the_commands_that_need_the_server_package() -> None:
+    client = {line.split()[0] for line in ITS_COMMANDS}
+    server = {line.split()[0] for line in SERVER_COMMANDS}
+    assert server == NEEDS_SERVER_PACKAGE
+    assert client | server == {name for names in TOPICS.values() for name in names}
+
+
+@pytest.mark.parametrize("command", SERVER_COMMANDS)
 def test_another_command_says_what_to_install(command: str) -> None:
     done = alone(MAIN, *command.split())
     assert done.returncode == 1

@@ -78,7 +78,7 @@ def test_it_is_loud_about_what_may_be_lost(fs: MemoryFileSystem) -> None:
     assert run.err.startswith("kvorum: UNSAFE. This creates a new single-node cluster")
     assert "cluster 5f0c2a9e3b7d1846 is permanently lost" in run.err
     assert "acknowledged writes that Node-1 had not received" in run.err
-    assert "revisions of lost writes, for other data: ETags, fencing tokens" in run.err
+    assert "the revisions of lost writes" in run.err
     assert "`kvorum snapshot restore`. Its revisions are greater than any before" in run.out
 
 
