@@ -19,21 +19,12 @@ from importlib.abc import MetaPathFinder
 
 OURS = ("kvorum.client", "kvorum.cli", "kvorum.errors", "kvorum.saved_text", "kvorum.addresses",
     "kvorum.health_issues", "kvorum.sizes")
-FILES = "kvorum.storage.files"
-OF_STORAGE = (
-    "kvorum.storage",
-    FILES,
-    f"{FILES}.disk_reader",
-    f"{FILES}.file_system",
-    f"{FILES}.linux",
-    f"{FILES}.sequential_file",
-)
 LIBRARIES = {"httptools", "httpx", "httpx_sse", "msgspec", "httpcore", "h11", "anyio", "idna",
     "certifi", "typing_extensions", "sniffio"}
 
 class Rest(MetaPathFinder):
     def find_spec(self, name, path, target=None):
-        if name == "kvorum" or name.startswith(OURS) or name in OF_STORAGE:
+        if name == "kvorum" or name.startswith(OURS) or name in MODULES:
             return None
         if name.partition(".")[0] in LIBRARIES | sys.stdlib_module_names:
             return None
@@ -96,9 +87,15 @@ SERVER_COMMANDS = (
 )
 
 
+def shipped_modules() -> list[str]:
+    """Return the server's modules that kvorum-client also contains."""
+    settings = tomllib.loads((ROOT / "client/pyproject.toml").read_text())["tool"]["setuptools"]
+    return [name.removesuffix(".__init__") for name in settings["py-modules"]]
+
+
 def alone(program: str, *arguments: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
-        [sys.executable, "-c", ALONE + program, *arguments],
+        [sys.executable, "-c", f"MODULES = {shipped_modules()!r}" + ALONE + program, *arguments],
         capture_output=True,
         text=True,
         check=False,
