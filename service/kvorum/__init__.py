@@ -1,8 +1,8 @@
-"""kvorum: a Raft-replicated key-value store that can be read in an afternoon.
+"""kvorum: a key-value store replicated with Raft.
 
-Programs may import :mod:`kvorum.client` (with ``errors``, ``txn`` and ``model``),
-:mod:`kvorum.errors`, :mod:`kvorum.testing` with its modules, and :mod:`kvorum.cli.main`. Those
-keep working in every later release. All other modules are internal and may change at any time.
+The public modules are :mod:`kvorum.client` (with ``errors``, ``txn`` and ``model``),
+:mod:`kvorum.errors`, :mod:`kvorum.testing` with its submodules, and :mod:`kvorum.cli.main`. They
+stay compatible in later releases. All other modules are internal and may change.
 
-ARCHITECTURE.md shows where everything is.
+ARCHITECTURE.md describes the layout.
 """

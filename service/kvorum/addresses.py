@@ -1,7 +1,8 @@
-"""The syntax of ``host:port``, and one spelling for each address.
+"""Parsing and normalisation of ``host:port`` addresses, host names and URLs.
 
-An address is also part of a member's identity, so two spellings of one address must not
-look like two members: host names become lower case, IP addresses canonical.
+A peer address is part of a member's identity, so two spellings of one address must not look like
+two members. Host names are lower-cased, and IP addresses are put in canonical form. All parsers
+raise ``ValueError`` with a message for the user.
 """
 
 import os
@@ -11,10 +12,10 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 OWNERS_SOCKET = "kvorum.sock"
-"""In a node's data directory: whoever may open it is the owner of the data."""
+"""The file name of the admin socket in a node's data directory. Access to it grants full access."""
 
 _SOCKET_BYTES_MAX = 107
-"""Of a socket's path on Linux."""
+"""The longest path of a Unix socket on Linux."""
 
 _LABEL = r"[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?"
 _HOST_NAME = re.compile(rf"(?=.{{1,253}}$){_LABEL}(\.{_LABEL})*\.?")
@@ -22,9 +23,10 @@ _PORT = re.compile(r"[1-9][0-9]{0,4}")
 
 
 def socket_path(socket: Path) -> str:
-    """The same one by a path that is short enough.
+    """Return a path to the socket that is within the length limit for Unix sockets.
 
-    That of a long one leads through its directory, which stays open until the process ends.
+    A long path is replaced by one through a descriptor of its directory, which stays open until the
+    process exits.
     """
     if len(os.fsencode(socket)) <= _SOCKET_BYTES_MAX:
         return str(socket)
@@ -32,12 +34,9 @@ def socket_path(socket: Path) -> str:
 
 
 def split_address(address: str) -> tuple[str, int]:
-    """Host (an IPv6 address without its brackets) and port.
-
-    Raises ValueError with a reason fit for the user.
-    """
+    """Split ``host:port`` into the normalised host (IPv6 without brackets) and the port."""
     if not address.strip():
-        raise ValueError("an address is empty (a comma too many?)")
+        raise ValueError("an address is empty; check for an extra comma")
     host, colon, port = address.strip().rpartition(":")
     if not colon or not _PORT.fullmatch(port) or int(port) > 65535:
         raise ValueError(f"{address!r} must end in a port from 1 to 65535, such as :8001")
@@ -52,50 +51,50 @@ def _host(host: str, address: str) -> str:
     except ValueError:
         ip = None
     if isinstance(ip, IPv6Address) != bracketed:
-        raise ValueError(f"{address!r}: an IPv6 address, and only that, has brackets: [::1]:8001")
+        raise ValueError(f"{address!r}: use brackets for IPv6 addresses only, as in [::1]:8001")
     if ip is None and not _HOST_NAME.fullmatch(bare):
         raise ValueError(f"{address!r} has no valid host name or IP address before the port")
     return bare if ip is None else str(ip)
 
 
 def host_name(text: str) -> str:
-    """In lower case; raises ValueError for what is none, such as one with a port."""
+    """Validate a host name without a port. Return it in lower case, without a trailing dot."""
     name = text.lower().removesuffix(".")
     if not _HOST_NAME.fullmatch(name):
-        raise ValueError(f"{text!r} is no host name, such as kv.example")
+        raise ValueError(f"{text!r} is not a host name such as kv.example")
     return name
 
 
 def canonical_origin(text: str) -> str:
-    """As browsers send it; raises ``ValueError`` for what is none."""
+    """Return a web origin in the form that browsers send in the Origin header."""
     url = urlsplit(text)
     if url.scheme not in ("http", "https") or not url.hostname or url.path.strip("/") or url.query:
-        raise ValueError(f"{text!r} is no origin, such as https://kv.example")
-    usual = {"http": 80, "https": 443}[url.scheme]
+        raise ValueError(f"{text!r} is not an origin such as https://kv.example")
+    default = {"http": 80, "https": 443}[url.scheme]
     host = f"[{url.hostname}]" if ":" in url.hostname else url.hostname
-    return f"{url.scheme}://{host}" + ("" if url.port in (None, usual) else f":{url.port}")
+    return f"{url.scheme}://{host}" + ("" if url.port in (None, default) else f":{url.port}")
 
 
 def base_url(text: str) -> str:
-    """Of a site, with a slash at its end; raises ``ValueError`` for what is none."""
+    """Validate an http or https URL without a query, and return it with a trailing slash."""
     url = urlsplit(text.strip())
     if url.scheme not in ("http", "https") or not url.hostname or url.query or url.fragment:
-        raise ValueError(f"{text!r} is no URL of a site, such as https://node1.kv.example/")
+        raise ValueError(f"{text!r} is not a base URL such as https://node1.kv.example/")
     return f"{url.scheme}://{url.netloc}{url.path.rstrip('/')}/"
 
 
 def canonical_address(address: str) -> str:
-    """The one spelling of an address; raises ValueError as :func:`split_address` does."""
+    """Return the normalised form of ``host:port``."""
     host, port = split_address(address)
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 
 
 def peer_address(address: str) -> str:
-    """As :func:`canonical_address`, but it must also be one that can be dialled."""
+    """Return the normalised form of an address that peers can dial. Reject wildcard hosts."""
     if is_wildcard(split_address(address)[0]):
         raise ValueError(
-            f"{address!r} cannot be reached from another node; give the address that the "
-            "others dial, and put the wildcard into LISTEN_ADDRESS"
+            f"{address!r} cannot be reached from another node; use the address that "
+            "peers connect to, and set the wildcard in LISTEN_ADDRESS"
         )
     return canonical_address(address)
 
@@ -105,14 +104,14 @@ def is_wildcard(host: str) -> bool:
 
 
 def rest_url(rest_address: str, *, by_tls: bool = False) -> str:
-    """Where a client on this machine reaches the address, wildcard or not."""
+    """Return the URL at which a local client reaches a listen address, even a wildcard one."""
     host, port = split_address(rest_address)
     reached = canonical_address(f"localhost:{port}" if is_wildcard(host) else rest_address)
     return f"{'https' if by_tls else 'http'}://{reached}"
 
 
 def collide(first: str, second: str) -> bool:
-    """Whether two listeners on these addresses would fight over one port."""
+    """Return whether listeners on these two addresses would conflict."""
     (host, port), (other_host, other_port) = split_address(first), split_address(second)
     same_host = host == other_host or is_wildcard(host) or is_wildcard(other_host)
     return port == other_port and same_host

@@ -1,4 +1,4 @@
-"""Modules may be compiled by mypyc (see setup.py): what they tell it, and whether they are."""
+"""Support for compiling with mypyc (see setup.py), without needing mypy at run time."""
 
 from collections.abc import Callable
 from importlib.util import find_spec
@@ -18,6 +18,6 @@ __all__ = ["is_compiled", "mypyc_attr"]
 
 
 def is_compiled() -> bool:
-    """Whether this kvorum was installed from a compiled wheel."""
+    """Return whether kvorum was installed from a compiled wheel."""
     core = find_spec("kvorum.raft.core")
     return core is not None and not str(core.origin).endswith(".py")

@@ -1,42 +1,54 @@
-"""What can go wrong, sorted by what the caller may do about it.
+"""Exceptions raised inside a node. The Python client's are in :mod:`kvorum.client.errors`.
 
-The one distinction that matters to a client of a replicated store is whether
-its write *certainly did not happen* (:class:`Rejected`: retry freely) or *may
-yet happen* (:class:`OutcomeUnknown`: retry only under the same request id,
-thesis §6.3). Everything else stops a node before it serves.
+::
+
+    KvorumError
+      InvalidRequest     not applied; an identical request fails the same way
+        Forbidden  Unauthenticated  TooLarge  Compacted  FutureRevision
+        LeaseNotFound  Full  Conflict
+      Rejected           not applied; safe to retry
+        NoLeader  Stopped  Overloaded
+      OutcomeUnknown     may be applied; retry only with the same request ID (thesis §6.3)
+      WatchEnded         the node ended a watch
+      SnapshotDamaged    a snapshot file is corrupt
+      StartError         the node cannot start
+        ConfigurationError  DataDirectoryError
 """
 
 
 class KvorumError(Exception):
-    """Base of every error that kvorum raises on purpose."""
+    """Base class of all exceptions that kvorum raises deliberately."""
 
 
 class InvalidRequest(KvorumError):
-    """The request itself is wrong; sending it again cannot help."""
+    """The request is invalid. Retrying it unchanged cannot succeed."""
 
 
 class Forbidden(InvalidRequest):
-    """The request names something that no client may touch."""
+    """The request is not allowed, for example because it accesses a reserved key."""
 
 
 class PermissionDenied(Forbidden):
-    """The user lacks the right that the message names."""
+    """The user lacks the permission that the message names."""
 
 
 class Unauthenticated(InvalidRequest):
-    """Nobody is known by what the request brought along, or it brought nothing."""
+    """Authentication is enabled, and the credentials are missing or invalid."""
 
 
 class UsersCountNow(Unauthenticated):
-    """They did not when the request came, so nobody looked at who sent it: it may come again."""
+    """Authentication was enabled while the request was in progress.
+
+    Its credentials were never checked, so a retry may succeed.
+    """
 
 
 class TooLarge(InvalidRequest):
-    """A key, a value or a body is over its limit."""
+    """A key, value or request body exceeds its size limit."""
 
 
 class Compacted(InvalidRequest):
-    """The revision asked for is forgotten; the oldest that is left is ``oldest_revision``."""
+    """The requested revision has been compacted. ``oldest_revision`` is the oldest that remains."""
 
     def __init__(self, message: str, *, oldest_revision: int) -> None:
         super().__init__(message)
@@ -44,24 +56,23 @@ class Compacted(InvalidRequest):
 
 
 class FutureRevision(InvalidRequest):
-    """The store has not reached the revision asked for."""
+    """The requested revision is newer than the store's current revision."""
 
 
 class LeaseNotFound(InvalidRequest):
-    """There is no lease of this id: it never was, or it has ended."""
+    """The lease never existed, has expired or was revoked."""
 
 
 class Full(InvalidRequest):
-    """The store is at its quota; deleting is always allowed, and makes room."""
+    """The store has reached its quota. Deletes are still allowed, and free space."""
 
 
 class WatchEnded(KvorumError):
-    """A watch is over: ``compacted``, ``lagging``, ``stopping`` or ``forbidden``.
+    """The node ended a watch.
 
-    ``lagging``: it was read too slowly; ``forbidden``: whoever opened it may not read these keys
-    any more.
-
-    Watch on from ``resume_revision``; after ``compacted`` read anew, and watch from there.
+    ``reason`` is ``compacted``, ``lagging`` (the reader was too slow), ``stopping`` (the node is
+    shutting down) or ``forbidden`` (the user lost read permission). Resume from
+    ``resume_revision``. After ``compacted``, read the keys again and watch from that read.
     """
 
     def __init__(self, message: str, *, reason: str, resume_revision: int) -> None:
@@ -71,15 +82,15 @@ class WatchEnded(KvorumError):
 
 
 class Conflict(InvalidRequest):
-    """The request contradicts what the cluster is now; it may make sense later."""
+    """The request conflicts with the current state of the cluster. It may succeed later."""
 
 
 class UserChangeRefused(Conflict):
-    """A change of users, roles or tokens breaks a rule; the message is etcd's where it has one."""
+    """A change to users, roles or tokens is not allowed. The message is etcd's, if etcd has one."""
 
 
 class Rejected(KvorumError):
-    """Certainly not applied: retrying is safe."""
+    """The request was not applied, and is safe to retry after ``retry_after_s``."""
 
     def __init__(self, message: str, *, retry_after_s: float = 1.0) -> None:
         super().__init__(message)
@@ -87,11 +98,11 @@ class Rejected(KvorumError):
 
 
 class NoLeader(Rejected):
-    """No leader is known, or it could not prove its leadership in time."""
+    """No leader is known, or the leader could not confirm its leadership in time."""
 
 
 class Stopped(Rejected):
-    """This node serves nobody, or not for long; another one may."""
+    """This node has stopped serving, or is about to. Another node may serve the request."""
 
 
 class Overloaded(Rejected):
@@ -99,48 +110,51 @@ class Overloaded(Rejected):
 
 
 class PasswordsWait(Overloaded):
-    """So many are being checked that another one would have to wait for seconds."""
+    """Too many password checks are queued; another would have to wait for seconds."""
 
 
 class UserLimited(Overloaded):
-    """A user asks more of a node than it allows to each of them."""
+    """The user has exceeded a per-user limit of this node."""
 
 
 class OutcomeUnknown(KvorumError):
-    """May yet apply: retry only under the same request id (§6.3)."""
+    """The write may still be applied. Retry it only with the same request ID (thesis §6.3).
+
+    ``is_told`` is false if looking up the request ID would not settle the result, as when the
+    question is whether a lock is held.
+    """
 
     def __init__(self, message: str, *, request_id: str, is_told: bool = True) -> None:
-        """``is_told``: the outcome of that id will say all; not whether a lock is held."""
         super().__init__(message)
         self.request_id = request_id
         self.is_told = is_told
 
 
 class StartError(KvorumError):
-    """The node must not start; the message says what to change."""
+    """The node cannot start. The message says what to change."""
 
 
 class ConfigurationError(StartError):
-    """A setting is missing, unknown or contradicts another one."""
+    """A setting is missing, unknown or invalid, or conflicts with another."""
 
 
 class DataDirectoryError(StartError):
-    """The data directory is locked, foreign or not usable."""
+    """The data directory is locked, belongs to another node, or is otherwise unusable."""
 
 
 class SnapshotDamaged(KvorumError):
-    """A snapshot file is not what it was when it was written; the message names it."""
+    """A snapshot file is corrupt. The message names the file."""
 
 
 class CorruptLog(DataDirectoryError):
-    """The log is damaged where it had been durable: never repaired by guessing."""
+    """A durable part of the write-ahead log is corrupt. It is never repaired by guessing."""
 
     def __init__(self, file: str, offset: int, reason: str) -> None:
         super().__init__(
             f"{file}: damaged at byte {offset}: {reason}. "
-            "Nothing was changed. While a majority of the members is well, move the data directory "
-            "away and start with an empty one: the node is replaced. What else can be done is told "
-            "in docs/operations.md under 'damaged'."
+            "Nothing was changed. If a majority of the members is healthy, move the data directory "
+            "away and start with an empty one to replace this node. For other options, see "
+            "docs/operations.md under 'damaged'."
         )
         self.file = file
         self.offset = offset

@@ -1,6 +1,6 @@
-"""What somebody should do something about: how a cluster looks, in sentences.
+"""The rules that turn the observed state of a cluster into health issues for operators.
 
-Nodes and the command line judge by the same rules, each by what it knows.
+``GET /cluster/status`` and ``kvorum status`` apply the same rules, each to what it can observe.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
@@ -13,10 +13,10 @@ from msgspec import Struct
 from kvorum.sizes import size_text
 
 LAG_MAX: Final = 64
-"""Entries that a member may be behind; the same number makes it unready (/readyz)."""
+"""A member that is more entries behind than this is lagging. /readyz uses the same limit."""
 _NEARLY_FULL = 0.8
 _FULL_MIN = 0.9
-"""Of its quota: a store that holds no more is not full by that."""
+"""A store at or below this fraction of its quota is not full because of its own size."""
 
 ANONYMOUS_ACCESS: Final = (
     "TLS_CLIENT_CA_FILE is set, but clients without a certificate can read and write all keys; "
@@ -24,11 +24,11 @@ ANONYMOUS_ACCESS: Final = (
 )
 
 Severity = Literal["critical", "warning"]
-"""critical: clients are affected, or the next failure affects them."""
+"""An issue is critical if clients are affected, or would be by the next failure."""
 
 
 class Kind(StrEnum):
-    """Of findings, for programs."""
+    """The machine-readable type of a health issue."""
 
     UNREACHABLE = "unreachable"
     NO_LEADER = "no-leader"
@@ -67,7 +67,7 @@ _ABOUT: Final[Mapping[Kind, tuple[Severity, str]]] = MappingProxyType(
 
 
 class Finding(Struct, frozen=True):
-    """``runbook`` is a file of the documentation that says what to do."""
+    """A health issue. ``runbook`` is the path of the documentation page that says what to do."""
 
     kind: Kind
     text: str
@@ -82,7 +82,7 @@ class Finding(Struct, frozen=True):
 
 
 class Health(StrEnum):
-    """Of one member, in one word."""
+    """The health of one member, as shown in the status table."""
 
     OK = "ok"
     LAGGING = "lagging"
@@ -97,10 +97,10 @@ _STORES_NOTHING = (Health.SILENT, Health.DISK_STALLED, Health.UNREACHABLE)
 
 
 class Seen(Struct, frozen=True, kw_only=True):
-    """A member, or an endpoint, as somebody sees it.
+    """The observed state of a member or an endpoint.
 
-    ``why`` it is unreachable; ``mismatches``: how often it found the states of nodes to differ
-    since all voters agreed.
+    ``why`` explains why it is unreachable or not serving. ``mismatches`` counts the state checks in
+    which it found a difference, since all voters last agreed.
     """
 
     name: str
@@ -112,7 +112,7 @@ class Seen(Struct, frozen=True, kw_only=True):
 
 
 class Fullness(Struct, frozen=True):
-    """Of one member's store; without a quota that is 0."""
+    """The size and quota of one member's store. ``quota_bytes`` is 0 if there is no quota."""
 
     size_bytes: int = 0
     quota_bytes: int = 0
@@ -124,30 +124,30 @@ class Fullness(Struct, frozen=True):
 
 
 def worst_first(found: Iterable[Finding]) -> list[Finding]:
-    """Otherwise in the order in which they were found."""
+    """Sort critical issues first, and otherwise keep their order."""
     return sorted(found, key=lambda each: each.severity != "critical")
 
 
 def of_leadership(*, has_leader: bool) -> Iterator[Finding]:
     if not has_leader:
-        told = "no leader is known: nothing can be decided until a majority of the voters runs"
-        yield Finding(Kind.NO_LEADER, told)
+        text = "no leader is known: writes fail until a majority of the voters is running"
+        yield Finding(Kind.NO_LEADER, text)
 
 
 def of_releases(releases: Collection[str]) -> Iterator[Finding]:
     if len(set(releases)) > 1:
-        told = f"nodes run different releases: {', '.join(sorted(set(releases)))}"
-        yield Finding(Kind.VERSIONS, told)
+        text = f"nodes run different releases: {', '.join(sorted(set(releases)))}"
+        yield Finding(Kind.VERSIONS, text)
 
 
 def of_peers(are_open: Collection[str]) -> Iterator[Finding]:
-    """Report members whose clients must authenticate while their peer port is open."""
+    """Report members that enforce client authentication but do not authenticate peers."""
     if are_open:
-        told = (
+        text = (
             f"{', '.join(sorted(are_open))}: the open peer port bypasses authentication; "
-            "set PEER_TLS_MODE=required, or a CLUSTER_SECRET_FILE without a line -"
+            "set PEER_TLS_MODE=required, or a CLUSTER_SECRET_FILE without a '-' line"
         )
-        yield Finding(Kind.OPEN_PEERS, told)
+        yield Finding(Kind.OPEN_PEERS, text)
 
 
 def of_anonymous_access(members: Collection[str]) -> Iterator[Finding]:
@@ -157,18 +157,18 @@ def of_anonymous_access(members: Collection[str]) -> Iterator[Finding]:
 
 
 def of_stores(stores: Collection[Fullness]) -> Iterator[Finding]:
-    """Of the fullest: every node counts for itself, and may have a quota of its own."""
+    """Report on the fullest store. Each node has its own size and may have its own quota."""
     store = max(stores, key=lambda each: (each.is_full, each.share), default=Fullness())
     used = f"{size_text(store.size_bytes)} of {size_text(store.quota_bytes)}"
     if store.is_full and store.share <= _FULL_MIN:
-        told = (
-            f"the store counts as full ({used}): somebody raised the alarm NOSPACE, which "
-            "`etcdctl alarm disarm` ends, or the leader has a smaller QUOTA_BYTES"
+        text = (
+            f"the store is marked full ({used}): either the NOSPACE alarm was raised (clear it "
+            "with `etcdctl alarm disarm`), or the leader has a smaller QUOTA_BYTES"
         )
-        yield Finding(Kind.FULL, told)
+        yield Finding(Kind.FULL, text)
     elif store.is_full:
-        told = f"the store is full ({used}): delete keys, or raise QUOTA_BYTES on all nodes"
-        yield Finding(Kind.FULL, told)
+        text = f"the store is full ({used}): delete keys, or raise QUOTA_BYTES on all nodes"
+        yield Finding(Kind.FULL, text)
     elif store.share > _NEARLY_FULL:
         yield Finding(Kind.NEARLY_FULL, f"the store is nearly full: {used}")
 
@@ -179,12 +179,12 @@ def of_members(seen: Sequence[Seen]) -> Iterator[Finding]:
             case Health.UNREACHABLE:
                 yield Finding(Kind.UNREACHABLE, f"{each.name} is unreachable: {each.why}")
             case Health.NOT_SERVING:
-                why = each.why or "its log says why"
+                why = each.why or "see its log"
                 yield Finding(Kind.NOT_SERVING, f"{each.name} stopped serving: {why}")
             case Health.SILENT:
-                yield Finding(Kind.SILENT, f"{each.name} does not answer the other nodes")
+                yield Finding(Kind.SILENT, f"{each.name} is not responding to its peers")
             case Health.DISK_STALLED:
-                yield Finding(Kind.DISK_STALLED, f"the disk of {each.name} does not answer")
+                yield Finding(Kind.DISK_STALLED, f"the disk of {each.name} is stalled")
             case Health.LAGGING:
                 yield Finding(Kind.LAGGING, f"{each.name} is {each.lag} entries behind")
             case _:
@@ -194,21 +194,21 @@ def of_members(seen: Sequence[Seen]) -> Iterator[Finding]:
 
 
 def of_margin(seen: Sequence[Seen]) -> Iterator[Finding]:
-    """Of voters that are known to be well, how many may still fail."""
-    voters, well = margin(seen)
+    """Report if one more failure would lose the quorum, or if stalled disks already have."""
+    voters, healthy = margin(seen)
     if voters < 2 or any(each.health is Health.UNKNOWN for each in seen):
         return
-    needed, told = voters // 2 + 1, f"{well} of {voters} voters are well"
+    needed, text = voters // 2 + 1, f"{healthy} of {voters} voters are healthy"
     idle = [each.health for each in seen if each.is_voter and each.health in _STORES_NOTHING]
     if voters - len(idle) >= needed:
-        if well <= needed:
-            yield Finding(Kind.NO_MARGIN, f"{told}: one more failure would stop the cluster")
-    elif Health.DISK_STALLED in idle:  # it still hears the leader, which goes on leading
-        yield Finding(Kind.NO_MARGIN, f"{told}: no write can be committed")
+        if healthy <= needed:
+            yield Finding(Kind.NO_MARGIN, f"{text}: one more failure would stop the cluster")
+    elif Health.DISK_STALLED in idle:  # It still responds, so the leader does not step down.
+        yield Finding(Kind.NO_MARGIN, f"{text}: no write can be committed")
 
 
 def margin(seen: Sequence[Seen]) -> tuple[int, int]:
-    """How many voters there are, and how many of them are well."""
+    """Return the number of voters, and how many of them are healthy."""
     voters = [each for each in seen if each.is_voter]
-    well = sum(each.health in (Health.OK, Health.LAGGING) for each in voters)
-    return len(voters), well
+    healthy = sum(each.health in (Health.OK, Health.LAGGING) for each in voters)
+    return len(voters), healthy

@@ -1,10 +1,10 @@
-"""Text as editors and shells save it: UTF-8, or whatever its first bytes say.
+"""Decoding of text files in UTF-8, UTF-16 or UTF-32.
 
-Windows' Notepad and PowerShell write UTF-16, and marks before UTF-8.
+Notepad and PowerShell on Windows write UTF-16, or UTF-8 with a byte order mark (BOM).
 """
 
 _MARKS = (
-    (b"\xff\xfe\x00\x00", "utf-32"),  # before UTF-16, whose mark it begins with
+    (b"\xff\xfe\x00\x00", "utf-32"),  # Must come first: it starts with the UTF-16 BOM.
     (b"\x00\x00\xfe\xff", "utf-32"),
     (b"\xff\xfe", "utf-16"),
     (b"\xfe\xff", "utf-16"),
@@ -13,10 +13,10 @@ MARK_BYTES = 4
 
 
 def encoding_of(start: bytes) -> str:
-    """The codec for a text that begins with these bytes, of which MARK_BYTES are enough.
+    """Return the codec for a text, given at least its first ``MARK_BYTES`` bytes.
 
-    Without a mark, UTF-16 shows by a first character whose other byte is zero: JSON, env files
-    and transactions begin with ASCII.
+    Without a BOM, UTF-16 is recognised by a zero byte in the first character. That works because
+    JSON, env files and transactions start with ASCII.
     """
     for mark, encoding in _MARKS:
         if start.startswith(mark):
@@ -27,5 +27,5 @@ def encoding_of(start: bytes) -> str:
 
 
 def decoded(raw: bytes) -> str:
-    """Without the mark. Raises UnicodeDecodeError."""
+    """Decode a text and remove its BOM. Raise ``UnicodeDecodeError`` if it is invalid."""
     return raw.decode(encoding_of(raw))

@@ -1,4 +1,16 @@
-"""Which names and passwords new users, roles and tokens may have. All raise ``InvalidRequest``."""
+"""The pure parts of authentication and authorisation. No I/O.
+
+This module validates names and passwords, merges the permissions of roles, and parses tokens and
+the ``Authorization`` header.
+
+A range request is allowed only if the user's permissions cover the whole range. Results are never
+filtered, because a client would mistake a partial result for a complete one.
+
+A token has the form ``kvt_ID_INDEX_SECRET``. The prefix helps secret scanners. ``INDEX`` is a log
+index by which the token exists, so a node that has not applied it must catch up before it rejects
+the token. Only a hash of the secret is stored. The secret is random, so one round of SHA-256 is
+enough.
+"""
 
 import re
 from binascii import Error, a2b_base64
@@ -15,7 +27,7 @@ from kvorum.errors import InvalidRequest
 from kvorum.mvcc.key_range import KeyRange
 from kvorum.mvcc.user_changes import Access, Permission
 
-# --- names
+# --- Names and passwords ---------------------------------------------------------------------
 
 NAME_CHARACTERS_MAX: Final = 128
 PASSWORD_CHARACTERS_MIN: Final = 12
@@ -23,43 +35,42 @@ PASSWORD_BYTES_MAX: Final = 1024
 
 
 def check_name(name: str, what: str) -> None:
-    """``what`` it names, for the message. An empty one is refused by the replicated rules."""
+    """Raise ``InvalidRequest`` if the name of a new user, role or token (``what``) is invalid.
+
+    An empty name passes here, and is rejected by the state machine.
+    """
     if len(name) > NAME_CHARACTERS_MAX:
         raise InvalidRequest(
-            f"the name of a {what} has {NAME_CHARACTERS_MAX} characters at most, not {len(name)}"
+            f"a {what} name must have at most {NAME_CHARACTERS_MAX} characters, not {len(name)}"
         )
     if name and not name.isprintable():
-        raise InvalidRequest(f"the name of a {what} has printable characters only")
+        raise InvalidRequest(f"a {what} name must contain only printable characters")
 
 
 def check_user_name(name: str) -> None:
     check_name(name, "user")
     if ":" in name:
         raise InvalidRequest(
-            "the name of a user has no colon: that stands between name and password"
+            "a user name must not contain a colon, which separates it from the password"
         )
 
 
 def check_password(password: str, characters_min: int = PASSWORD_CHARACTERS_MIN) -> None:
-    """A new one; the message does not repeat it."""
+    """Raise ``InvalidRequest`` if a new password is too short or too long."""
     if len(password) < characters_min:
-        raise InvalidRequest(f"a password has {characters_min} characters at least")
+        raise InvalidRequest(f"a password must have at least {characters_min} characters")
     if len(password.encode("utf-8", "surrogatepass")) > PASSWORD_BYTES_MAX:
-        raise InvalidRequest(f"a password has {PASSWORD_BYTES_MAX} bytes at most")
+        raise InvalidRequest(f"a password must have at most {PASSWORD_BYTES_MAX} bytes")
 
 
-# --- permissions:
-# Permissions of several roles, merged into ranges that are found by binary search.
-#
-# A range is allowed if the permissions together cover all of it. Nothing is ever filtered: whoever
-# got a part would take it for the whole.
+# --- Permissions -----------------------------------------------------------------------------
 
 _FIRST_KEY: Final = b"\0"
-"""No key is empty, so a range from here on has as many as one from the empty key on."""
+"""The smallest key. Keys are never empty, so a range that starts here has no lower bound."""
 
 
 class MergedRanges:
-    """The keys of all given ranges."""
+    """The union of key ranges, stored as sorted disjoint ranges for binary search."""
 
     __slots__ = ("_ends", "_starts")
 
@@ -71,51 +82,51 @@ class MergedRanges:
                 self._add(keys)
 
     def _add(self, keys: KeyRange) -> None:
-        """One that begins no earlier than those before."""
+        """Add a range. Ranges must be added in order of their start."""
         if self._ends:
             last = self._ends[-1]
             if last is None:
                 return
-            if keys.start <= last:  # neighbours make one range, too
+            if keys.start <= last:  # Adjacent ranges are merged too.
                 self._ends[-1] = None if keys.end is None else max(last, keys.end)
                 return
         self._starts.append(b"" if keys.start == _FIRST_KEY else keys.start)
         self._ends.append(keys.end)
 
     def has(self, key: bytes) -> bool:
-        place = bisect_right(self._starts, key) - 1
-        if place < 0:
+        position = bisect_right(self._starts, key) - 1
+        if position < 0:
             return False
-        end = self._ends[place]
+        end = self._ends[position]
         return end is None or key < end
 
     def covers(self, keys: KeyRange) -> bool:
-        """Whether every key of the range is here; of an empty one, whether its start is."""
-        place = bisect_right(self._starts, keys.start) - 1
-        if place < 0:
+        """Return whether the whole range is included. For an empty range, check its start."""
+        position = bisect_right(self._starts, keys.start) - 1
+        if position < 0:
             return False
-        end = self._ends[place]
+        end = self._ends[position]
         return end is None or (keys.start < end and keys.end is not None and keys.end <= end)
 
 
 class Grants(Struct, frozen=True, weakref=True):
-    """What permissions come to; ``roles`` has them as :class:`MergedRoles` was given them."""
+    """The keys that a set of roles can read and write. ``roles`` holds the source permissions."""
 
     read: MergedRanges
     write: MergedRanges
     roles: tuple[tuple[Permission, ...], ...] = ()
 
     def to(self, access: Access) -> MergedRanges:
-        """``access`` is READ or WRITE."""
+        """Return the ranges for ``Access.READ`` or ``Access.WRITE``."""
         return self.read if access is _READ else self.write
 
 
 class MergedRoles:
-    """What roles allow together, merged once for all users who have the same ones.
+    """A cache of merged permissions, shared by all users with the same roles.
 
-    Many look at their rights in one turn. Roles are known by the identity of their permissions,
-    which are replaced when a role changes; the result holds them, so no other has that identity.
-    It is forgotten with the last user.
+    It matters when many users are rechecked in one loop iteration. The cache key is the ``id()`` of
+    each role's permission tuple, which is replaced when the role changes. An entry keeps those
+    tuples alive, so their IDs cannot be reused. It is dropped when no user refers to it.
     """
 
     __slots__ = ("_known",)
@@ -124,11 +135,11 @@ class MergedRoles:
         self._known = WeakValueDictionary[tuple[int, ...], Grants]()
 
     def grants(self, roles: tuple[tuple[Permission, ...], ...]) -> Grants:
-        mark = tuple(map(id, roles))
-        known = self._known.get(mark)
+        cache_key = tuple(map(id, roles))
+        known = self._known.get(cache_key)
         if known is None:
             given = tuple(chain.from_iterable(roles))
-            known = self._known[mark] = Grants(
+            known = self._known[cache_key] = Grants(
                 MergedRanges(one.keys for one in given if one.access is not Access.WRITE),
                 MergedRanges(one.keys for one in given if one.access is not Access.READ),
                 roles,
@@ -136,27 +147,20 @@ class MergedRoles:
         return known
 
 
-_READ: Final = Access.READ  # fetching a member of an enum costs more than a name
+_READ: Final = Access.READ  # A global is faster to look up than an enum member.
 
 
-# --- tokens:
-# How a token looks: ``kvt_ID_INDEX_SECRET``, in letters and digits.
-#
-# The prefix is for programs that look for leaked secrets. ``INDEX`` is an entry of the log by which
-# the token is known everywhere: a node that is not there yet has to catch up before it says that
-# there is no such token. Only the secret's hash is stored. It is random, so one round of SHA-256 is
-# enough.
+# --- Tokens ----------------------------------------------------------------------------------
 
 PREFIX: Final = "kvt_"
 ID_BYTES: Final = 8
 SECRET_BYTES: Final = 32
-"""Random ones."""
 
 _FORM: Final = re.compile(rb"kvt_([0-9a-f]{16})_([0-9a-f]{1,16})_([0-9a-f]{64})")
 
 
 class PresentedToken(Struct, frozen=True):
-    """What somebody brought along."""
+    """A token from a request, parsed but not yet verified."""
 
     id: str
     index: int
@@ -172,7 +176,7 @@ def digest_of(secret: bytes) -> bytes:
 
 
 def parse_token(text: bytes) -> PresentedToken | None:
-    """None: it is no token of kvorum."""
+    """Parse a token, or return None if the text does not have the form of one."""
     form = _FORM.fullmatch(text)
     if form is None:
         return None
@@ -180,8 +184,7 @@ def parse_token(text: bytes) -> PresentedToken | None:
     return PresentedToken(form[1].decode("ascii"), int(form[2], 16), digest_of(secret))
 
 
-# --- credentials:
-# What the header ``Authorization`` says (RFC 7617, RFC 6750).
+# --- The Authorization header ----------------------------------------------------------------
 
 
 class PresentedPassword(Struct, frozen=True):
@@ -190,7 +193,10 @@ class PresentedPassword(Struct, frozen=True):
 
 
 def parse_authorization(value: bytes) -> PresentedPassword | PresentedToken | None:
-    """``Basic``, ``Bearer``, or a token alone, as etcd's clients send it; None: anything else."""
+    """Parse Basic (RFC 7617) or Bearer (RFC 6750) credentials, or return None.
+
+    A bare token is accepted too, because etcd clients send one.
+    """
     scheme, _, rest = value.partition(b" ")
     match scheme.lower():
         case b"basic":

@@ -1,11 +1,11 @@
-"""Sizes and times in a form that people read."""
+"""Human-readable formatting of sizes and durations."""
 
 _UNITS = ("B", "KiB", "MiB", "GiB", "TiB")
 _MINUTE_S, _HOUR_S, _DAY_S = 60, 3600, 86_400
 
 
 def size_text(size_bytes: float) -> str:
-    """``512 B``, ``1.5 MiB``: three digits at most that count."""
+    """Format a size with at most three significant digits, such as ``512 B`` or ``1.5 MiB``."""
     size, unit = float(size_bytes), 0
     while size >= 1000 and unit + 1 < len(_UNITS):
         size, unit = size / 1024, unit + 1
@@ -15,7 +15,7 @@ def size_text(size_bytes: float) -> str:
 
 
 def duration_text(seconds: float) -> str:
-    """``45 s``, ``12 min``, ``5.3 h``, ``12 d``."""
+    """Format a long duration, such as ``45 s``, ``12 min``, ``5.3 h`` or ``12 d``."""
     if seconds < _MINUTE_S:
         return f"{seconds:.0f} s"
     if seconds < _HOUR_S:
@@ -26,7 +26,7 @@ def duration_text(seconds: float) -> str:
 
 
 def milliseconds_text(seconds: float) -> str:
-    """``0.21 ms``, ``14 ms``, ``1.2 s``."""
+    """Format a short duration, such as ``0.21 ms``, ``14 ms`` or ``1.2 s``."""
     if seconds >= 1:
         return f"{seconds:.1f} s"
     ms = seconds * 1000

@@ -59,7 +59,7 @@ def test_the_fullest_store_counts() -> None:
 def test_who_refuses_to_serve_still_stores() -> None:
     seen = [Seen(name=each, health=Health(each)) for each in ("ok", "disk stalled", "not serving")]
     [finding] = of_margin(seen)
-    assert finding.text == "1 of 3 voters are well: one more failure would stop the cluster"
+    assert finding.text == "1 of 3 voters are healthy: one more failure would stop the cluster"
 
 
 @pytest.mark.parametrize(

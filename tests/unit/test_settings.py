@@ -104,7 +104,7 @@ class TestValues:
     def test_what_the_environment_overrides_is_told(self, write_env: WriteEnv) -> None:
         path = write_env("DATA_DIR=/data\nREST_ADDRESS=localhost:8081\nLOG_FORMAT=json\n")
         environ = CONTRACT | {"DATA_DIR": "/var/lib/kvorum", "LOG_FORMAT": "human"}
-        told = f"DATA_DIR in {path} is not used: the environment says DATA_DIR=/var/lib/kvorum"
+        told = f"DATA_DIR in {path} is overridden by the environment: DATA_DIR=/var/lib/kvorum"
         assert load_settings(path, environ).warnings == (told,)
         assert load_settings(None, environ).warnings == ()
 
@@ -274,7 +274,7 @@ class TestSingleNode:
         assert f"{len(missing)} problem" in str(caught.value)
 
     def test_a_listening_address_speaks_of_a_cluster_too(self) -> None:
-        with pytest.raises(ConfigurationError, match="OTHER_NODES is missing, but there is LIST"):
+        with pytest.raises(ConfigurationError, match="OTHER_NODES is missing, but LIST"):
             load_settings(None, {"LISTEN_ADDRESS": "0.0.0.0:8001"}, name_in=lambda _: "host")
 
     @pytest.mark.parametrize("others", ["", " "])
@@ -306,17 +306,17 @@ class TestProblems:
             ("DATA_DIR", "", "is empty"),
             ("SELF_ADDRESS", "localhost", "must end in a port"),
             ("SELF_ADDRESS", "0.0.0.0:8001", "cannot be reached from another node"),
-            ("SELF_ADDRESS", "[::]:8001", "put the wildcard into LISTEN_ADDRESS"),
+            ("SELF_ADDRESS", "[::]:8001", "wildcard in LISTEN_ADDRESS"),
             ("OTHER_NODES", "a:1,,b:1", "an address is empty"),
-            ("OTHER_NODES", "a:1,b:1,A:1", "a:1 is named more than once"),
+            ("OTHER_NODES", "a:1,b:1,A:1", "a:1 is listed more than once"),
             ("REST_ADDRESS", "localhost:8001", "is taken by SELF_ADDRESS"),
             ("REST_ADDRESS", "0.0.0.0:8001", "is taken by SELF_ADDRESS"),
             ("REST_ADDRESS", "localhost:70000", "1 to 65535"),
             ("ETCD_ADDRESS", "0.0.0.0:8001", "is taken by SELF_ADDRESS"),
             ("ETCD_ADDRESS", "localhost:8081", "is taken by REST_ADDRESS"),
             ("ETCD_ADDRESS", "localhost", "must end in a port"),
-            ("REST_URL", "node1.kv.example", "is no URL of a site"),
-            ("REST_URL", "ftp://node1.kv.example", "is no URL of a site"),
+            ("REST_URL", "node1.kv.example", "is not a base URL"),
+            ("REST_URL", "ftp://node1.kv.example", "is not a base URL"),
             ("PENDING_BYTES_MAX", "1000", "is less than the largest write"),
             ("SNAPSHOT_ENTRIES", "0", "0 is less than 1"),
             ("SNAPSHOT_BYTES", "64M", "'64M' is not a whole number"),
@@ -385,7 +385,7 @@ class TestFile:
         assert "Did you mean OTHER_NODES?" in text
 
     def test_unknown_variable_without_a_near_one(self, write_env: WriteEnv) -> None:
-        assert "`kvorum variables` lists" in file_complaint(write_env("XYZZY=1\n"))
+        assert "`kvorum variables`" in file_complaint(write_env("XYZZY=1\n"))
 
     def test_lower_case_is_unknown_but_understood(self, write_env: WriteEnv) -> None:
         assert "Did you mean SELF_ID?" in file_complaint(write_env("self_id=a\n"))
@@ -458,12 +458,12 @@ class TestTls:
     @pytest.mark.parametrize(
         ("changes", "words"),
         [
-            ({"TLS_MODE": "required"}, "TLS_CERT_FILE is missing, but there is TLS_MODE=required"),
-            ({"TLS_CERT_FILE": "a"}, "TLS_KEY_FILE is missing, but there is TLS_MODE=required"),
-            ({"TLS_CLIENT_CA_FILE": "a"}, "TLS_CERT_FILE is missing, but there is TLS_CLIENT_CA"),
+            ({"TLS_MODE": "required"}, "TLS_CERT_FILE is missing, but TLS_MODE=required"),
+            ({"TLS_CERT_FILE": "a"}, "TLS_KEY_FILE is missing, but TLS_MODE=required"),
+            ({"TLS_CLIENT_CA_FILE": "a"}, "TLS_CERT_FILE is missing, but TLS_CLIENT_CA"),
             (
                 {"PEER_TLS_CERT_FILE": "a", "PEER_TLS_KEY_FILE": "b"},
-                "PEER_TLS_CA_FILE is missing, but there is PEER_TLS_MODE=required",
+                "PEER_TLS_CA_FILE is missing, but PEER_TLS_MODE=required",
             ),
             ({"TLS_CLIENT_CERT_REQUIRED": "true"}, "TLS_CLIENT_CA_FILE is missing, but TLS_CLIENT"),
             (

@@ -44,7 +44,7 @@ def test_what_only_opentelemetry_reads_keeps_no_node_from_starting(
     threads = threading.active_count()
     settings = load(OTEL_EXPORTER_OTLP_ENDPOINT="http://localhost:1")
     assert open_tracing(settings, "1.0", SpanMetrics(CollectorRegistry())) is None
-    assert "nothing is traced" in caplog.text
+    assert "tracing is disabled" in caplog.text
     assert value in caplog.text
     assert threading.active_count() == threads
 
@@ -71,8 +71,8 @@ def test_endpoints(endpoint: str) -> None:
 @pytest.mark.parametrize(
     ("name", "value", "what"),
     [
-        ("OTEL_EXPORTER_OTLP_ENDPOINT", "collector:4317", "does not begin with http:// or"),
-        ("OTEL_EXPORTER_OTLP_ENDPOINT", "grpc://c:4317", "does not begin with http:// or"),
+        ("OTEL_EXPORTER_OTLP_ENDPOINT", "collector:4317", "does not start with http:// or"),
+        ("OTEL_EXPORTER_OTLP_ENDPOINT", "grpc://c:4317", "does not start with http:// or"),
         ("OTEL_EXPORTER_OTLP_ENDPOINT", "http://:4317", "lacks a host"),
         ("OTEL_EXPORTER_OTLP_ENDPOINT", "http://c:99999", "Port out of range"),
         ("OTEL_EXPORTER_OTLP_ENDPOINT", "http://c:4318/v1/traces", "more than a host and a port"),

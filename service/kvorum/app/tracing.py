@@ -38,7 +38,7 @@ def open_tracing(settings: Settings, version: str, metrics: SpanMetrics) -> "Tra
     try:
         tracing = Tracing(tracing_options(settings, version))
     except Exception as error:  # noqa: BLE001 - it has many kinds for a value that it cannot read
-        _log.warning("nothing is traced: a variable OTEL_… has a wrong value: %s", error)
+        _log.warning("tracing is disabled: an OTEL_ variable has an invalid value: %s", error)
         return None
     for handler in logging.getLogger().handlers:
         if not any(isinstance(known, TraceIds) for known in handler.filters):

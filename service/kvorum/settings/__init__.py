@@ -1,7 +1,7 @@
-"""From an env file and the process environment to frozen, checked settings.
+"""A node's settings, loaded from an env file and the process environment, and validated.
 
-Nothing here reads the environment by itself: the caller hands it in. Every problem is
-reported at once, each with the variable's name and a way out.
+The caller passes the environment in. All problems are reported together, each with the name of the
+variable and a hint.
 """
 
 from kvorum.addresses import split_address

@@ -1,4 +1,4 @@
-"""Joins the sources of settings, and checks the variables against each other."""
+"""Loading of settings: env file parsing, environment overrides, and checks across variables."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from difflib import get_close_matches
@@ -17,8 +17,7 @@ from kvorum.saved_text import decoded
 from kvorum.settings.model import FIELDS, Settings
 from kvorum.settings.tracing import ENDPOINT, take_tracing
 
-# --- problems:
-# What is wrong with a configuration, in words for the person who wrote it.
+# --- Error reports ---------------------------------------------------------------------------
 
 _WORDING = {
     "missing": "is missing",
@@ -32,11 +31,11 @@ _WORDING = {
     "literal_error": "{input!r} is not one of {expected}",
     "value_error": "{error}",
 }
-_NOT_OF_THEIR_OWN = "default_factory_not_called"  # the variable it derives from is at fault
+_DERIVED_ERROR = "default_factory_not_called"  # Caused by an error in another variable.
 
 
 class Problem(NamedTuple):
-    """``variable`` is "" for what concerns the file as a whole."""
+    """One configuration error. ``variable`` is empty if it concerns the file itself."""
 
     variable: str
     what: str
@@ -44,12 +43,12 @@ class Problem(NamedTuple):
 
 
 def problems_in(values: Mapping[str, str]) -> list[Problem]:
-    """What is wrong with each variable by itself."""
+    """Validate each variable separately, and return the problems."""
     try:
         Settings.model_validate(values)
     except ValidationError as error:
         details = error.errors()
-        return [_problem(each) for each in details if each["type"] != _NOT_OF_THEIR_OWN]
+        return [_problem(each) for each in details if each["type"] != _DERIVED_ERROR]
     return []
 
 
@@ -63,14 +62,14 @@ def _problem(details: ErrorDetails) -> Problem:
 
 
 def hint_for(variable: str) -> str:
-    """What the variable means, and an example if it has one."""
+    """Return a variable's description, followed by an example if it has one."""
     field = FIELDS[variable]
     example = f" Example: {variable}={field.examples[0]}" if field.examples else ""
     return f"{field.description}{example}"
 
 
 def configuration_error(source: str, problems: Sequence[Problem]) -> ConfigurationError:
-    """One error for all problems, in the order of their discovery."""
+    """Combine all problems into one error, keeping their order."""
     count = "1 problem" if len(problems) == 1 else f"{len(problems)} problems"
     lines = [f"{source}: {count} in the configuration"]
     for problem in problems:
@@ -81,16 +80,16 @@ def configuration_error(source: str, problems: Sequence[Problem]) -> Configurati
     return ConfigurationError("\n".join(lines))
 
 
-# --- env_file:
-# Reading an env file: ``NAME=value`` lines, comments, quotes; nothing is interpolated.
+# --- Env files -------------------------------------------------------------------------------
 
-_SYNTAX_HINT = "A line is NAME=value, or a comment that starts with #."
+_SYNTAX_HINT = "Each line must be NAME=value, or a comment that starts with #."
 
 
 def read_env_file(path: Path) -> tuple[dict[str, str], list[Problem]]:
-    """The known variables of the file, and what is wrong with its lines.
+    """Return the known variables in an env file, and the problems in its lines.
 
-    Raises ConfigurationError if the file cannot be read at all.
+    Quotes and comments are supported; interpolation is not. Raises ``ConfigurationError`` if the
+    file cannot be read.
     """
     values: dict[str, str] = {}
     problems: list[Problem] = []
@@ -104,7 +103,7 @@ def read_env_file(path: Path) -> tuple[dict[str, str], list[Problem]]:
 
 def _faults(binding: Binding, seen: dict[str, str]) -> Iterator[Problem]:
     text = binding.original.string
-    blank = text[: len(text) - len(text.lstrip())]  # lines that the parser counts to what follows
+    blank = text[: len(text) - len(text.lstrip())]  # The parser includes preceding blank lines.
     line = binding.original.line + blank.count("\n")
     name = binding.key or ""
     if binding.error or binding.value is None:
@@ -120,14 +119,14 @@ def _nearest(name: str) -> str:
     near = get_close_matches(name.upper(), FIELDS, n=1)
     if near:
         return f"Did you mean {near[0]}? {FIELDS[near[0]].description}"
-    return "`kvorum variables` lists what there is."
+    return "Run `kvorum variables` to list all variables."
 
 
 def _text(path: Path) -> str:
     try:
         return decoded(path.read_bytes())
     except FileNotFoundError:
-        what, hint = "the file does not exist", "Name an existing one: --env-file 1.env"
+        what, hint = "the file does not exist", "Pass an existing file: --env-file 1.env"
     except UnicodeDecodeError as error:
         what, hint = f"byte {error.start} is not UTF-8", "Save the file as UTF-8."
     except OSError as error:
@@ -135,16 +134,19 @@ def _text(path: Path) -> str:
     raise configuration_error(str(path), [Problem("", what, hint)])
 
 
-# --- load
+# --- Loading ---------------------------------------------------------------------------------
 
-_HEEDED_EMPTY = frozenset(
+_KEPT_IF_EMPTY = frozenset(
     {
         *("ALLOWED_HOSTS", "ALLOWED_ORIGINS", "OTEL_RESOURCE_ATTRIBUTES", "OTHER_NODES", ENDPOINT),
         *("DATA_DIR", "EXECUTED_COMMANDS_KEY", "SELF_ADDRESS", "SELF_ID"),
     }
 )
-"""In the environment the others are not set if they are empty. Of these the first mean something
-then; without the second a node would start as another one, or with other data, and are refused."""
+"""Variables for which an empty value in the environment does not count as unset.
+
+In the first group, empty has a meaning. In the second it is an error, because falling back to the
+default would start a different node or use different data.
+"""
 
 _FILES = (
     *("tls_cert_file", "tls_key_file", "tls_client_ca_file"),
@@ -153,10 +155,10 @@ _FILES = (
 )
 
 _SET_BY_DEV = "LOG_FORMAT"
-"""`kvorum dev` sets it for all its nodes, and no data depend on it."""
+"""Overriding this causes no warning: `kvorum dev` always sets it, and it does not affect data."""
 
 DATA_DIR = "kvorum-data"
-"""Of a node that was given no name."""
+"""The default data directory of a node without SELF_ID."""
 
 
 def load_settings(
@@ -165,24 +167,26 @@ def load_settings(
     *,
     name_in: Callable[[Path], str] | None = None,
 ) -> Settings:
-    """Settings from the file, overridden by variables of the same name in ``environ``.
+    """Load settings from an env file, with overrides from ``environ``.
 
-    The settings' warnings name what was overridden: an image may set more than its user knows.
-    Relative paths are relative to the file's directory, if there is a file.
-    Variables of ``environ`` that are none of kvorum's are ignored; unknown ones in the
-    file are refused, because nobody else reads it. ``name_in`` names a node without SELF_ID
-    by its data directory; without it SELF_ID is required. What speaks of a cluster must
-    speak of all of it: a node that lacks a part would be alone, and seem to work. Raises
-    ConfigurationError that names every problem at once.
+    Each override adds a warning, because a container image may set variables unknown to its user.
+    Relative paths are resolved against the file's directory. Unknown variables are ignored in
+    ``environ``, but are errors in the file.
+
+    If SELF_ID is unset, ``name_in`` derives it from the data directory; without ``name_in`` it is
+    required. A partial cluster configuration is an error, because the node would otherwise run
+    standalone and appear to work.
+
+    Raises ``ConfigurationError``, which lists all problems.
     """
     values, problems = read_env_file(env_file) if env_file else ({}, [])
     given = {
         name: environ[name]
         for name in FIELDS
-        if environ.get(name, "").strip() or (name in environ and name in _HEEDED_EMPTY)
+        if environ.get(name, "").strip() or (name in environ and name in _KEPT_IF_EMPTY)
     }
     notes = [
-        f"{name} in {env_file} is not used: the environment says {name}={value}"
+        f"{name} in {env_file} is overridden by the environment: {name}={value}"
         for name, value in given.items()
         if value.strip() != values.get(name, value).strip() and name != _SET_BY_DEV
     ]
@@ -194,10 +198,10 @@ def load_settings(
     settings = _validate(values, problems)
     if problems:
         raise configuration_error(str(env_file or "environment"), problems)
-    settings = settings.noting(notes)
+    settings = settings.with_warnings(notes)
     if env_file is None:
         return settings
-    # Wherever the command is called from: elsewhere the node would start without its data.
+    # Paths must not depend on the working directory, or the node could start without its data.
     paths = {name: getattr(settings, name) for name in ("data_dir", *_FILES)}
     moved = {name: env_file.parent / path for name, path in paths.items() if path is not None}
     if settings.audit_log not in ("", "-"):
@@ -206,53 +210,53 @@ def load_settings(
 
 
 def _missing(values: Mapping[str, str]) -> Iterator[Problem]:
-    """What has to be given because something else is."""
+    """Yield the cluster variables that are required because related ones are set."""
     if values.get("OTHER_NODES", "").strip():
         for name in ("SELF_ADDRESS", "SELF_ID"):
             if name not in values:
-                yield Problem(name, "is missing, but OTHER_NODES names others", hint_for(name))
+                yield Problem(name, "is missing, but OTHER_NODES is set", hint_for(name))
     elif "OTHER_NODES" not in values:
-        told = [n for n in ("SELF_ADDRESS", "LISTEN_ADDRESS", "SELF_ID") if n in values]
-        if told:
-            hint = f"{hint_for('OTHER_NODES')}. For a node that is alone: OTHER_NODES="
-            yield Problem("OTHER_NODES", f"is missing, but there is {told[0]}", hint)
+        present = [n for n in ("SELF_ADDRESS", "LISTEN_ADDRESS", "SELF_ID") if n in values]
+        if present:
+            hint = f"{hint_for('OTHER_NODES')}. For a single node: OTHER_NODES="
+            yield Problem("OTHER_NODES", f"is missing, but {present[0]} is set", hint)
 
 
 def _named(
     values: dict[str, str], env_file: Path | None, name_in: Callable[[Path], str]
 ) -> dict[str, str]:
-    """With the name of a node that was given none."""
+    """Add SELF_ID and DATA_DIR for a node without a configured name."""
     data_dir = values.get("DATA_DIR", DATA_DIR)
     directory = Path(data_dir) if env_file is None else env_file.parent / data_dir
     return {"DATA_DIR": data_dir, **values, "SELF_ID": name_in(directory)}
 
 
 def _faults_in(values: Mapping[str, str]) -> dict[str, str]:
-    """Whatever the node will be called."""
+    """Return the problem of each invalid variable, ignoring SELF_ID."""
     return {found.variable: found.what for found in problems_in({**values, "SELF_ID": "any"})}
 
 
 def _validate(values: dict[str, str], problems: list[Problem]) -> Settings:
     found = problems_in(values)
     wrong = {problem.variable for problem in found}
-    told = {problem.variable for problem in problems if problem.what.startswith("is missing")}
-    problems += [problem for problem in found if problem.variable not in told]
-    settings = Settings.model_validate(_made_up(values, wrong))
+    reported = {problem.variable for problem in problems if problem.what.startswith("is missing")}
+    problems += [problem for problem in found if problem.variable not in reported]
+    settings = Settings.model_validate(_without_invalid(values, wrong))
     rules = (_timeouts, _addresses, _sizes, _replica, _tls, _client_certificates)
     conflicts = chain.from_iterable(rule(settings) for rule in rules)
     problems += [problem for involved, problem in conflicts if not involved & wrong]
     return settings
 
 
-def _made_up(values: dict[str, str], wrong: set[str]) -> dict[str, str]:
-    """Examples in place of wrong values, so that the others can still be compared."""
+def _without_invalid(values: dict[str, str], wrong: set[str]) -> dict[str, str]:
+    """Replace invalid values by defaults or examples, so that the others can still be checked."""
     kept = {name: value for name, value in values.items() if name not in wrong}
     required = (name for name in wrong if FIELDS[name].is_required())
     return kept | {name: str((FIELDS[name].examples or [""])[0]) for name in required}
 
 
 Conflicts = Iterator[tuple[set[str], Problem]]
-"""Each with the variables that are involved."""
+"""Problems between variables, each with the names of the variables involved."""
 
 
 def _timeouts(settings: Settings) -> Conflicts:
@@ -261,7 +265,7 @@ def _timeouts(settings: Settings) -> Conflicts:
     if low >= high:
         name = "MIN_ELECTION_TIMEOUT_MS"
         what = f"{low} is not less than MAX_ELECTION_TIMEOUT_MS, {high}"
-        hint = "The timeout is drawn between the two; a wide span avoids split votes."
+        hint = "The timeout is chosen at random in this range; a wide range avoids split votes."
         yield {name, "MAX_ELECTION_TIMEOUT_MS"}, Problem(name, what, hint)
     if low < 2 * broadcast:
         name = "MIN_ELECTION_TIMEOUT_MS"
@@ -278,26 +282,26 @@ def _addresses(settings: Settings) -> Conflicts:
     for name, address in peers.items():
         if collide(settings.rest_address, address):
             what = f"{settings.rest_address} is taken by {name}, {address}"
-            hint = "Clients and nodes need a port each, for example 8081 and 8001."
+            hint = "Clients and peers need separate ports, for example 8081 and 8001."
             yield {"REST_ADDRESS", name, "SELF_ADDRESS"}, Problem("REST_ADDRESS", what, hint)
             return
     peers["REST_ADDRESS"] = settings.rest_address
     for name, address in peers.items():
         if settings.etcd_address and collide(settings.etcd_address, address):
             what = f"{settings.etcd_address} is taken by {name}, {address}"
-            hint = "etcd's API needs a port of its own, for example 2379."
+            hint = "The etcd API needs its own port, for example 2379."
             yield {"ETCD_ADDRESS", name, "SELF_ADDRESS"}, Problem("ETCD_ADDRESS", what, hint)
             return
     if settings.rest_address in settings.other_nodes:
-        what = f"{settings.rest_address} is also named in OTHER_NODES"
-        hint = "OTHER_NODES takes the addresses for nodes (SELF_ADDRESS), not those for clients."
+        what = f"{settings.rest_address} is also listed in OTHER_NODES"
+        hint = "OTHER_NODES takes peer addresses (SELF_ADDRESS), not client addresses."
         yield {"REST_ADDRESS", "OTHER_NODES"}, Problem("REST_ADDRESS", what, hint)
 
 
 def _replica(settings: Settings) -> Conflicts:
     if settings.read_replica and not settings.other_nodes:
-        what = "is true, but OTHER_NODES names nobody whom this node could ask to add it"
-        hint = "Name the voters of the running cluster in OTHER_NODES."
+        what = "is true, but OTHER_NODES is empty, so there is no cluster to join"
+        hint = "List the voters of the running cluster in OTHER_NODES."
         yield {"READ_REPLICA", "OTHER_NODES"}, Problem("READ_REPLICA", what, hint)
 
 
@@ -308,7 +312,7 @@ def _sizes(settings: Settings) -> Conflicts:
         what = f"has {reserved_bytes} bytes, more than KEY_BYTES_MAX, {settings.key_bytes_max}"
         yield (
             {name, "KEY_BYTES_MAX"},
-            Problem(name, what, "It is a key like any other: shorten it."),
+            Problem(name, what, "The key size limit applies to it too. Shorten it."),
         )
     write_bytes = settings.key_bytes_max + 2 * settings.value_bytes_max
     if write_bytes > settings.pending_bytes_max:
@@ -331,7 +335,7 @@ def _client_certificates(settings: Settings) -> Conflicts:
 
 
 def _tls(settings: Settings) -> Conflicts:
-    """What has to be there together."""
+    """Yield the TLS files that are missing although a related setting is present."""
     for prefix, needed in (("TLS", ("CERT", "KEY")), ("PEER_TLS", ("CERT", "KEY", "CA"))):
         mode = getattr(settings, f"{prefix}_MODE".lower())
         names = [name for name in _FILES if name.startswith(prefix.lower())]
@@ -340,5 +344,5 @@ def _tls(settings: Settings) -> Conflicts:
         for kind in needed:
             name = f"{prefix}_{kind}_FILE"
             if reasons and getattr(settings, name.lower()) is None:
-                problem = Problem(name, f"is missing, but there is {reasons[0]}", hint_for(name))
+                problem = Problem(name, f"is missing, but {reasons[0]} is set", hint_for(name))
                 yield {name, f"{prefix}_MODE"}, problem

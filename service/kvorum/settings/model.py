@@ -1,7 +1,6 @@
-"""The variables a node understands: names, meanings, defaults, bounds.
+"""The configuration variables of a node, with their defaults, bounds and descriptions.
 
-The descriptions and examples also make the hints of error messages and the text of
-``kvorum variables``.
+The descriptions and examples also appear in error messages and in ``kvorum variables``.
 """
 
 import re
@@ -35,7 +34,7 @@ CLUSTER_VARIABLES = (
     "MAX_ELECTION_TIMEOUT_MS",
     "REST_ADDRESS",
 )
-"""The eight that describe a node of a cluster; a node alone needs none of them."""
+"""The variables that define a cluster member. A standalone node needs none of them."""
 
 
 def _split_list(value: object) -> object:
@@ -52,7 +51,7 @@ def _node_id(value: str) -> str:
 
 def _not_blank(value: object) -> object:
     if value == "":
-        raise ValueError("is empty; give it a value, or leave the line out")
+        raise ValueError("is empty; set a value, or remove the variable")
     return value
 
 
@@ -61,7 +60,7 @@ def _path_or_none(value: object) -> object:
 
 
 def _lower_case(value: object) -> object:
-    """A name from a list, which others may have set for a whole machine or namespace."""
+    """Lower-case an enumerated value, which may be set machine-wide in another spelling."""
     return value.lower() if isinstance(value, str) else value
 
 
@@ -103,7 +102,7 @@ ResourceAttributes = Annotated[dict[str, str], NoDecode, BeforeValidator(resourc
 
 
 class Settings(BaseSettings):
-    """A node's settings; :func:`~kvorum.settings.load_settings` makes them."""
+    """The immutable settings of a node. Create them with ``load_settings``."""
 
     model_config = SettingsConfigDict(
         frozen=True, extra="forbid", alias_generator=str.upper, populate_by_name=True
@@ -114,7 +113,8 @@ class Settings(BaseSettings):
     executed_commands_key: str = Field(
         "_executed",
         min_length=1,
-        description="The store's own key. Never change it: nodes that differ refuse each other.",
+        description="Reserved key for the outcomes of executed commands. Never change it: nodes "
+        "with different values reject each other.",
         examples=["_executed"],
     )
     self_address: PeerAddress = Field(
@@ -129,299 +129,351 @@ class Settings(BaseSettings):
     )
     other_nodes: PeerAddresses = Field(
         (),
-        description="SELF_ADDRESS of the other nodes at the first start, separated by commas; "
-        "empty if alone.",
+        description="Comma-separated SELF_ADDRESS of the other nodes, used at the first start. "
+        "Empty for a single node.",
         examples=["localhost:8002,localhost:8003"],
     )
     read_replica: bool = Field(
         False,
-        description="true: this node joins the running cluster of OTHER_NODES by itself, serves "
-        "reads and watches, and has no vote. Do not name it in OTHER_NODES of the others.",
+        description="If true, this node joins the running cluster of OTHER_NODES automatically, "
+        "serves reads and watches, and does not vote. Do not list it in OTHER_NODES of the other "
+        "nodes.",
         examples=["true"],
     )
     broadcast_time_ms: int = Field(
         100,
         ge=1,
         le=60_000,
-        description="Interval between a leader's heartbeats.",
+        description="Interval between the leader's heartbeats.",
         examples=["100"],
     )
     min_election_timeout_ms: int = Field(
         500,
         ge=2,
         le=600_000,
-        description="Shortest time without a leader before a node starts an election.",
+        description="Minimum time without a leader before a node starts an election.",
         examples=["500"],
     )
     max_election_timeout_ms: int = Field(
         700,
         ge=2,
         le=600_000,
-        description="Longest time without a leader before a node starts an election.",
+        description="Maximum time without a leader before a node starts an election.",
         examples=["700"],
     )
     rest_address: ListenAddress = Field(
         "localhost:8081",
-        description="Where clients reach this node (HTTP).",
+        description="Address on which this node serves the REST API.",
         examples=["localhost:8081"],
     )
 
     listen_address: ListenAddress = Field(
-        default_factory=lambda data: data.get("self_address", ""),
-        description="Where this node listens for the others (default: SELF_ADDRESS).",
+        default_factory=lambda data: data.get(
+            "self_address", "Address at which the other nodes reach this node (gRPC)."
+        ),
+        description="Address on which this node listens for peers (default: SELF_ADDRESS).",
         examples=["0.0.0.0:8001"],
     )
     rest_url: OptionalUrl = Field(
         "",
-        description="Where people reach this very node with a browser; the console links to it. "
+        description="URL at which browsers reach this particular node, for links in the console. "
         "Empty: no link.",
         examples=["https://node1.kv.example/"],
     )
     etcd_address: OptionalAddress = Field(
         "",
-        description="Where programs that speak etcd's API reach this node; empty: nowhere.",
+        description="Address on which this node serves the etcd v3 API. Empty: disabled.",
         examples=["localhost:2379"],
     )
     etcd_progress_interval_s: int = Field(
         5,
         ge=1,
         le=3600,
-        description="How often watches of etcd's clients that ask for it report their progress, "
-        "seconds.",
+        description="Interval in seconds between progress notifications, for etcd watches that "
+        "request them.",
     )
     tls_cert_file: OptionalPath = Field(
         None,
-        description="Certificate for clients, as PEM, with those between it and the authority. New "
-        "files are taken up while the node runs.",
+        description="PEM file with the server certificate for clients, including any intermediate "
+        "CAs. Reloaded when it changes.",
         examples=["/etc/kvorum/tls/tls.crt"],
     )
     tls_key_file: OptionalPath = Field(
-        None, description="Its private key, as PEM.", examples=["/etc/kvorum/tls/tls.key"]
+        None,
+        description="PEM file with the private key for TLS_CERT_FILE.",
+        examples=["/etc/kvorum/tls/tls.key"],
     )
     tls_client_ca_file: OptionalPath = Field(
         None,
-        description="Authority of clients' own certificates, as PEM; without it they are not asked "
-        "for one.",
+        description="PEM file with the CAs that sign client certificates. If unset, client "
+        "certificates are not requested.",
         examples=["/etc/kvorum/tls/ca.crt"],
     )
     tls_client_cert_required: bool = Field(
         False,
-        description="true: reject clients without a certificate signed by TLS_CLIENT_CA_FILE. "
+        description="If true, reject clients without a certificate signed by TLS_CLIENT_CA_FILE. "
         "Only /livez, /readyz and /metrics at REST_ADDRESS are exempt.",
         examples=["true"],
     )
     tls_mode: TlsMode = Field(
         default_factory=lambda data: "required" if data.get("tls_cert_file") else "off",
-        description="Whether clients speak TLS at REST_ADDRESS and ETCD_ADDRESS: off, optional "
-        "(both on the same ports) or required (default: required if there is a TLS_CERT_FILE).",
+        description="TLS on REST_ADDRESS and ETCD_ADDRESS: off, optional (TLS and plain text on "
+        "the same ports) or required (default: required if TLS_CERT_FILE is set).",
         examples=["optional"],
     )
     peer_tls_cert_file: OptionalPath = Field(
         None,
-        description="Certificate by which this node proves to the others who it is, as PEM: for "
-        "the host of SELF_ADDRESS, as server and as client.",
+        description="PEM file with the certificate that identifies this node to its peers. It "
+        "must be valid for the host of SELF_ADDRESS, as both server and client.",
         examples=["/etc/kvorum/peers/tls.crt"],
     )
     peer_tls_key_file: OptionalPath = Field(
-        None, description="Its private key, as PEM.", examples=["/etc/kvorum/peers/tls.key"]
+        None,
+        description="PEM file with the private key for PEER_TLS_CERT_FILE.",
+        examples=["/etc/kvorum/peers/tls.key"],
     )
     peer_tls_ca_file: OptionalPath = Field(
         None,
-        description="Authority of all nodes' certificates, as PEM.",
+        description="PEM file with the CAs that sign the peer certificates of all nodes.",
         examples=["/etc/kvorum/peers/ca.crt"],
     )
     peer_tls_mode: TlsMode = Field(
         default_factory=lambda data: "required" if data.get("peer_tls_cert_file") else "off",
-        description="Whether nodes speak TLS with each other: off, optional (with those that do) "
-        "or required (default: required if there is a PEER_TLS_CERT_FILE).",
+        description="TLS between nodes: off, optional (with peers that support it) or required "
+        "(default: required if PEER_TLS_CERT_FILE is set).",
         examples=["optional"],
     )
     cluster_secret_file: OptionalPath = Field(
         None,
-        description="A secret that all nodes know, where they speak no TLS. The first line is sent "
-        "to the others, each line is taken from them; a line with - lets in those without one.",
+        description="File with shared secrets that authenticate peers without TLS. The first line "
+        "is sent to peers, and every line is accepted from them. A line with only - also accepts "
+        "peers without a secret.",
         examples=["/etc/kvorum/peers/secret"],
     )
     data_dir: Annotated[Path, BeforeValidator(_not_blank)] = Field(
-        default_factory=lambda data: Path("data") / data.get("self_id", ""),
-        description="Where this node keeps its data (default: data/<SELF_ID>, or kvorum-data for a "
-        "node without SELF_ID; beside the env file, if there is one).",
+        default_factory=lambda data: (
+            Path("data")
+            / data.get(
+                "self_id",
+                "Name of this node, unique in the cluster. A standalone node defaults to the name "
+                "stored in DATA_DIR, or at its first start to the host name.",
+            )
+        ),
+        description="Directory for this node's data (default: data/<SELF_ID>, or kvorum-data "
+        "without SELF_ID). Relative to the env file, if there is one.",
         examples=["/var/lib/kvorum"],
     )
     allowed_hosts: HostNames = Field(
         (),
-        description="Names besides its own, localhost and IP addresses under which a node answers "
-        "HTTP; *: any. Empty: any, unless REST_ADDRESS is reached from this machine alone.",
+        description="Host names accepted in HTTP requests, besides the node's own, localhost and "
+        "IP addresses. *: any. Empty: any, unless REST_ADDRESS is reachable only from this "
+        "machine.",
         examples=["kv.example"],
     )
     allowed_origins: Origins = Field(
         (),
-        description="Other sites whose web pages may read and write here, separated by commas.",
+        description="Comma-separated origins whose web pages may read and write through this node "
+        "(CORS).",
         examples=["https://console.example"],
     )
     auth_setup_dir: OptionalPath = Field(
         None,
-        description="Users that a new cluster begins with: a file for each, which holds the "
-        "password. root is needed; jobs may change members and make backups.",
+        description="Directory with the initial users of a new cluster: one file per user, "
+        "containing the password. root is required; jobs may change members and take backups.",
         examples=["/etc/kvorum/users"],
     )
     token_ttl_s: int = Field(
         3600,
         ge=60,
         le=366 * 86_400,
-        description="How long a login stays valid after its last use, seconds.",
+        description="Seconds for which a login token stays valid after its last use.",
     )
     stale_rights_s_max: int = Field(
         60,
         ge=0,
         le=366 * 86_400,
-        description="While users count, a node that may lack changes older than this, in seconds, "
-        "refuses stale reads and new watches, since rights may have been revoked; 0: never.",
+        description="With authentication enabled, a node that may be more than this many seconds "
+        "out of date rejects stale reads and new watches, because permissions may have been "
+        "revoked. 0: no limit.",
     )
     user_requests_per_s_max: int = Field(
         0,
         ge=0,
         le=10_000_000,
-        description="How many requests a second each user may send to a node; further ones are "
-        "answered 429. 0: any number.",
+        description="Maximum requests per second for each user on each node. Further requests get "
+        "429. 0: no limit.",
     )
     user_watches_max: int = Field(
         0,
         ge=0,
         le=1_000_000,
-        description="How many watches each user may have open at a node; further ones are answered "
-        "429. 0: any number.",
+        description="Maximum open watches for each user on each node. Further watches get 429. 0: "
+        "no limit.",
     )
     audit_log: str = Field(
         "",
-        description="File that tells who did what, when, and from where, as JSON lines; "
-        "-: standard output; empty: none.",
+        description="File for the audit log, in JSON lines. -: standard output. Empty: disabled.",
         examples=["/var/log/kvorum/audit.jsonl"],
     )
-    audit_reads: bool = Field(False, description="Whether AUDIT_LOG has reads and watches, too.")
-    key_bytes_max: int = Field(1024, ge=1, le=65_535, description="Longest key, in bytes of UTF-8.")
+    audit_reads: bool = Field(
+        False, description="If true, AUDIT_LOG also records reads and watches."
+    )
+    key_bytes_max: int = Field(
+        1024, ge=1, le=65_535, description="Maximum size of a key, in UTF-8 bytes."
+    )
     value_bytes_max: int = Field(
-        1_572_864, ge=1, le=4 * MIB, description="Longest value, in bytes of JSON."
+        1_572_864, ge=1, le=4 * MIB, description="Maximum size of a value, in bytes."
     )
     request_timeout_ms: int = Field(
-        5000, ge=10, le=600_000, description="How long a request waits for its answer."
+        5000, ge=10, le=600_000, description="Time after which the node gives up on a request."
     )
     outcomes_count_max: int = Field(
-        100_000, ge=1000, le=100_000_000, description="How many outcomes of commands are kept."
+        100_000,
+        ge=1000,
+        le=100_000_000,
+        description="Maximum number of write outcomes kept to deduplicate retries.",
     )
     outcomes_age_s_max: int = Field(
-        3600, ge=1, le=366 * 86_400, description="How long outcomes are kept, seconds; 20 at least."
+        3600,
+        ge=1,
+        le=366 * 86_400,
+        description="Seconds for which write outcomes are kept. They are always kept for at least "
+        "20.",
     )
     history_revisions_max: int = Field(
         100_000,
-        ge=2000,  # more than one entry can make
+        ge=2000,  # More than one log entry can create.
         le=100_000_000,
-        description="How many past revisions can be read and watched.",
+        description="Maximum number of past revisions kept for reads and watches.",
     )
     history_age_s_max: int = Field(
-        3600, ge=1, le=366 * 86_400, description="How old past revisions may get, seconds."
+        3600, ge=1, le=366 * 86_400, description="Maximum age of past revisions, in seconds."
     )
     history_bytes_max: int = Field(
         64 * MIB,
         ge=MIB,
         le=1 << 40,
-        description="Bytes of keys and values that are kept of the past.",
+        description="Maximum bytes of keys and values in past revisions.",
     )
     quota_bytes: int = Field(
         2048 * MIB,
         ge=0,
         le=1 << 44,
-        description="Bytes of keys and values at which writes are refused until some are deleted; "
-        "0: no bound. Give all nodes the same.",
+        description="Store size in bytes at which writes are rejected until keys are deleted. 0: "
+        "no limit. Use the same value on all nodes.",
     )
     lease_checkpoint_ms: int = Field(
         1000,
         ge=50,
         le=600_000,
-        description="Longest time by which a change of leader can prolong a lease.",
+        description="Maximum time by which a leader change can extend a lease.",
     )
     watchers_max: int = Field(
-        20_000, ge=1, le=1_000_000, description="Watches on this node before new ones get 429."
+        20_000,
+        ge=1,
+        le=1_000_000,
+        description="Maximum open watches on this node. Further watches get 429.",
     )
     watch_buffer_events_max: int = Field(
         10_000,
         ge=16,
         le=10_000_000,
-        description="Events that may wait for one watcher before it is cut off.",
+        description="Maximum events buffered for one watch. A slower reader is disconnected.",
     )
     pending_writes_max: int = Field(
-        10_000, ge=1, le=10_000_000, description="Writes that may wait before new ones get 429."
+        10_000,
+        ge=1,
+        le=10_000_000,
+        description="Maximum number of pending writes. Further writes get 429.",
     )
     pending_bytes_max: int = Field(
-        64 * MIB, ge=1, le=16 << 30, description="Bytes of waiting writes before new ones get 429."
+        64 * MIB,
+        ge=1,
+        le=16 << 30,
+        description="Maximum bytes of pending writes. Further writes get 429.",
     )
     pending_reads_max: int = Field(
-        20_000, ge=1, le=10_000_000, description="Reads that may wait before new ones get 429."
+        20_000,
+        ge=1,
+        le=10_000_000,
+        description="Maximum number of pending reads. Further reads get 429.",
     )
     wal_segment_bytes: int = Field(
-        64 * MIB, ge=64 << 10, le=1 << 30, description="Size of one file of the log."
+        64 * MIB,
+        ge=64 << 10,
+        le=1 << 30,
+        description="Size of one segment file of the write-ahead log.",
     )
     snapshot_entries: int = Field(
-        100_000, ge=1, le=1_000_000_000, description="Log entries after which a snapshot is taken."
+        100_000,
+        ge=1,
+        le=1_000_000_000,
+        description="Number of log entries after which a snapshot is taken.",
     )
     snapshot_bytes: int = Field(
         64 * MIB,
         ge=1,
         le=1 << 40,
-        description="Bytes of log after which a snapshot is taken; for a larger store, as many as "
-        "the last one has, or the next one would have if those are fewer.",
+        description="Bytes of log after which a snapshot is taken. For a larger store, the "
+        "threshold is the size of the last snapshot, or of the next one if that would be smaller.",
     )
     snapshot_keep_entries: int = Field(
         10_000,
         ge=0,
         le=1_000_000_000,
-        description="Log entries kept behind a snapshot at most, for nodes that lag a little.",
+        description="Maximum number of log entries kept before a snapshot, so that slightly "
+        "lagging nodes can catch up without one.",
     )
     state_check_interval_s: int = Field(
         10,
         ge=0,
         le=86_400,
-        description="How often replicas compare hashes of their states, seconds; 0: never. Give "
-        "all nodes the same.",
+        description="Interval in seconds at which nodes compare hashes of their state. 0: "
+        "disabled. Use the same value on all nodes.",
     )
-    log_level: LogLevel = Field("info", description="Least important message that is logged.")
+    log_level: LogLevel = Field(
+        "info", description="Minimum log level: debug, info, warning or error."
+    )
     log_format: LogFormat = Field(
-        "auto", description="auto: human on a terminal, JSON lines otherwise."
+        "auto",
+        description="Log format: human, json, or auto (human on a terminal, otherwise json).",
     )
 
     otel_exporter_otlp_endpoint: OtlpEndpoint = Field(
         "",
-        description="Collector of traces (OTLP over gRPC); empty: nothing is traced. Headers, "
-        "certificates and a timeout are taken from the environment as OpenTelemetry names them.",
+        description="URL of the trace collector (OTLP over gRPC). Empty: tracing is disabled. "
+        "Headers, certificates and the timeout come from the standard OpenTelemetry variables.",
         examples=["http://localhost:4317"],
     )
     otel_traces_sampler: Annotated[SamplerName, BeforeValidator(_lower_case)] = Field(
         "parentbased_traceidratio",
-        description="Which requests are traced; parentbased_…: as the client says, if it says so.",
+        description="Sampler for traces. The parentbased_ samplers follow the client's decision, "
+        "if it sent one.",
     )
     otel_traces_sampler_arg: float = Field(
         0.01,
         ge=0,
         le=1,
         allow_inf_nan=False,
-        description="Share of requests that the samplers by ratio take, 0 to 1.",
+        description="Fraction of requests that the traceidratio samplers trace, from 0 to 1.",
     )
     otel_service_name: Annotated[str, BeforeValidator(_not_blank)] = Field(
-        "kvorum", description="What the nodes are called in traces."
+        "kvorum", description="Service name in traces."
     )
     otel_resource_attributes: ResourceAttributes = Field(
         {},
-        description="What else traces tell of this node: name=value, separated by commas.",
+        description="Additional resource attributes for traces, as comma-separated name=value "
+        "pairs.",
         examples=["deployment.environment.name=production"],
     )
 
     @field_validator("other_nodes")
     @classmethod
     def _without_self(cls, value: tuple[str, ...], info: ValidationInfo) -> tuple[str, ...]:
-        """One list may serve every node (a StatefulSet has one), so it may name this one."""
+        """Remove this node's own address, so that all nodes can share one list (StatefulSet)."""
         twice = sorted({address for address in value if value.count(address) > 1})
         if twice:
-            raise ValueError(f"{', '.join(twice)} is named more than once")
+            raise ValueError(f"{', '.join(twice)} is listed more than once")
         return tuple(address for address in value if address != info.data.get("self_address"))
 
     @classmethod
@@ -433,46 +485,46 @@ class Settings(BaseSettings):
         dotenv_settings: PydanticBaseSettingsSource,
         file_secret_settings: PydanticBaseSettingsSource,
     ) -> tuple[PydanticBaseSettingsSource, ...]:
-        """Only what is handed in: the process environment is read by the caller, not here."""
+        """Use only explicit values. The caller reads the process environment."""
         return (init_settings,)
 
     @property
     def members(self) -> tuple[str, ...]:
-        """Peer addresses of the whole cluster, sorted, so that every node derives the same."""
+        """The peer addresses of all initial members, sorted to be the same on every node."""
         return tuple(sorted({self.self_address, *self.other_nodes}))
 
     @property
     def warnings(self) -> tuple[str, ...]:
-        """Settings that work, but are probably not intended."""
+        """Warnings about settings that are valid but probably unintended."""
         count = len(self.members)
         if count % 2 or self.read_replica:
             return self._notes
-        even = f"{count} members survive no more failures than {count - 1}, and agree more slowly"
+        even = f"{count} members tolerate no more failures than {count - 1}, and commit more slowly"
         uneven = f"OTHER_NODES makes an even cluster, unless this node joins one: {even}"
         return (*self._notes, uneven)
 
-    def noting(self, notes: Sequence[str]) -> "Settings":
-        """A copy with these warnings added."""
+    def with_warnings(self, notes: Sequence[str]) -> "Settings":
+        """Return a copy that carries these warnings."""
         noted = self.model_copy()
-        noted._notes = tuple(notes)  # noqa: SLF001  # its own
+        noted._notes = tuple(notes)  # noqa: SLF001  # same class
         return noted
 
 
 FIELDS: dict[str, FieldInfo] = {
     name.upper(): field for name, field in Settings.model_fields.items()
 }
-"""Every variable by its name in the environment."""
+"""All settings, keyed by the name of their environment variable."""
 
 
 def describe_variables() -> str:
-    """An env file: those of a cluster, then the others as comments, each with its meaning."""
+    """Return a commented env file: the cluster variables, then the optional ones commented out."""
     others = [name for name in FIELDS if name not in CLUSTER_VARIABLES]
     return "\n".join(
         [
-            "# These eight describe a node of a cluster. A node alone needs none of them.",
+            "# These eight variables define a cluster member. A standalone node needs none.",
             *_lines(CLUSTER_VARIABLES),
             "",
-            "# All others are optional. Each has its default here, or an example if it has none.",
+            "# All other variables are optional. Each shows its default, or else an example.",
             *_lines(others, mark="# "),
         ]
     )

@@ -1,8 +1,8 @@
-"""OpenTelemetry's variables, as others set them for a whole machine or namespace.
+"""The standard OpenTelemetry environment variables.
 
-They are meant for every program there, so none of them keeps a node from starting: empty ones
-count as not set, and for an unusable one there is a warning and, at worst, no traces. Names and
-values are those of OpenTelemetry's specification, "Environment Variable Specification".
+They are often set for a whole machine or namespace, so they never prevent a node from starting.
+Empty ones count as unset. An unusable one causes a warning and, at worst, disables tracing. See
+"Environment Variable Specification" in the OpenTelemetry specification.
 """
 
 import re
@@ -10,29 +10,29 @@ from collections.abc import Callable, Iterator, Mapping, MutableMapping, Sequenc
 from urllib.parse import unquote, urlsplit
 
 ENDPOINT = "OTEL_EXPORTER_OTLP_ENDPOINT"
-_OF_TRACES = "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"
+_TRACES_ENDPOINT = "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"
 _EXPORTER = "OTEL_TRACES_EXPORTER"
-_ONLY_OTLP = "there are only otlp and none"
+_ONLY_OTLP = "only otlp and none are supported"
 _PREFIX = "OTEL_"
 _PORTS = {"http": 4317, "https": 443}
-"""Of collectors, and of what stands before them."""
+"""The default ports: a collector's for http, and a TLS proxy's for https."""
 _ATTRIBUTE = re.compile(r"[A-Za-z0-9_.\-*/]{1,255}")
 
 
 FaultsIn = Callable[[Mapping[str, str]], Mapping[str, str]]
-"""What is wrong with the values of variables, by the variable's name."""
+"""A function that returns the problem of each invalid variable, keyed by its name."""
 
 
 def take_tracing(
     values: MutableMapping[str, str], environ: Mapping[str, str], faults_in: FaultsIn
 ) -> list[str]:
-    """Correct them in ``values``, which has those that kvorum knows; returns warnings."""
+    """Apply the OpenTelemetry variables to ``values`` in place, and return warnings."""
     given = {
         name: value.strip()
         for name, value in environ.items()
         if name.startswith(_PREFIX) and value.strip()
     }
-    if endpoint := given.get(_OF_TRACES):
+    if endpoint := given.get(_TRACES_ENDPOINT):
         values[ENDPOINT] = given[ENDPOINT] = endpoint
     warnings = list(_drop_unreadable(values, given, faults_in))
     if values.get(ENDPOINT) and _is_off(given):
@@ -43,7 +43,7 @@ def take_tracing(
             warnings.append(f"{_EXPORTER}: {_ONLY_OTLP}; others are ignored")
         if why := _why_impossible(given, exporters):
             values[ENDPOINT] = ""
-            warnings.append(f"nothing is traced: {why}")
+            warnings.append(f"tracing is disabled: {why}")
     return warnings
 
 
@@ -54,14 +54,14 @@ def _drop_unreadable(
         if variable in given:
             del values[variable]
             if variable == ENDPOINT:
-                name = _OF_TRACES if _OF_TRACES in given else ENDPOINT
-                yield f"{name} {what}: nothing is traced"
+                name = _TRACES_ENDPOINT if _TRACES_ENDPOINT in given else ENDPOINT
+                yield f"{name} {what}: tracing is disabled"
             else:
                 yield f"{variable} {what}: it is ignored"
 
 
 def _is_off(given: Mapping[str, str]) -> bool:
-    """Whether somebody wants that nothing is traced."""
+    """Return whether tracing is explicitly disabled."""
     is_disabled = given.get("OTEL_SDK_DISABLED", "").lower() == "true"
     return is_disabled or given.get(_EXPORTER, "").lower() == "none"
 
@@ -72,7 +72,7 @@ def _exporters_in(given: Mapping[str, str]) -> Sequence[str]:
 
 
 def _why_impossible(given: Mapping[str, str], exporters: Sequence[str]) -> str:
-    """What is wanted that kvorum does not have; "" if traces can be sent."""
+    """Return why the requested exporter or protocol is unsupported, or "" if it is supported."""
     if "otlp" not in exporters:
         return f"{_EXPORTER} is {given[_EXPORTER]!r}, but {_ONLY_OTLP}"
     for name in ("OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", "OTEL_EXPORTER_OTLP_PROTOCOL"):
@@ -82,24 +82,24 @@ def _why_impossible(given: Mapping[str, str], exporters: Sequence[str]) -> str:
 
 
 def otlp_endpoint(value: str) -> str:
-    """Empty, or a URL without a path: gRPC has its own. Raises ``ValueError``."""
+    """Validate a collector URL and add the default port. Raise ``ValueError`` if it is invalid."""
     value = value.strip()
     if not value:
         return value
     url = urlsplit(value)
     if url.scheme not in ("http", "https"):
-        raise ValueError(f"{value!r} does not begin with http:// or, for TLS, https://")
+        raise ValueError(f"{value!r} does not start with http:// or, for TLS, https://")
     if not url.hostname:
         raise ValueError(f"{value!r} lacks a host")
     if url.path.strip("/") or url.query or url.fragment or url.username:
-        raise ValueError(f"{value!r} has more than a host and a port, as gRPC wants it")
-    if url.port is None:  # a ValueError if it is none
+        raise ValueError(f"{value!r} must contain only a host and a port for gRPC")
+    if url.port is None:  # Raises ValueError for an invalid port.
         return f"{url.scheme}://{url.netloc.rstrip(':')}:{_PORTS[url.scheme]}"
     return value
 
 
 def resource_attributes(value: object) -> object:
-    """``name=value,…``, values percent-encoded where they must be. Raises ``ValueError``."""
+    """Parse ``name=value,…`` with percent-encoded values. Raise ``ValueError`` if it is invalid."""
     if not isinstance(value, str):
         return value
     attributes: dict[str, str] = {}

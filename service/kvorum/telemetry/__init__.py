@@ -1,1 +1,1 @@
-"""How a node is watched: logs, metrics, traces. Handed in, never global."""
+"""Logs, metrics, traces and the audit log. Metrics and traces are passed in, never global."""

@@ -1,7 +1,8 @@
-"""Writes events to a file, by a thread: nobody who is served ever waits for that.
+"""The audit log: JSON lines that a background thread writes, so that requests never wait for it.
 
-What cannot be written waits, up to a bound; then lines are lost, and counted. Writes and reads have
-a buffer of their own, so that they cannot push out what is rare; reads get half of it.
+Lines that cannot be written are buffered up to a limit, and then dropped and counted. Reads and
+writes have a separate buffer, so that they cannot crowd out rare events. Reads are dropped once it
+is half full. An event never contains a value, password, token secret or hash.
 """
 
 import logging
@@ -24,8 +25,7 @@ from msgspec.structs import replace
 
 from kvorum.telemetry.metrics.process import AuditMetrics
 
-# --- event:
-# What a line of the audit log says. Never a value, a password, a token or a hash.
+# --- Events ----------------------------------------------------------------------------------
 
 TEXT_CHARACTERS_MAX: Final = 4096
 
@@ -39,12 +39,18 @@ class Kind(StrEnum):
 
 
 class Event(Struct, frozen=True, kw_only=True, rename="camel", omit_defaults=True):
-    """``user`` "": nobody who is known. ``more``: keys beside those in ``keys``.
+    """One entry of the audit log.
 
-    Of a refusal, ``user`` is who somebody said they were, and ``asked`` the operation that they may
-    not do. ``via``: how the user signed in, with the id of a token. ``roles``, ``access`` and
-    ``tokens`` (ids) are given to the ``subject``, or taken away; ``name`` is the token's.
-    ``trace_id``: of a traced request.
+    Attributes:
+        asked: For a denied request, the operation that was attempted.
+        user: The authenticated user, or for a denied request the claimed one. Empty if unknown.
+        via: How the user authenticated, including the ID of a token.
+        subject: The user or role that ``roles``, ``access`` or ``tokens`` were granted to or
+            revoked from.
+        tokens: Token IDs.
+        name: The name of a token.
+        more: The number of affected keys beyond those in ``keys``.
+        trace_id: The trace of the request, if it was sampled.
     """
 
     kind: Kind
@@ -67,39 +73,39 @@ class Event(Struct, frozen=True, kw_only=True, rename="camel", omit_defaults=Tru
     trace_id: str = ""
 
     def shortened(self) -> "Event":
-        """Of long texts the beginning: whoever is refused may have named anything.
+        """Return a copy with long texts truncated, since a rejected client can send anything.
 
-        Keys stay as they are: whoever tells of them sees to their length.
+        Keys are left unchanged; the caller limits their length.
         """
         return replace(
             self,
-            user=_beginning(self.user),
-            subject=_beginning(self.subject),
-            roles=tuple(map(_beginning, self.roles)),
-            tokens=tuple(map(_beginning, self.tokens)),
-            name=_beginning(self.name),
-            reason=_beginning(self.reason),
+            user=_truncate(self.user),
+            subject=_truncate(self.subject),
+            roles=tuple(map(_truncate, self.roles)),
+            tokens=tuple(map(_truncate, self.tokens)),
+            name=_truncate(self.name),
+            reason=_truncate(self.reason),
         )
 
 
-def _beginning(text: str) -> str:
+def _truncate(text: str) -> str:
     return text if len(text) <= TEXT_CHARACTERS_MAX else f"{text[:TEXT_CHARACTERS_MAX]}…"
 
 
-# --- log
+# --- The writer ------------------------------------------------------------------------------
 
 WAITING_BYTES_MAX = 8 << 20
-"""Of writes and reads, and as much of everything else."""
+"""The size of each buffer: one for reads and writes, and one for all other events."""
 _FREQUENT = (Kind.WRITES, Kind.READS)
 _PIECE_BYTES = 64 << 10
 _PAUSE_S = 0.1
-_LOSS_TOLD_EVERY_S = 30.0
+_LOSS_LOG_INTERVAL_S = 30.0
 _STOP_S = 2.0
 _TIME = "%Y-%m-%dT%H:%M:%S"
 
 _SHARED = (
-    "AUDIT_LOG=- and this log go to the same pipe or socket: if its reader is slow, the node waits "
-    "for it, and lines may be torn. Name a file"
+    "AUDIT_LOG=- and this log go to the same pipe or socket: a slow reader blocks the node, "
+    "and lines may be interleaved. Set AUDIT_LOG to a file"
 )
 
 _log = logging.getLogger("kvorum.audit")
@@ -107,7 +113,7 @@ _encode = msgspec.json.Encoder().encode
 
 
 class _Buffer:
-    """Each number is changed by one thread only."""
+    """A lock-free queue of lines for one producer and one consumer. Each counter has one writer."""
 
     def __init__(self) -> None:
         self._lines: deque[bytes] = deque()
@@ -127,7 +133,7 @@ class _Buffer:
         self._lines.append(line)
 
     def take(self) -> bytes:
-        """Some of the oldest lines; empty if there are none."""
+        """Remove and return about 64 KiB of the oldest lines, or b"" if there are none."""
         taken: list[bytes] = []
         size_bytes = 0
         while self._lines and size_bytes < _PIECE_BYTES:
@@ -138,7 +144,7 @@ class _Buffer:
 
 
 class AuditLog:
-    """Events may be told on one thread; :meth:`close` writes what waits."""
+    """The writer of the audit log. Events must be recorded from a single thread."""
 
     def __init__(
         self,
@@ -149,7 +155,7 @@ class AuditLog:
         now_s: Callable[[], float] = time.time,
         waiting_bytes_max: int = WAITING_BYTES_MAX,
     ) -> None:
-        """``target`` is a path, or "-" for standard output. Raises ``OSError``."""
+        """Open ``target``, a path or "-" for standard output. Raise ``OSError`` on failure."""
         self._path = None if target == "-" else Path(target)
         self._fd = sys.stdout.fileno() if self._path is None else _open(self._path)
         self._is_cut = self._path is not None and _ends_within_line(self._path)
@@ -159,12 +165,12 @@ class AuditLog:
         self._bytes_max = waiting_bytes_max
         self._frequent, self._others = _Buffer(), _Buffer()
         self._lost = 0
-        self._loss_told_from_s = 0.0
+        self._next_loss_log_s = 0.0
         if self._path is None and _is_also_stderr(self._fd):
             _log.warning(_SHARED)
-            self._loss_told_from_s = inf  # the node would wait for the same reader
-        self._rest = b""  # taken, from the first line on that is not written to its end
-        self._begun_bytes = 0  # of that line
+            self._next_loss_log_s = inf  # Logging would block on the same reader.
+        self._rest = b""  # Dequeued lines that are not yet completely written.
+        self._partial_bytes = 0  # How much of the first of them is written.
         self._has_failed = False
         self._stop = threading.Event()
         self._thread = threading.Thread(target=self._run, name="audit", daemon=True)
@@ -180,31 +186,31 @@ class AuditLog:
             self._node,
             lost,
         )
-        said = _encode(event)
-        if len(said) > TEXT_CHARACTERS_MAX:
-            said = _encode(event.shortened())
-        line = head + said[1:] + b"\n"
+        encoded = _encode(event)
+        if len(encoded) > TEXT_CHARACTERS_MAX:
+            encoded = _encode(event.shortened())
+        line = head + encoded[1:] + b"\n"
         buffer = self._frequent if event.kind in _FREQUENT else self._others
         share = 2 if event.kind is Kind.READS else 1
         if buffer.waiting_bytes + len(line) > self._bytes_max // share:
             self._lost += 1
             self._metrics.lost.inc()
-            if now_s >= self._loss_told_from_s:
-                self._loss_told_from_s = now_s + _LOSS_TOLD_EVERY_S
-                _log.error("the audit log cannot be written, and loses lines")
+            if now_s >= self._next_loss_log_s:
+                self._next_loss_log_s = now_s + _LOSS_LOG_INTERVAL_S
+                _log.error("the audit log cannot be written; dropping lines")
             return
         self._lost = 0
         buffer.add(line)
         self._metrics.lines.inc(event.kind)
 
     def close(self) -> None:
-        """A disk that does not answer is not waited for; what is lost by that is counted."""
+        """Write the buffered lines, waiting at most two seconds. Log how many were lost."""
         self._stop.set()
         self._thread.join(_STOP_S)
         waiting = self._others.waiting_lines + self._frequent.waiting_lines
         lost = self._lost + self._rest.count(b"\n") + waiting
         if lost:
-            _log.error("the audit log could not be written to its end; lines lost: %d", lost)
+            _log.error("the audit log could not be flushed; lines lost: %d", lost)
 
     def _run(self) -> None:
         while not self._stop.wait(_PAUSE_S):
@@ -212,40 +218,42 @@ class AuditLog:
         self._write()
 
     def _write(self) -> None:
-        """All that waits, or as much as can be."""
+        """Write buffered lines until none are left or a write fails."""
         while self._rest or (taken := self._others.take() or self._frequent.take()):
             self._rest = self._rest or taken
             try:
-                self._follow()
+                self._reopen_if_rotated()
                 if self._is_cut:
                     os.write(self._fd, b"\n")
                     self._is_cut = False
-                written = self._begun_bytes + os.write(self._fd, self._rest[self._begun_bytes :])
+                written = self._partial_bytes + os.write(
+                    self._fd, self._rest[self._partial_bytes :]
+                )
             except OSError as error:
                 if not self._has_failed:
-                    _log.error("the audit log cannot be written, and waits: %s", error)
+                    _log.error("the audit log cannot be written; buffering lines: %s", error)
                 self._has_failed = True
                 return
             self._has_failed = False
             ended = self._rest.rfind(b"\n", 0, written) + 1
-            self._rest, self._begun_bytes = self._rest[ended:], written - ended
+            self._rest, self._partial_bytes = self._rest[ended:], written - ended
 
-    def _follow(self) -> None:
-        """A file that was moved away, as by logrotate, is followed by a new one of whole lines."""
+    def _reopen_if_rotated(self) -> None:
+        """Reopen the file if it was rotated. A partly written line is then rewritten in full."""
         if self._path is None:
             return
         with suppress(FileNotFoundError):
             there, ours = self._path.stat(), os.fstat(self._fd)
             if (there.st_dev, there.st_ino) == (ours.st_dev, ours.st_ino):
                 return
-        former, self._fd = self._fd, _open(self._path)
-        os.close(former)
+        old_fd, self._fd = self._fd, _open(self._path)
+        os.close(old_fd)
         self._is_cut = False
-        self._begun_bytes = 0
+        self._partial_bytes = 0
 
 
 def _is_also_stderr(stdout: int) -> bool:
-    """Both are one pipe or socket, as systemd has it."""
+    """Return whether stdout and stderr are the same pipe or socket, as under systemd."""
     out, err = os.fstat(stdout), os.fstat(sys.stderr.fileno())
     return os.path.samestat(out, err) and (stat.S_ISFIFO(out.st_mode) or stat.S_ISSOCK(out.st_mode))
 
@@ -255,7 +263,7 @@ def _open(path: Path) -> int:
 
 
 def _ends_within_line(path: Path) -> bool:
-    """As a node leaves it that stops while the disk is full."""
+    """Return whether the file ends in a partial line, as after a stop with a full disk."""
     with suppress(OSError):
         if path.is_file():
             with path.open("rb") as file:

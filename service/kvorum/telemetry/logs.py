@@ -1,8 +1,8 @@
-"""One log line an event: for people on a terminal, as JSON for everything else.
+"""Log configuration, with a human-readable format and a JSON format.
 
-Modules log through the standard library: ``logging.getLogger("kvorum.<part>")`` and
-``log.info("became leader", extra={"term": 3})``. The message says what happened and is
-always the same for the same event; what varies goes into the fields.
+Modules use the standard library: ``logging.getLogger("kvorum.<part>")`` and ``log.info("became
+leader", extra={"term": 3})``. The message is constant for each kind of event, and everything that
+varies goes into fields.
 """
 
 import logging
@@ -15,11 +15,11 @@ import msgspec
 Level = Literal["debug", "info", "warning", "error"]
 Format = Literal["auto", "human", "json"]
 
-_FOREIGN = {
+_LIBRARY_LEVELS = {
     **dict.fromkeys(("asyncio", "grpc", "litestar", "uvicorn", "uvicorn.access"), logging.WARNING),
-    "uvicorn.error": logging.ERROR,  # its warnings are of requests that are no HTTP, one for each
+    "uvicorn.error": logging.ERROR,  # It warns about every malformed request.
 }
-"""From which level on libraries may speak."""
+"""The minimum log level of each third-party library."""
 _STANDARD = frozenset({*vars(logging.makeLogRecord({})), "message", "asctime", "taskName"})
 _RESERVED = ("time", "level", "logger", "message", "exception")
 _COLOURS = {"DEBUG": "2", "WARNING": "33", "ERROR": "31", "CRITICAL": "1;31"}
@@ -29,10 +29,9 @@ _MESSAGE_WIDTH = 40
 def configure_logs(
     level: Level, log_format: Format, stream: TextIO, *, fields: Mapping[str, str] | None = None
 ) -> None:
-    """Send the whole process's log lines to ``stream``.
+    """Send all log output of the process to ``stream``, replacing any earlier configuration.
 
-    ``fields`` stand in every JSON line, for example the node's id. A second call replaces the
-    first.
+    ``fields``, such as the node's ID, are added to every JSON line.
     """
     handler = logging.StreamHandler(stream)
     on_terminal = stream.isatty()
@@ -43,23 +42,23 @@ def configure_logs(
     root = logging.getLogger()
     root.handlers[:] = [handler]
     root.setLevel(level.upper())
-    for name, lowest in _FOREIGN.items():
-        _subdue(logging.getLogger(name), max(root.level, lowest))
+    for name, lowest in _LIBRARY_LEVELS.items():
+        _route_to_root(logging.getLogger(name), max(root.level, lowest))
 
 
-def _subdue(logger: logging.Logger, level: int) -> None:
+def _route_to_root(logger: logging.Logger, level: int) -> None:
     logger.handlers.clear()
     logger.propagate = True
     logger.setLevel(level)
 
 
 def extra_fields(record: logging.LogRecord) -> dict[str, object]:
-    """What the caller passed as ``extra``."""
+    """Return the fields that the caller passed as ``extra``."""
     return {name: value for name, value in vars(record).items() if name not in _STANDARD}
 
 
 class HumanFormatter(logging.Formatter):
-    """``12:00:03.512 info    raft     became leader      term=3``; tracebacks below."""
+    """A formatter for terminals: ``12:00:03.512 info    raft     became leader      term=3``."""
 
     def __init__(self, *, colour: bool) -> None:
         super().__init__()
@@ -69,7 +68,7 @@ class HumanFormatter(logging.Formatter):
         time = datetime.fromtimestamp(record.created).astimezone().strftime("%H:%M:%S.%f")[:-3]
         part = record.name.removeprefix("kvorum.")
         extra = extra_fields(record)
-        extra.pop("span_id", None)  # the trace is enough to find it
+        extra.pop("span_id", None)  # The trace ID is enough for a lookup.
         fields = " ".join(f"{name}={_shown(value)}" for name, value in extra.items())
         message = (
             f"{record.getMessage():<{_MESSAGE_WIDTH}} {fields}" if fields else record.getMessage()
@@ -81,9 +80,9 @@ class HumanFormatter(logging.Formatter):
 
 
 class JsonFormatter(logging.Formatter):
-    """One object a line: time (RFC 3339, UTC), level, logger, message, then the fields.
+    """A formatter for JSON lines: time (RFC 3339, UTC), level, logger, message, then the fields.
 
-    A field that bears one of those names gets an underscore at its end.
+    A field whose name collides with a standard one gets a trailing underscore.
     """
 
     def __init__(self, fields: Mapping[str, str]) -> None:
@@ -107,6 +106,6 @@ class JsonFormatter(logging.Formatter):
 
 
 def _shown(value: object) -> str:
-    """Quoted only where spaces or an empty text would mislead."""
+    """Format a field value, quoting it if it is empty or has spaces or unprintable characters."""
     text = str(value)
     return text if text and text.isprintable() and " " not in text else repr(text)

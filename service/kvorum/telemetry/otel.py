@@ -1,6 +1,7 @@
-"""Traces by OpenTelemetry: loaded only if tracing is on (see :mod:`kvorum.app.tracing`).
+"""Tracing with OpenTelemetry. This module is imported only if tracing is enabled.
 
-Nothing global is set: every node of a process has a provider of its own.
+It sets no global provider, so each node in a process has its own. The trace ID is drawn before any
+span is created, so an unsampled request costs only one random number.
 """
 
 import logging
@@ -33,23 +34,19 @@ from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapProp
 
 from kvorum.telemetry.spans import Attributes, Headers, Kind, Span, SpanContext, TracingOptions
 
-# --- exporter:
-# Sends spans to a collector, and says why if it cannot.
-#
-# error instead, which :class:`SpanQueue` logs now and then.
-# error instead, which :class:`~kvorum.telemetry.otel.SpanQueue` logs now and then.
+# --- Export to the collector -----------------------------------------------------------------
 
 _exporter_log = logging.getLogger("opentelemetry.exporter.otlp.proto.grpc.exporter")
 
 
 class ExportFailed(Exception):
-    """The message names the collector's address, and gRPC's status."""
+    """An export failed. The message contains the collector's address and the gRPC status."""
 
 
 class _Reasons(logging.Filter, threading.local):
-    """Keeps the last line of each thread that says more than that time was up.
+    """A log filter that suppresses the exporter's messages, and keeps the last one per thread.
 
-    Lets none into the log.
+    A timeout does not replace an earlier, more specific message.
     """
 
     text = ""
@@ -65,18 +62,20 @@ _reasons = _Reasons()
 
 
 class Exporter(OTLPSpanExporter):
-    """Headers, certificates and timeout are those of the other OTEL_EXPORTER_OTLP variables."""
+    """An OTLP exporter that raises on failure instead of logging, so that logs can be throttled.
+
+    Headers, certificates and the timeout come from the standard OTEL_EXPORTER_OTLP variables.
+    """
 
     def __init__(self, endpoint: str) -> None:
         _exporter_log.setLevel(logging.WARNING)
         if _reasons not in _exporter_log.filters:
-            _exporter_log.filters.insert(
-                0, _reasons
-            )  # before the exporter's own, which drops repetitions
+            # This must precede the exporter's own filter, which drops repeated messages.
+            _exporter_log.filters.insert(0, _reasons)
         super().__init__(endpoint=endpoint)
 
     def export(self, spans: Sequence[ReadableSpan]) -> SpanExportResult:
-        """Raises ``ExportFailed``."""
+        """Export spans. Raise ``ExportFailed`` if that fails with a known reason."""
         _reasons.text = ""
         result = super().export(spans)
         if result is not SpanExportResult.SUCCESS and _reasons.text:
@@ -84,28 +83,25 @@ class Exporter(OTLPSpanExporter):
         return result
 
 
-# --- span_queue:
-# A bounded queue of finished spans, and the thread that sends them to a collector.
-#
-# In place of the SDK's batch processor, which neither counts what it drops nor stops within a
-# bound: a collector that is away would hold up the end of the process for half a minute, and
-# fill the log meanwhile.
+# --- The export queue ------------------------------------------------------------------------
 
 _log = logging.getLogger("kvorum.tracing")
 
 QUEUE_MAX = 8192
-"""Spans, of about 2 KiB each."""
+"""The maximum number of queued spans, which take about 2 KiB each."""
 BATCH_MAX = 256
-"""Spans in one message; encoding them takes a few milliseconds, off the event loop."""
+"""The maximum number of spans per export. Encoding them takes a few milliseconds in the thread."""
 DELAY_S = 1.0
-"""How long a span waits for others."""
+"""How long a span may wait for its batch to fill."""
 COMPLAINT_INTERVAL_S = 300.0
 
 
 class SpanQueue(SpanProcessor):
-    """Takes spans from any thread; ``close`` gives up on a collector that does not answer.
+    """A bounded, thread-safe queue of finished spans, with a thread that exports them.
 
-    ``counts`` tells what became of them.
+    It replaces the SDK's batch processor, which does not count dropped spans and, if the collector
+    is down, delays exit by half a minute and floods the log. ``counts`` has the number of spans by
+    result.
     """
 
     def __init__(
@@ -129,7 +125,7 @@ class SpanQueue(SpanProcessor):
         self._thread.start()
 
     def on_start(self, span: SdkSpan, parent_context: Context | None = None) -> None:
-        """Nothing to do before it ends."""
+        """Do nothing: only finished spans are queued."""
 
     def on_end(self, span: ReadableSpan) -> None:
         if self._stopping.is_set() or len(self._queue) >= self._queue_max:
@@ -140,27 +136,27 @@ class SpanQueue(SpanProcessor):
             self._awake.set()
 
     def close(self, timeout_s: float) -> None:
-        """Send what waits, within ``timeout_s``; what is left then is dropped.
+        """Export the queued spans for at most ``timeout_s``, and drop the rest.
 
-        At once if the collector did not answer before.
+        Does not wait at all if exports are already failing.
         """
         self._stopping.set()
         self._awake.set()
         self._thread.join(timeout_s if self._complained_s is None else 0)
-        self._exporter.shutdown()  # ends an attempt that is under way
+        self._exporter.shutdown()  # Aborts an export in progress.
         self.counts["dropped"] += len(self._queue)
         self._queue.clear()
 
     def shutdown(self) -> None:
-        """As the SDK calls it."""
+        """Close the queue with the default timeout. The SDK calls this."""
         self.close(DELAY_S)
 
-    def force_flush(self, timeout_millis: int = 30_000) -> bool:  # noqa: ARG002 - the SDK's
-        """Wake the thread; it is not waited for."""
+    def force_flush(self, timeout_millis: int = 30_000) -> bool:  # noqa: ARG002 - SDK signature
+        """Wake the export thread without waiting for it."""
         self._awake.set()
         return not self._queue
 
-    # --- the thread --------------------------------------------------------------------
+    # --- The export thread -------------------------------------------------------------------
 
     def _run(self) -> None:
         while not self._stopping.is_set():
@@ -182,8 +178,8 @@ class SpanQueue(SpanProcessor):
     def _send(self, batch: Sequence[ReadableSpan]) -> bool:
         try:
             succeeded = self._exporter.export(batch) is SpanExportResult.SUCCESS
-            why = "the collector does not take them"
-        except Exception as error:  # noqa: BLE001 - whatever it is, the next batch is tried
+            why = "the collector did not accept them"
+        except Exception as error:  # noqa: BLE001 - the thread must survive any error
             succeeded, why = False, str(error) or type(error).__name__
         if succeeded:
             self.counts["exported"] += len(batch)
@@ -196,22 +192,22 @@ class SpanQueue(SpanProcessor):
         return succeeded
 
     def _complain(self, why: str) -> None:
-        """Log it once, then every few minutes, so that the log does not fill up."""
+        """Log an export failure, at most once every few minutes."""
         now_s = self._clock_s()
         if self._stopping.is_set():
             return
         if self._complained_s is None or now_s - self._complained_s >= COMPLAINT_INTERVAL_S:
             self._complained_s = now_s
             _log.warning(
-                "cannot export spans (OTEL_EXPORTER_OTLP_ENDPOINT); they are thrown away",
+                "cannot export spans (OTEL_EXPORTER_OTLP_ENDPOINT); dropping them",
                 extra={"why": why, "failed": self.counts["failed"]},
             )
 
 
-# --- otel
+# --- Spans -----------------------------------------------------------------------------------
 
 STOP_S = 1.0
-"""What is left may take so long to be sent when the node stops."""
+"""The time allowed for exporting the remaining spans at shutdown."""
 
 _KINDS = {
     Kind.INTERNAL: trace.SpanKind.INTERNAL,
@@ -221,13 +217,13 @@ _KINDS = {
 _SAMPLED = trace.TraceFlags(trace.TraceFlags.SAMPLED)
 _ERROR = trace.Status(trace.StatusCode.ERROR)
 _LOW_BITS = (1 << 64) - 1
-"""Of a trace id, which decide in a sampler by ratio."""
+"""The bits of a trace ID that the ratio-based sampler uses."""
 _NO_PARENT: Final = Context()
 _W3C = TraceContextTextMapPropagator()
 
 
 class OtelSpan:
-    """One of the SDK's spans; implements :class:`~kvorum.telemetry.spans.Span`."""
+    """An SDK span, adapted to :class:`~kvorum.telemetry.spans.Span`."""
 
     __slots__ = ("context", "span")
 
@@ -258,7 +254,7 @@ class OtelSpan:
 
 
 class _Ids(RandomIdGenerator):
-    """A trace's id is drawn before its first span, so that most requests cost only that."""
+    """An ID generator that allows a trace ID to be drawn before the first span is created."""
 
     def __init__(self, random: Random) -> None:
         self._random = random
@@ -268,7 +264,7 @@ class _Ids(RandomIdGenerator):
         return self._random.getrandbits(128)
 
     def use(self, trace_id: int) -> None:
-        """For the next span without a parent."""
+        """Set the trace ID of the next root span."""
         self._drawn = trace_id
 
     def generate_trace_id(self) -> int:
@@ -277,7 +273,7 @@ class _Ids(RandomIdGenerator):
 
 
 class _Admission:
-    """A request that is to be sampled: under its own context, or under a new trace id."""
+    """A sampled request, with either the client's trace context or a new trace ID."""
 
     __slots__ = ("_parent", "_tracing", "trace_id")
 
@@ -291,7 +287,7 @@ class _Admission:
 
 
 class Tracing:
-    """Implements :class:`~kvorum.telemetry.spans.Spans` and ``RequestSpans``."""
+    """The OpenTelemetry implementation of ``Spans`` and ``RequestSpans``."""
 
     def __init__(
         self,
@@ -300,7 +296,7 @@ class Tracing:
         *,
         random: Random | None = None,
     ) -> None:
-        """``exporter``: by default OTLP over gRPC to the endpoint of ``options``."""
+        """Start tracing. The default ``exporter`` sends OTLP over gRPC to ``options.endpoint``."""
         self._sampler = sampler_of(options)
         self._bound = _bound_of(options)
         self._ids = _Ids(random or Random())  # noqa: S311 - ids, not secrets
@@ -316,26 +312,26 @@ class Tracing:
         self._tracer = provider.get_tracer("kvorum", options.service_version)
 
     def close(self) -> None:
-        """Send what waits, for at most :data:`STOP_S`."""
+        """Export the remaining spans, waiting at most :data:`STOP_S`."""
         self._queue.close(STOP_S)
 
-    # --- spans of a node ---------------------------------------------------------------
+    # --- Spans within the node ---------------------------------------------------------------
 
     def now_ns(self) -> int:
         return time_ns()
 
     def current(self) -> Span | None:
-        """That of the request which the caller works for, if it is sampled."""
+        """Return the span of the current request, or None if it is not sampled."""
         span = trace.get_current_span()
         return OtelSpan(span) if span.is_recording() else None
 
     def current_id(self) -> str:
-        """Of its trace, as traces are looked for; "" if it is not sampled."""
+        """Return the current trace ID in hexadecimal, or "" if the request is not sampled."""
         context = trace.get_current_span().get_span_context()
         return f"{context.trace_id:032x}" if context.trace_flags.sampled else ""
 
     def accepts(self, context: SpanContext) -> bool:
-        """As the sampler decides about a parent in another process."""
+        """Return whether the sampler continues a trace with this remote parent."""
         parent = _as_parent(context, is_remote=True)
         return self._samples(parent, context.trace_id)
 
@@ -360,10 +356,10 @@ class Tracing:
             )
         )
 
-    # --- spans of requests -------------------------------------------------------------
+    # --- Spans of client requests ------------------------------------------------------------
 
     def admit(self, headers: Headers) -> _Admission | None:
-        """By the request's own W3C context, or else by a new trace id."""
+        """Decide whether to sample a request, by its trace context or else by a new trace ID."""
         for name, _ in headers:
             if name == b"traceparent":
                 parent = _extract(headers)
@@ -383,13 +379,13 @@ class Tracing:
     def start_request(
         self, name: str, parent: Context, trace_id: int, attributes: Attributes
     ) -> Span:
-        """The first span of this node; a new trace gets ``trace_id``."""
+        """Start this node's first span of a request. A new trace gets ``trace_id``."""
         self._ids.use(trace_id)
         return OtelSpan(self._tracer.start_span(name, parent, trace.SpanKind.SERVER, attributes))
 
     @contextmanager
     def activate(self, span: Span) -> Iterator[None]:
-        """Makes it the current one meanwhile."""
+        """Make ``span`` the current span within the ``with`` block."""
         assert isinstance(span, OtelSpan), "made by this class"
         token = context_api.attach(trace.set_span_in_context(span.span))
         try:
@@ -399,7 +395,7 @@ class Tracing:
 
 
 def sampler_of(options: TracingOptions) -> Sampler:
-    """By its name in OTEL_TRACES_SAMPLER."""
+    """Return the sampler that OTEL_TRACES_SAMPLER names."""
     name = options.sampler.removeprefix("parentbased_")
     root: Sampler = {"always_on": ALWAYS_ON, "always_off": ALWAYS_OFF}.get(
         name, TraceIdRatioBased(options.ratio)
@@ -408,7 +404,7 @@ def sampler_of(options: TracingOptions) -> Sampler:
 
 
 def _bound_of(options: TracingOptions) -> int:
-    """Below it, the low bits of a new trace's id mean that it is sampled, as samplers have it."""
+    """Return the bound below which the low bits of a new trace ID mean that it is sampled."""
     if options.sampler.endswith("always_on"):
         return _LOW_BITS + 1
     if options.sampler.endswith("always_off"):
@@ -430,7 +426,7 @@ def _resource_of(options: TracingOptions) -> Resource:
 
 
 def _extract(headers: Headers) -> Context | None:
-    """None for a context that is none: it is ignored, as W3C Trace Context §4.3 wants it."""
+    """Extract the trace context, or return None if it is invalid (W3C Trace Context §4.3)."""
     parents = [value for name, value in headers if name == b"traceparent"]
     states = [value for name, value in headers if name == b"tracestate"]
     if len(parents) != 1:
@@ -457,7 +453,7 @@ def _as_parent(context: SpanContext, *, is_remote: bool) -> Context:
 
 
 class TraceIds(logging.Filter):
-    """Adds ``trace_id`` and ``span_id`` to what is logged while a span is current."""
+    """A log filter that adds the ``trace_id`` and ``span_id`` of the current span."""
 
     def filter(self, record: logging.LogRecord) -> bool:
         context = trace.get_current_span().get_span_context()

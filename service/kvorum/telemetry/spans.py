@@ -1,8 +1,7 @@
-"""What the parts of a node say about traces, without OpenTelemetry.
+"""The tracing interfaces and options, independent of OpenTelemetry.
 
-Only sampled requests become a :class:`Span`; the other parts see none for all others.
-:mod:`kvorum.telemetry.otel` implements this, and is loaded only if tracing is on. Spans must
-not contain keys or values.
+:mod:`kvorum.telemetry.otel` implements them, and is imported only if tracing is enabled. Only
+sampled requests get a :class:`Span`. Spans must not contain keys or values.
 """
 
 import re
@@ -16,31 +15,31 @@ from msgspec import Struct
 from kvorum.raft.messages import Message
 from kvorum.raft.types import NodeId
 
-# --- spans
+# --- Interfaces ------------------------------------------------------------------------------
 
 Attributes = Mapping[str, str | int]
 Headers = Iterable[tuple[bytes, bytes]]
 
 LINKS_MAX = 128
-"""Of one span, as the SDK has it; a batch of more sampled requests names the first ones."""
+"""The SDK's limit on links per span. A larger batch links only its first sampled requests."""
 
 _TRACEPARENT = re.compile(r"00-([0-9a-f]{32})-([0-9a-f]{16})-01")
 
 
 class SpanContext(Struct, frozen=True, gc=False):
-    """A span's place in its trace, which is sampled; both numbers are positive."""
+    """The identity of a span in a sampled trace. Both IDs are positive."""
 
     trace_id: int  # 128 bits
     span_id: int  # 64 bits
 
     @property
     def traceparent(self) -> str:
-        """As W3C Trace Context writes it (§3.2)."""
+        """The value of the ``traceparent`` header (W3C Trace Context §3.2)."""
         return f"00-{self.trace_id:032x}-{self.span_id:016x}-01"
 
 
 def parse_traceparent(text: str) -> SpanContext | None:
-    """What a peer wrote; None for anything else than a sampled context of version 0."""
+    """Parse a peer's ``traceparent``. Return None unless it is version 0 and sampled."""
     found = _TRACEPARENT.fullmatch(text)
     if found is None:
         return None
@@ -49,15 +48,15 @@ def parse_traceparent(text: str) -> SpanContext | None:
 
 
 class Kind(Enum):
-    """A span's relation to its parent."""
+    """The role of a span in a remote call, like OpenTelemetry's ``SpanKind``."""
 
     INTERNAL = "internal"
-    SERVER = "server"  # what another process asked for
-    CLIENT = "client"  # asks another process
+    SERVER = "server"  # Handles a request from another process.
+    CLIENT = "client"  # Sends a request to another process.
 
 
 class Span(Protocol):
-    """Something under way. What is told after its end is ignored."""
+    """An operation in progress. Calls after :meth:`end` are ignored."""
 
     @property
     def context(self) -> SpanContext: ...
@@ -65,29 +64,29 @@ class Span(Protocol):
     def set(self, name: str, value: str | int) -> None: ...
 
     def link(self, context: SpanContext) -> None:
-        """Another span has to do with this one without being its parent."""
+        """Link a related span that is not the parent."""
         ...
 
     def fail(self, error: str) -> None:
-        """It has failed; ``error`` is how (``error.type``)."""
+        """Mark the span as failed, with ``error`` as its ``error.type``."""
         ...
 
     def end(self, at_ns: int, error: str = "") -> None:
-        """``error``: as for :meth:`fail`; empty: not now."""
+        """End the span, and mark it as failed if ``error`` is not empty."""
         ...
 
 
 class Spans(Protocol):
-    """Makes spans. Times are nanoseconds since 1970."""
+    """A factory of spans. Times are nanoseconds since the Unix epoch."""
 
     def now_ns(self) -> int: ...
 
     def current(self) -> Span | None:
-        """That of the request which the caller works for, if it is sampled."""
+        """Return the span of the current request, or None if it is not sampled."""
         ...
 
     def accepts(self, context: SpanContext) -> bool:
-        """Whether this node adds spans to a trace that another one began."""
+        """Return whether this node should add spans to a trace that another node started."""
         ...
 
     def start(
@@ -103,36 +102,36 @@ class Spans(Protocol):
 
 
 class Admission(Protocol):
-    """A request that is sampled."""
+    """A positive sampling decision, from which the request's span can be started."""
 
     def start(self, name: str, attributes: Attributes) -> Span: ...
 
 
 class RequestSpans(Protocol):
-    """Spans of requests from clients."""
+    """A factory of spans for client requests."""
 
     def now_ns(self) -> int: ...
 
     def admit(self, headers: Headers) -> Admission | None:
-        """None if the request, by its W3C context or else by chance, is not sampled."""
+        """Decide whether to sample a request, by its trace headers or at random. None means no."""
         ...
 
     def activate(self, span: Span) -> AbstractContextManager[None]:
-        """Makes it the current one meanwhile."""
+        """Return a context manager that makes ``span`` the current span."""
         ...
 
 
 class Subject(IntEnum):
-    """What a note between peers is about; numbers as in ``proto/raft.proto``."""
+    """The kind of item that a :class:`TraceNote` refers to. Values match ``proto/raft.proto``."""
 
-    ENTRY = 1  # the entry with this index and term, on its way to a follower
-    PROPOSAL = 2  # the Propose with this ticket; its first note names the parent, others links
-    RECEIPT = 3  # the ProposeResponse with this ticket: the span that appended the batch
-    READ = 4  # the ReadIndex with this ticket
+    ENTRY = 1  # The entry with this index and term, sent to a follower.
+    PROPOSAL = 2  # The Propose with this ticket. The first note is the parent; others are links.
+    RECEIPT = 3  # The ProposeResponse with this ticket. Its span appended the batch.
+    READ = 4  # The ReadIndex with this ticket.
 
 
 class TraceNote(Struct, frozen=True, gc=False):
-    """To which span something in the same frame belongs."""
+    """The span context of an entry or message in the same peer frame."""
 
     subject: Subject
     number: int
@@ -141,19 +140,18 @@ class TraceNote(Struct, frozen=True, gc=False):
 
 
 class FrameTraces(Protocol):
-    """What travels beside the messages between nodes."""
+    """The propagation of trace contexts alongside Raft messages."""
 
     def outgoing(self, peer: NodeId, messages: Sequence[Message]) -> Sequence[TraceNote]:
-        """Notes about ``messages``, which leave for ``peer`` now."""
+        """Return the notes to send to ``peer`` together with ``messages``."""
         ...
 
     def incoming(self, peer: NodeId, notes: Sequence[TraceNote]) -> None:
-        """Notes of a frame; its messages are delivered right after."""
+        """Receive the notes of a frame, immediately before its messages are delivered."""
         ...
 
 
-# --- options:
-# What tracing has to know, checked where settings are; nothing of OpenTelemetry is loaded.
+# --- Options ---------------------------------------------------------------------------------
 
 SamplerName = Literal[
     "always_on",
@@ -166,7 +164,10 @@ SamplerName = Literal[
 
 
 class TracingOptions(Struct, frozen=True, kw_only=True):
-    """``ratio`` (0 to 1) is for the samplers by ratio; ``attributes`` are of the resource."""
+    """The tracing configuration.
+
+    ``ratio`` (0 to 1) applies to the ratio-based samplers. ``attributes`` are resource attributes.
+    """
 
     endpoint: str
     sampler: SamplerName

@@ -122,7 +122,7 @@ async def test_a_new_password_ends_what_the_former_one_opened() -> None:
         ann = bearer((await ask("POST", "/auth/login", login)).json["token"])
         wanted = {"password": "short", "currentPassword": ANNS}
         short = await ask("PUT", "/auth/me/password", wanted, ann, status=400)
-        assert short.json["detail"] == "a password has 12 characters at least"
+        assert "at least 12 characters" in short.json["detail"]
         wanted["password"] = "another donkey battery"
         await ask("PUT", "/auth/me/password", wanted, ann)
         await ask("GET", "/auth/me", None, ann, status=401)

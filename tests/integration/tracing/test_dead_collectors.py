@@ -53,7 +53,7 @@ def test_a_setting_for_other_programs_costs_the_traces_alone(tmp_path: Path) -> 
         node.start(OTEL_EXPORTER_OTLP_ENDPOINT="collector:4317")
         assert node.put("k", 1).status_code == 200
         assert node.stop() == 0
-        assert "'collector:4317' does not begin with http://" in node.log
-        assert "nothing is traced" in node.log
+        assert "'collector:4317' does not start with http://" in node.log
+        assert "tracing is disabled" in node.log
     finally:
         node.close()

@@ -33,10 +33,10 @@ def test_the_first_line_is_the_password(tmp_path: Path, content: bytes) -> None:
 @pytest.mark.parametrize(
     ("name", "content", "why"),
     [
-        ("ann", b"x" * 1200, "a password has 1024 bytes at most"),
-        ("a:b", b"correct horse", "the name of a user has no colon"),
-        ("a\nb", b"correct horse", "printable characters only"),
-        ("n" * 129, b"correct horse", "128 characters at most"),
+        ("ann", b"x" * 1200, "at most 1024 bytes"),
+        ("a:b", b"correct horse", "must not contain a colon"),
+        ("a\nb", b"correct horse", "only printable characters"),
+        ("n" * 129, b"correct horse", "at most 128 characters"),
         ("ann", b"\xff\xfec\0o\0", "can't decode"),
     ],
 )

@@ -1,1 +1,1 @@
-"""Counters, gauges and histograms."""
+"""The Prometheus metrics of a node."""

@@ -1,11 +1,11 @@
-"""What a node counts about itself, for Prometheus.
+"""The complete set of a node's Prometheus metrics.
 
-Every topic takes the registry that it reports to; none is global, so one process can hold
-several nodes. Names follow the Prometheus conventions: base units, ``_total`` for counters
-only. Label values come from fixed lists or the cluster's members, so their number is bounded.
+Each topic takes its registry as an argument, so one process can run several nodes. Names follow the
+Prometheus conventions: base units, and ``_total`` only for counters. Label values come from fixed
+lists or from the membership, so cardinality is bounded.
 
-What a node knows anyway (its term, its indexes, its queues) is read when somebody scrapes, and
-costs nothing in between. Whatever is counted is counted on the event loop, without locks.
+State that the node has anyway, such as its term, indexes and queue lengths, is read at scrape time.
+Counters are updated on the event loop, without locks.
 """
 
 from prometheus_client import CollectorRegistry
@@ -25,7 +25,7 @@ from kvorum.telemetry.metrics.store import DiskMetrics, StateMetrics, StoreMetri
 
 
 class MemberMetrics:
-    """What a member counts by itself, whatever front ends, network and disk it has."""
+    """The metrics of a member that do not depend on its front ends, network or disk."""
 
     def __init__(self, registry: CollectorRegistry) -> None:
         self.node = NodeMetrics(registry)
@@ -43,9 +43,9 @@ class MemberMetrics:
 
 
 class ServiceMetrics:
-    """Every metric of one node, on ``registry``; nothing of it needs a node to run.
+    """All metrics of one node, registered on ``registry``. They can be created without a node.
 
-    What is sampled shows no series before it has a source.
+    Sampled metrics have no series until they are given a source.
     """
 
     def __init__(self, registry: CollectorRegistry, *, version: str) -> None:
@@ -64,7 +64,7 @@ class ServiceMetrics:
 
     @property
     def topics(self) -> tuple[Topic, ...]:
-        """In the order in which people should read them."""
+        """All topics, in the order in which they are documented."""
         fronts = self.rest, self.grpc, self.clients, self.tls, self.audit, self.spans
         process = self.loop_lag, self.gc_pauses, self.process
         return *self.member.topics, self.disk, self.peers, *fronts, *process

@@ -1,8 +1,7 @@
-"""A histogram without locks, for what is counted on every request.
+"""A lock-free histogram for the request path.
 
-``prometheus_client`` guards each value with a lock and finds the bucket by a
-linear search, 1.5 µs an observation. Everything counted here happens on the
-event loop, so a list and a binary search do.
+``prometheus_client`` takes a lock and searches the buckets linearly, which costs 1.5 µs per
+observation. All observations here happen on the event loop, so a list and a binary search suffice.
 """
 
 from bisect import bisect_left
@@ -15,14 +14,13 @@ LATENCY_BUCKETS_S = (
     *(250e-6, 500e-6, 0.001, 0.002, 0.004, 0.008, 0.016, 0.032, 0.064),
     *(0.128, 0.256, 0.512, 1.0, 2.0, 4.0, 8.0),
 )
-"""Of requests, commits and round trips."""
+"""The buckets for requests, commits and round trips."""
 
 
 class Distribution:
-    """How many observations fell into each bucket, and their sum.
+    """The bucket counts and the sum of a histogram.
 
-    ``bounds`` are the buckets' upper ends, ascending; a bucket includes its end.
-    What is above the last is counted as well.
+    ``bounds`` are the inclusive upper bounds, in ascending order. A +Inf bucket is added.
     """
 
     __slots__ = ("_bounds", "_counts", "sum")
@@ -37,11 +35,11 @@ class Distribution:
         self.sum += value
 
     def observe_alike(self, value: float, times: int) -> None:
-        """As many observations of the same value."""
+        """Record the same value several times."""
         self._counts[bisect_left(self._bounds, value)] += times
         self.sum += value * times
 
     def buckets(self) -> list[tuple[str, float]]:
-        """Cumulative counts by upper end, as ``HistogramMetricFamily`` wants them."""
+        """Return the cumulative counts by upper bound, as ``HistogramMetricFamily`` expects."""
         names = [*map(floatToGoString, self._bounds), "+Inf"]
         return list(zip(names, map(float, accumulate(self._counts)), strict=True))

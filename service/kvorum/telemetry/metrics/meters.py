@@ -1,8 +1,7 @@
-"""Counters, gauges and histograms of one topic, counted on the event loop without locks.
+"""Lock-free counters, gauges and histograms, grouped into topics.
 
-A topic is what Prometheus' client calls a collector. It knows its families before anything
-is counted, with the labels and what these can be, so that ``docs/metrics.md`` is written from
-the code; and it makes samples only when somebody scrapes.
+A topic is a Prometheus collector that declares its metric families and their label values up front,
+so that ``docs/metrics.md`` can be generated from the code. It builds samples only at scrape time.
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -27,14 +26,14 @@ Kind = Literal["counter", "gauge", "histogram"]
 
 
 class Label(Struct, frozen=True):
-    """``values`` describes the possible values."""
+    """A label name, with a description of its possible values for the documentation."""
 
     name: str
     values: str
 
 
 class Family(Struct, frozen=True):
-    """``name`` as in a query, but for a histogram's endings."""
+    """A metric family. ``name`` is as used in queries, but without the suffixes of a histogram."""
 
     name: str
     kind: Kind
@@ -42,11 +41,11 @@ class Family(Struct, frozen=True):
     labels: tuple[Label, ...] = ()
 
 
-PEER = Label("peer", "`SELF_ID` of another member, its id until that is known")
+PEER = Label("peer", "the peer's `SELF_ID`, or its member ID until that is known")
 PORT = Label("port", "`rest`, `etcd`")
 
 Series = Iterable[tuple[Sequence[str], float | Distribution]]
-"""Values of the labels, and what they stand at."""
+"""Pairs of label values and the current value of that series."""
 
 
 class Count:
@@ -62,7 +61,7 @@ class Count:
 
 
 class Counts:
-    """A counter with labels; the expected ones are shown as 0 from the beginning."""
+    """A counter with labels. The ``expected`` label values are exported from the start, as 0."""
 
     __slots__ = ("values",)
 
@@ -74,7 +73,7 @@ class Counts:
 
 
 class Topic(Collector):
-    """Families that belong together; registered once it has all of them."""
+    """A group of related metric families, which registers itself after declaring them."""
 
     title = ""
 
@@ -84,7 +83,7 @@ class Topic(Collector):
         registry.register(self)
 
     def _declare(self) -> None:
-        """Add the families."""
+        """Declare the metric families of this topic."""
         raise NotImplementedError
 
     @property
@@ -94,7 +93,7 @@ class Topic(Collector):
     def add(
         self, kind: Kind, name: str, text: str, read: Callable[[], Series], *labels: Label
     ) -> None:
-        """``read`` is called at each scrape."""
+        """Declare a metric family whose series ``read`` returns at each scrape."""
         self._read.append((Family(name, kind, text, labels), read))
 
     def counter(self, name: str, text: str) -> Count:
@@ -110,7 +109,7 @@ class Topic(Collector):
         return counts
 
     def counters_by(self, name: str, text: str, label: str, values: Sequence[str]) -> Counts:
-        """One for each of ``values``; ``label`` has no others."""
+        """Declare a counter with one label, which has a fixed set of ``values``."""
         shown = ", ".join(f"`{value}`" for value in values)
         return self.counters(name, text, Label(label, shown), expected=[(one,) for one in values])
 
@@ -127,9 +126,9 @@ class Topic(Collector):
 
 
 class SampledTopic(Topic, Generic[S]):
-    """Gauges that are read from one sample at each scrape.
+    """A topic whose gauges are all read from one sample, taken at each scrape.
 
-    Without a source, and where a gauge is None, there is no series.
+    A gauge has no series if there is no sample, or if its value is None.
     """
 
     def __init__(self, registry: CollectorRegistry) -> None:
@@ -138,11 +137,11 @@ class SampledTopic(Topic, Generic[S]):
         super().__init__(registry)
 
     def sample_from(self, source: Callable[[], S | None]) -> None:
-        """``source`` returns the present sample, None if there is none."""
+        """Set the function that returns the current sample, or None if there is none."""
         self._source = source
 
     def gauges_of_fields(self, texts: Mapping[str, str]) -> None:
-        """One gauge for each of these fields of the sample."""
+        """Declare a gauge ``kvorum_<field>`` for each field of the sample in ``texts``."""
         for field, text in texts.items():
             self.gauge(f"kvorum_{field}", text, attrgetter(field))
 
@@ -154,7 +153,7 @@ class SampledTopic(Topic, Generic[S]):
         self.add("gauge", name, text, read)
 
     def gauges(self, name: str, text: str, label: Label, values_of: Callable[[S], Series]) -> None:
-        """One series for each value of ``label``."""
+        """Declare a gauge with one label."""
 
         def read() -> Series:
             return [] if self._sample is None else values_of(self._sample)

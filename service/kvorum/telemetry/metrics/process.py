@@ -1,4 +1,4 @@
-"""The process behind a node: its build, its memory and files, its garbage collector."""
+"""Metrics of the process: version, garbage collection, event loop lag, tracing, audit and TLS."""
 
 import asyncio
 import gc
@@ -11,7 +11,7 @@ from prometheus_client import CollectorRegistry, GCCollector, PlatformCollector,
 from kvorum.telemetry.metrics.distribution import Distribution
 from kvorum.telemetry.metrics.meters import PORT, Label, Series, Topic
 
-# --- process_metrics
+# --- Version and garbage collection ----------------------------------------------------------
 
 PAUSE_BUCKETS_S = (
     *(50e-6, 100e-6, 250e-6, 500e-6, 0.001, 0.0025, 0.005),
@@ -20,9 +20,9 @@ PAUSE_BUCKETS_S = (
 
 
 class ProcessMetrics(Topic):
-    """The release that runs; and ``process_*``, ``python_*`` of Prometheus' client."""
+    """The kvorum version, plus the standard ``process_*`` and ``python_*`` metrics."""
 
-    title = "The release"
+    title = "Version"
 
     def __init__(self, registry: CollectorRegistry, *, version: str) -> None:
         self._version = version
@@ -35,36 +35,35 @@ class ProcessMetrics(Topic):
         self.add(
             "gauge",
             "kvorum_build_info",
-            "Always 1; the release of kvorum that runs. Two values at a time: an upgrade is "
-            "in progress, or stopped halfway.",
+            "Always 1, labelled with the kvorum version. Different versions in a cluster mean "
+            "that an upgrade is in progress or incomplete.",
             lambda: [((self._version,), 1)],
-            Label("version", "the release"),
+            Label("version", "the kvorum version"),
         )
 
 
 class GcPauses(Topic):
-    """How long the garbage collector stopped the process, by generation.
+    """The pause times of the garbage collector, by generation.
 
-    Hooks into the interpreter while it is started; the hook costs about 1 µs a
-    collection.
+    Between ``start`` and ``stop`` it installs a callback, which costs about 1 µs per collection.
     """
 
-    title = "The garbage collector"
+    title = "Garbage collection"
 
     def __init__(
         self, registry: CollectorRegistry, *, clock_s: Callable[[], float] = perf_counter
     ) -> None:
         self._clock_s = clock_s
         self._pauses = [Distribution(PAUSE_BUCKETS_S) for _ in gc.get_threshold()]
-        self._began_s: float | None = None
+        self._started_s: float | None = None
         super().__init__(registry)
 
     def _declare(self) -> None:
         self.add(
             "histogram",
             "kvorum_gc_pause_seconds",
-            "Time for which Python's garbage collector stopped the node. Pauses of generation "
-            "2 are long and should be rare.",
+            "Duration of Python garbage collection pauses. Pauses of generation 2 are long, and "
+            "should be rare.",
             lambda: [((str(number),), pauses) for number, pauses in enumerate(self._pauses)],
             Label("generation", "`0`, `1`, `2`"),
         )
@@ -77,35 +76,31 @@ class GcPauses(Topic):
 
     def _on_collection(self, phase: str, info: dict[str, Any]) -> None:
         if phase == "start":
-            self._began_s = self._clock_s()
-        elif self._began_s is not None:  # None: the hook was set during a collection
-            self._pauses[info["generation"]].observe(self._clock_s() - self._began_s)
+            self._started_s = self._clock_s()
+        elif self._started_s is not None:  # None if installed during a collection.
+            self._pauses[info["generation"]].observe(self._clock_s() - self._started_s)
 
 
-# --- loop_lag:
-# How late the event loop is: the delay that everything on it suffers.
-#
-# Heartbeats and election timeouts run on the same loop, so its lag says how near
-# a node is to being taken for dead.
+# --- Event loop lag --------------------------------------------------------------------------
 
 LAG_BUCKETS_S = (0.001, 0.002, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0)
 
 
 class LoopLag(Topic):
-    """Sleeps again and again and records by how much each sleep was too long.
+    """The event loop's lag, measured as the overrun of a sleep of ``interval_s``.
 
-    ``interval_s`` is the time between two measurements. A stall that begins and
-    ends between two of them goes unseen.
+    Heartbeats and election timers run on the same loop, so the lag shows how close the node is to
+    being considered dead. A stall between two wake-ups is not seen.
     """
 
-    title = "The event loop"
+    title = "Event loop"
 
     def __init__(
         self,
         registry: CollectorRegistry,
         *,
         interval_s: float = 0.5,
-        # not the loop's clock: uvloop stops that one while callbacks run
+        # Not the loop's clock, which uvloop does not advance while callbacks run.
         clock_s: Callable[[], float] = monotonic,
     ) -> None:
         self._interval_s = interval_s
@@ -115,25 +110,24 @@ class LoopLag(Topic):
     def _declare(self) -> None:
         self._lag = self.histogram(
             "kvorum_event_loop_lag_seconds",
-            "Delay of the event loop: everything on the node waits that long. p99 above 50 ms: too "
-            "much work for one core, or the machine is busy.",
+            "Scheduling delay of the event loop, which affects all work on the node. A p99 above "
+            "50 ms indicates too much work for one core, or a busy machine.",
             LAG_BUCKETS_S,
         )
 
     async def run(self) -> NoReturn:
-        """Measure until cancelled."""
+        """Measure the lag until cancelled."""
         while True:
             due_s = self._clock_s() + self._interval_s
             await asyncio.sleep(self._interval_s)
             self._lag.observe(max(0.0, self._clock_s() - due_s))
 
 
-# --- span_metrics:
-# What becomes of spans, for Prometheus; no series unless tracing is on.
+# --- Tracing ---------------------------------------------------------------------------------
 
 
 class SpanMetrics(Topic):
-    """Counted elsewhere, by the thread that sends them."""
+    """The span counts that the export thread maintains. There are no series without tracing."""
 
     title = "Traces"
 
@@ -142,47 +136,47 @@ class SpanMetrics(Topic):
         self.add(
             "counter",
             "kvorum_spans_total",
-            "Spans of sampled requests: sent to the collector (exported), refused by it "
-            "(failed), or discarded because it was too slow (dropped). Only while tracing is "
-            "on (OTEL_EXPORTER_OTLP_ENDPOINT). If spans fail or are dropped, traces are "
-            "incomplete: check the collector; requests are not affected.",
+            "Spans that were sent to the collector (exported), could not be sent (failed), or did "
+            "not fit in the queue (dropped). Present only if OTEL_EXPORTER_OTLP_ENDPOINT is set. "
+            "Lost spans leave traces incomplete but do not affect requests; check the collector.",
             lambda: [((result,), count) for result, count in self._counts.items()],
             Label("result", "`exported`, `failed`, `dropped`"),
         )
 
     def show(self, counts: Mapping[str, int]) -> None:
-        """The numbers of spans by result, as they are at each scrape."""
+        """Set the mapping of span counts by result, which is read at each scrape."""
         self._counts = counts
 
 
-# --- audit_metrics:
-# The audit log.
+# --- Audit log -------------------------------------------------------------------------------
 
 
 class AuditMetrics(Topic):
-    """Stays at nothing where there is no AUDIT_LOG."""
+    """The counters of the audit log. They stay at 0 unless AUDIT_LOG is set."""
 
     title = "Audit log"
 
     def _declare(self) -> None:
         self.lines = self.counters_by(
             "kvorum_audit_lines_total",
-            "Lines for the audit log (AUDIT_LOG).",
+            "Lines queued for the audit log (AUDIT_LOG).",
             "kind",
             ("writes", "reads", "administration", "logins", "refusals"),
         )
         self.lost = self.counter(
             "kvorum_audit_lost_total",
-            "Lines that were lost because the audit log could not be written for too long.",
+            "Audit lines dropped because the log could not be written and the buffer was full.",
         )
 
 
-# --- tls_metrics:
-# Certificates, and who comes with TLS.
+# --- TLS -------------------------------------------------------------------------------------
 
 
 class CertificateSample(NamedTuple):
-    """``left_s``: until the certificate or its authority ends; ``lifetime_s``: of that one."""
+    """The state of a certificate at scrape time.
+
+    ``left_s`` and ``lifetime_s`` refer to the certificate or its CA, whichever expires first.
+    """
 
     left_s: float
     lifetime_s: float
@@ -194,7 +188,7 @@ _TLS = Label("tls", "`yes`, `no`")
 
 
 class TlsMetrics(Topic):
-    """Shows nothing where TLS is off."""
+    """The metrics of certificates and TLS connections. There are no series if TLS is off."""
 
     title = "TLS"
 
@@ -203,31 +197,31 @@ class TlsMetrics(Topic):
         self.add(
             "gauge",
             "kvorum_certificate_left_seconds",
-            "Time until the certificate in force ends, or the authority that signed it if the node "
-            "knows that one and it ends first; negative once it has.",
+            "Time until the certificate in use expires, or its CA if the node has it and it "
+            "expires first. Negative after expiry.",
             lambda: self._samples(lambda sample: sample.left_s),
             _USE,
         )
         self.add(
             "gauge",
             "kvorum_certificate_lifetime_seconds",
-            "How long the one of them that ends first is valid altogether, from its beginning to "
-            "its end.",
+            "Total validity period of the certificate or CA that kvorum_certificate_left_seconds "
+            "refers to.",
             lambda: self._samples(lambda sample: sample.lifetime_s),
             _USE,
         )
         self.add(
             "counter",
             "kvorum_certificate_reload_failures_total",
-            "How often new files of a certificate could not be taken up. The one before stays in "
-            "force; the log says what is wrong.",
+            "Failed reloads of changed certificate files. The previous certificate stays in use; "
+            "see the log.",
             lambda: self._samples(lambda sample: sample.failures),
             _USE,
         )
         self._connections = self.counters(
             "kvorum_client_connections_total",
-            "Connections of clients where TLS_MODE is optional or required, with TLS or without. "
-            "As long as some without it are counted, do not require TLS.",
+            "Client connections with and without TLS, if TLS_MODE is optional or required. "
+            "Require TLS only after those without it have stopped.",
             PORT,
             _TLS,
         )
@@ -236,7 +230,7 @@ class TlsMetrics(Topic):
         self._sources[use] = source
 
     def connections(self, port: str) -> Callable[[bool], None]:
-        """To be called for each one, with whether it speaks TLS."""
+        """Return a function that counts a connection on ``port``, given whether it uses TLS."""
         for tls in ("yes", "no"):
             self._connections.inc(port, tls, by=0)
         return lambda is_tls: self._connections.inc(port, "yes" if is_tls else "no")

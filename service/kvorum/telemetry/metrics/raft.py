@@ -1,4 +1,4 @@
-"""Elections, proposals and reads: what the driver and its helpers report."""
+"""Metrics of consensus: elections, proposals, reads, replication, node state and peer traffic."""
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Mapping
@@ -12,7 +12,7 @@ from kvorum.raft.types import NodeId, Term
 from kvorum.telemetry.metrics.distribution import LATENCY_BUCKETS_S, Distribution
 from kvorum.telemetry.metrics.meters import PEER, Label, SampledTopic, Series, Topic
 
-# --- raft_metrics
+# --- Elections, writes and reads -------------------------------------------------------------
 
 BATCH_BUCKETS = (1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1024)
 READ_BUCKETS_S = (
@@ -32,14 +32,13 @@ class RaftMetrics(Topic):
     def _declare(self) -> None:
         self._leader_changes = self.counter(
             "kvorum_leader_changes_total",
-            "Times this node learned of a new leader, itself included. Several per hour without "
-            "restarts: slow disks, overload or a bad network.",
+            "Leader changes seen by this node, including its own election. Several per hour "
+            "without restarts indicate slow disks, overload or network problems.",
         )
         self._elections = self.counters(
             "kvorum_elections_total",
-            "Elections that this node started: pre asks whether it could win, real asks for votes. "
-            "The cause is that it did not hear from a leader (timeout), or that the leader asked "
-            "for it (transfer).",
+            "Elections started by this node: pre-votes (pre) and actual votes (real). The cause "
+            "is an election timeout (timeout) or a leadership transfer (transfer).",
             Label("kind", "`pre`, `real`"),
             Label("cause", "`timeout`, `transfer` (with `real` only)"),
             expected=_ELECTIONS,
@@ -50,62 +49,62 @@ class RaftMetrics(Topic):
     def _declare_writes(self) -> None:
         self._committed = self.counter(
             "kvorum_proposals_committed_total",
-            "Writes of this node's clients that were committed and applied.",
+            "Writes from this node's clients that were committed and applied.",
         )
         self._failed = self.counters_by(
             "kvorum_proposals_failed_total",
-            "Writes that were not committed: refused (no_leader, overloaded), not answered in time "
-            "(unknown: they may yet be committed), or replaced by another leader (superseded: the "
-            "node proposes them again by itself). From this node's clients.",
+            "Writes from this node's clients that were rejected (no_leader, overloaded), timed "
+            "out and may still be committed (unknown), or were overwritten by a new leader and "
+            "proposed again automatically (superseded).",
             "reason",
             get_args(FailureReason),
         )
         self._batches = self.histogram(
             "kvorum_proposal_batch_commands",
-            "Commands in each batch that this node proposed; a batch is one log entry. It grows "
-            "with load, as more arrive during each sync of the disk; at 1024 a batch is full.",
+            "Commands per batch proposed by this node. Each batch is one log entry. Batches grow "
+            "with load, up to 1024 commands.",
             BATCH_BUCKETS,
         )
         self._inbox_dropped = self.counter(
             "kvorum_inbox_dropped_messages_total",
-            "Raft messages from peers thrown away because the driver's inbox was full: this node "
-            "is overloaded.",
+            "Raft messages from peers that were dropped because the inbox was full. Any increase "
+            "means that this node is overloaded.",
         )
 
     def _declare_reads(self) -> None:
         self._read_batches = self.counter(
             "kvorum_read_index_batches_total",
-            "Quorum rounds made for linearizable reads; one round serves many reads.",
+            "ReadIndex rounds for linearizable reads. One round serves many reads.",
         )
         self._read_rounds = self.histogram(
             "kvorum_read_index_duration_seconds",
-            "Time from asking for a read index until leadership was confirmed, repeated attempts "
-            "included. Normally one round trip to a majority; on a follower one to the leader, and "
-            "with more than three voters one more.",
+            "Time to obtain a read index, including retries. On the leader, normally one round "
+            "trip to a majority. On a follower, one round trip to the leader, plus one more with "
+            "over three voters.",
             READ_BUCKETS_S,
         )
         self._reads_failed = self.counters_by(
             "kvorum_reads_failed_total",
-            "Linearizable reads of this node's clients that were refused: no leader was "
-            "confirmed in time (no_leader), or too many wait on this node (overloaded).",
+            "Linearizable reads from this node's clients that were rejected because no leader was "
+            "confirmed in time (no_leader) or too many reads were pending (overloaded).",
             "reason",
             get_args(ReadFailure),
         )
 
     def event(self, event: Event) -> None:
-        """Count a campaign; other events pass."""
+        """Count the start of an election, and ignore other events."""
         if event.kind is EventKind.PRE_CAMPAIGN:
             self._elections.inc("pre", "timeout")
         elif event.kind is EventKind.CAMPAIGN:
             self._elections.inc("real", "transfer" if event.is_transfer else "timeout")
 
     def leader_changed(self, _term: Term, leader: NodeId | None) -> None:
-        """Another leader than the last one is known now; None: none is."""
+        """Count a leader change. Losing the leader (None) does not count."""
         if leader is not None:
             self._leader_changes.inc()
 
     def proposed(self, commands: int) -> None:
-        """One batch of so many was handed to the core."""
+        """Record the size of a batch that was passed to the Raft core."""
         self._batches.observe(commands)
 
     def proposals_committed(self, count: int) -> None:
@@ -118,7 +117,7 @@ class RaftMetrics(Topic):
         self._inbox_dropped.inc(messages)
 
     def read_index_batch(self, seconds: float) -> None:
-        """Leadership was proved for one batch of reads."""
+        """Record a completed ReadIndex round."""
         self._read_batches.inc()
         self._read_rounds.observe(seconds)
 
@@ -126,8 +125,7 @@ class RaftMetrics(Topic):
         self._reads_failed.inc(reason)
 
 
-# --- replication_metrics:
-# How quickly entries are committed and applied, and how the leader's peers keep up.
+# --- Replication -----------------------------------------------------------------------------
 
 APPLY_BUCKETS_S = (
     *(10e-6, 25e-6, 50e-6, 100e-6, 250e-6, 500e-6, 0.001, 0.0025, 0.005),
@@ -136,7 +134,7 @@ APPLY_BUCKETS_S = (
 
 
 class Follower(Struct, frozen=True):
-    """A peer as its leader sees it, under the label that people know it by."""
+    """The leader's view of one follower. ``peer`` is its label value."""
 
     peer: str
     lag_entries: int
@@ -144,7 +142,11 @@ class Follower(Struct, frozen=True):
 
 
 class ReplicationSample(Struct, frozen=True):
-    """``peers``: the label of each other member by its id. ``followers``: empty unless leader."""
+    """The replication state at scrape time.
+
+    ``peers`` maps the ID of each other member to its label. ``followers`` is empty unless this node
+    is the leader.
+    """
 
     peers: Mapping[str, str]
     followers: tuple[Follower, ...]
@@ -154,53 +156,52 @@ class ReplicationMetrics(SampledTopic[ReplicationSample]):
     title = "Replication"
 
     def _declare(self) -> None:
-        self._round_trips = defaultdict[str, Distribution](  # by member id
+        self._round_trips = defaultdict[str, Distribution](  # Keyed by member ID.
             partial(Distribution, LATENCY_BUCKETS_S)
         )
         self.commits = self.histogram(
             "kvorum_commit_duration_seconds",
-            "On the leader, time from appending an entry until it was committed: about one sync "
-            "of the log and one round trip to a majority. It grows when the network or the "
-            "disks of a majority are too slow.",
+            "Time from appending an entry to committing it; leader only. Normally one log fsync "
+            "and one round trip to a majority. It grows if the network or a majority of the disks "
+            "is slow.",
             LATENCY_BUCKETS_S,
         )
         self.applies = self.histogram(
             "kvorum_apply_duration_seconds",
-            "Time to apply one committed entry (a batch of commands) to the store. Everything "
-            "else on the node waits for it: above 20 ms, look for large ranges, transactions or "
-            "deletions.",
+            "Time to apply one committed entry (a batch of commands) to the store. This blocks "
+            "the node. Above 20 ms, look for large ranges, transactions or deletes.",
             APPLY_BUCKETS_S,
         )
         self.gauges(
             "kvorum_peer_match_lag_entries",
-            "Entries of the leader's log that the peer has not acknowledged; on the leader only. "
-            "A few under load; if it only grows, the peer is down or too slow.",
+            "Log entries that the peer has not acknowledged; leader only. A few are normal under "
+            "load. Steady growth means that the peer is down or too slow.",
             PEER,
             lambda sample: [((one.peer,), one.lag_entries) for one in sample.followers],
         )
         self.gauges(
             "kvorum_peer_in_flight_messages",
-            "Appends with entries that were sent to the peer and not answered yet; on the leader "
-            "only. If there are always many, the peer's disk or the network is slow.",
+            "Append messages with entries that the peer has not acknowledged; leader only. A "
+            "constantly high value indicates a slow network or a slow disk on the peer.",
             PEER,
             lambda sample: [((one.peer,), one.in_flight_messages) for one in sample.followers],
         )
         self.add(
             "histogram",
             "kvorum_peer_round_trip_seconds",
-            "On the leader, time from sending an append (heartbeats included) to the peer "
-            "until it was answered; an append with entries is answered when the peer's disk "
-            "has them. Only one is measured at a time, and only voters are timed.",
+            "Time from sending an append or heartbeat to the peer until its response; leader "
+            "only. With entries, this includes the peer's fsync. Measured for one message at a "
+            "time, and only for voters.",
             self._series,
             PEER,
         )
 
     def round_trips(self, member: str) -> Distribution:
-        """Of the peer with this id, as long as it is a member."""
+        """Return the round-trip histogram of the peer with this member ID."""
         return self._round_trips[member]
 
     def _series(self) -> Series:
-        """Forgets who is no member any more: no id is ever used again."""
+        """Return the round-trip series, and drop those of removed members. IDs are never reused."""
         if self._sample is None:
             return []
         peers = self._sample.peers
@@ -209,12 +210,14 @@ class ReplicationMetrics(SampledTopic[ReplicationSample]):
         return [((peers[member],), trips) for member, trips in self._round_trips.items()]
 
 
-# --- node_metrics:
-# Where a node stands, read when somebody scrapes: it costs nothing in between.
+# --- Node state ------------------------------------------------------------------------------
 
 
 class NodeSample(Struct, frozen=True, kw_only=True):
-    """``leader`` is a SELF_ID, "" without one; what only a leader knows is None elsewhere."""
+    """The state of a node at scrape time.
+
+    ``leader`` is the leader's SELF_ID, or "". Fields that only a leader knows are None on others.
+    """
 
     term: int
     commit_index: int
@@ -239,74 +242,72 @@ class NodeSample(Struct, frozen=True, kw_only=True):
 
 
 _GAUGES: dict[str, str] = {
-    "term": "Current Raft term, the same on all nodes of a healthy cluster; it grows with every "
-    "election.",
-    "commit_index": "Index of the last log entry known to be committed. It should grow "
-    "equally on all nodes; a node that falls behind is slow or cut off.",
-    "applied_index": "Index of the last log entry applied to the store. Far behind "
-    "kvorum_commit_index: this node is overloaded, see kvorum_apply_duration_seconds.",
-    "first_index": "Index of the first log entry in memory; earlier ones are in the store.",
-    "last_index": "Index of the last entry of this node's log, committed or not.",
-    "log_memory_bytes": "Size of the log entries in memory. Up to 16 MiB, or 3 % of the store. "
-    "While a member lags or is down, the leader keeps the entries that it lacks, back to the last "
-    "snapshot and a few before it.",
-    "is_leader": "1 if this node is the leader, else 0. The sum over all nodes of a healthy "
-    "cluster is 1.",
-    "is_learner": "1 if this node gets the log without a vote, else 0. A node that stays a "
-    "learner has to be promoted, unless it is a read replica.",
-    "is_read_replica": "1 if this node was started as a read replica, which stays a learner, "
-    "else 0.",
-    "has_leader": "1 if this node knows a leader, else 0: it can serve neither writes nor "
-    "linearizable reads. 0 for more than a few seconds: check how many nodes are up and "
-    "connected.",
-    "is_serving": "1 if this node works; 0 after it was removed, or if its state is wrong: its log "
-    "tells which.",
-    "is_disk_stalled": "1 while a write to the log takes longer than an election timeout, else 0. "
-    "Until the disk answers, this node can neither lead nor help to commit writes.",
-    "voters": "Members that vote, as far as this node knows.",
-    "learners": "Members that get the log without a vote.",
-    "active_voters": "Voters that answer the leader, itself included; on the leader only. Less "
-    "than kvorum_voters: one is down, cut off or not responding.",
-    "quorum_margin": "Voters that answer the leader, itself included, minus the majority; while "
-    "the membership changes, the smaller of both majorities' margins. On the leader only. 0: the "
-    "next failure stops writes. Below 0: the leader is about to step down, or was just elected.",
-    "proposals_pending": "Writes accepted from clients and not answered yet. Growth without end: "
-    "no leader, no majority, or too much load.",
-    "reads_pending": "Linearizable reads accepted from clients and not answered yet.",
-    "users_mode": "2 if users count; 0 or 1 (users are optional): whoever reaches this node may do "
-    "everything.",
+    "term": "Current Raft term. It increases with every election, and is equal on all nodes of a "
+    "healthy cluster.",
+    "commit_index": "Index of the last log entry known to be committed. A node that falls behind "
+    "the others is slow or partitioned.",
+    "applied_index": "Index of the last log entry applied to the store. If it is far behind "
+    "kvorum_commit_index, this node is overloaded; see kvorum_apply_duration_seconds.",
+    "first_index": "Index of the first log entry in memory. Earlier entries are already applied.",
+    "last_index": "Index of the last entry in this node's log, committed or not.",
+    "log_memory_bytes": "Size of the log entries in memory, normally up to 16 MiB or 3 % of the "
+    "store. While a member lags or is down, the leader keeps the entries that it lacks, back to "
+    "shortly before the last snapshot.",
+    "is_leader": "1 if this node is the leader, else 0. The sum over a healthy cluster is 1.",
+    "is_learner": "1 if this node is a learner (a non-voting member), else 0. A learner should be "
+    "promoted, unless it is a read replica.",
+    "is_read_replica": "1 if this node was started as a read replica (a permanent learner), else "
+    "0.",
+    "has_leader": "1 if this node knows a leader, else 0. Without one it serves neither writes "
+    "nor linearizable reads. If it is 0 for more than a few seconds, check that a majority is up "
+    "and connected.",
+    "is_serving": "1 if this node is serving. 0 if it was removed from the cluster or its state "
+    "has diverged; see its log.",
+    "is_disk_stalled": "1 while a log write has taken longer than an election timeout, else 0. A "
+    "node with a stalled disk can neither lead nor help to commit writes.",
+    "voters": "Number of voting members, as known to this node.",
+    "learners": "Number of non-voting members.",
+    "active_voters": "Voters that respond to the leader, including itself; leader only. Below "
+    "kvorum_voters, a voter is down, partitioned or unresponsive.",
+    "quorum_margin": "Active voters minus the quorum size; leader only. During a membership "
+    "change, the smaller margin of the two configurations. At 0, the next failure stops writes. "
+    "Below 0, the leader was just elected or is about to step down.",
+    "proposals_pending": "Client writes that are waiting for a result. Steady growth indicates no "
+    "leader, no quorum, or overload.",
+    "reads_pending": "Linearizable client reads that are waiting for a result.",
+    "users_mode": "Authentication mode: 0 off, 1 optional, 2 on. Below 2, any client that reaches "
+    "this node has full access.",
 }
 
 
 class NodeMetrics(SampledTopic[NodeSample]):
-    title = "Where the node stands"
+    title = "Node state"
 
     def _declare(self) -> None:
         self.gauges_of_fields(_GAUGES)
         self.gauges(
             "kvorum_leader",
-            "1 for the leader that this node knows; no series while it knows none. Nodes that "
-            "disagree for longer than an election cannot reach each other.",
+            "1 for the leader that this node knows; absent if it knows none. Nodes that disagree "
+            "for longer than an election cannot reach each other.",
             Label("leader", "`SELF_ID` of the leader"),
             lambda sample: [((sample.leader,), 1)] if sample.leader else [],
         )
 
 
-# --- peer_metrics:
-# Traffic between the members; fits the transport's observer.
+# --- Peer traffic ----------------------------------------------------------------------------
 
 _LINK_COUNTERS: dict[str, str] = {
     "sent_messages": "Raft messages sent to the peer.",
     "sent_bytes": "Bytes of Raft messages sent to the peer.",
     "received_messages": "Raft messages received from the peer.",
     "received_bytes": "Bytes of Raft messages received from the peer.",
-    "dials": "Attempts to connect to the peer. Growth: the peer is down or cannot be reached.",
-    "connections": "Connections to the peer that were established; growth means reconnects.",
+    "dials": "Attempts to connect to the peer. Growth means that the peer is down or unreachable.",
+    "connections": "Connections established to the peer. Growth means reconnects.",
 }
 
 
 class _Link:
-    """What went to and came from one member."""
+    """The traffic counters of one peer."""
 
     __slots__ = (*_LINK_COUNTERS, "up")
 
@@ -317,7 +318,7 @@ class _Link:
         self.up = False
 
 
-_REFUSALS = (
+_REJECTION_KINDS = (
     "`malformed`, `protocol-version`, `bad-identity`, `other-cluster`, `not-ready`, "
     "`wrong-receiver`, `stranger`, `removed`, `assigned`, `renamed`, `lost-disk`, `disowned`, "
     "`other-data`, `too-many-guests`, `other-executed-key`, `duplicate-id`, "
@@ -326,13 +327,13 @@ _REFUSALS = (
 _DROPS = "`disconnected`, `queue-full`, `too-large`, `unknown-peer`, `disowned`"
 
 LabelsOf = Callable[[Collection[str]], Mapping[str, str]]
-"""The label of each member by its id, all different."""
+"""A function that maps member IDs to distinct label values."""
 
 
 class PeerMetrics(Topic):
-    """Every method is called on the event loop, for each frame: no locks.
+    """The transport's observer. Its methods run on the event loop for each frame, without locks.
 
-    Counted by the members' ids; a scrape shows what people know them by.
+    Counters are keyed by member ID, and converted to member names at scrape time.
     """
 
     title = "Peers"
@@ -348,29 +349,30 @@ class PeerMetrics(Topic):
         self.add(
             "gauge",
             "kvorum_peer_connected",
-            "1 while this node's connection to the peer is up, else 0: the peer cannot be "
-            "reached, or refuses this node; the log says why.",
+            "1 while this node's connection to the peer is up. 0 if the peer is unreachable or "
+            "rejects this node; see the log.",
             lambda: self._of_links("up"),
             PEER,
         )
         self.add(
             "counter",
             "kvorum_peer_dropped_messages_total",
-            "Raft messages for the peer that were discarded; Raft repeats what matters. "
-            "disconnected is normal while a peer is down; queue-full: it reads too slowly.",
+            "Raft messages to the peer that were dropped; Raft resends what is needed. "
+            "disconnected is normal while a peer is down. queue-full means that it reads too "
+            "slowly.",
             self._of_drops,
             Label("peer", f"{PEER.values}; empty if not counted by peer"),
             Label("reason", _DROPS),
         )
         self._refused = self.counters(
             "kvorum_peer_refused_calls_total",
-            "Calls from other nodes that were refused or ended, by kind; the log says who and why. "
-            "Growth: a node with wrong settings, or of another cluster, keeps trying.",
-            Label("kind", _REFUSALS),
+            "Calls from other nodes that were rejected or terminated; the log has details. Growth "
+            "means that a misconfigured node, or one from another cluster, keeps trying.",
+            Label("kind", _REJECTION_KINDS),
         )
 
     def name_by(self, labels_of: LabelsOf) -> None:
-        """What to show instead of the members' ids."""
+        """Set the function that converts member IDs to label values."""
         self._labels_of = labels_of
 
     def _of_links(self, name: str) -> Series:
@@ -405,7 +407,7 @@ class PeerMetrics(Topic):
         self._links[peer].dials += 1
 
     def forgotten(self, peer: str) -> None:
-        """No series outlives its member: ids are never used again."""
+        """Drop the series of a removed member. Member IDs are never reused."""
         self._links.pop(peer, None)
         for key in [key for key in self._dropped if key[0] == peer]:
             del self._dropped[key]

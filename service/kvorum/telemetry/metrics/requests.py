@@ -1,4 +1,4 @@
-"""Requests over HTTP, by route template, method and status."""
+"""Metrics of client traffic: HTTP requests, gRPC calls, connections and per-user limits."""
 
 from collections import Counter, defaultdict
 from collections.abc import Callable
@@ -8,17 +8,17 @@ from typing import NamedTuple
 from kvorum.telemetry.metrics.distribution import LATENCY_BUCKETS_S, Distribution
 from kvorum.telemetry.metrics.meters import PORT, Counts, Label, Series, Topic
 
-# --- rest_metrics
+# --- HTTP ------------------------------------------------------------------------------------
 
-_ROUTE = Label("route", "a route's template as in `api/swagger.yaml`, else `other`")
+_ROUTE = Label("route", "the route template from `api/swagger.yaml`, else `other`")
 _METHOD = Label(
     "method", "`GET`, `HEAD`, `POST`, `PUT`, `PATCH`, `DELETE`, `OPTIONS`, else `other`"
 )
-_STATUS = Label("status", "the answer's HTTP status")
+_STATUS = Label("status", "the HTTP status code")
 
 
 class _Requests:
-    """Requests of one route, method and status; durations are shared by all statuses."""
+    """The count for one route, method and status. All statuses share ``durations``."""
 
     __slots__ = ("count", "durations")
 
@@ -38,9 +38,9 @@ class RestMetrics(Topic):
         self.add(
             "counter",
             "kvorum_http_requests_total",
-            "HTTP requests answered, by route template, method and status. 503: no leader, "
-            "or this node stops; 504: the outcome is unknown; 507: the store is full; 429: "
-            "overload. 500 is never normal: see the node's log.",
+            "Completed HTTP requests. 429: overloaded. 503: no leader, or the node is stopping. "
+            "504: outcome unknown. 507: the store is full. 500 is never expected; see the node's "
+            "log.",
             self._counts,
             _ROUTE,
             _METHOD,
@@ -49,15 +49,15 @@ class RestMetrics(Topic):
         self.add(
             "histogram",
             "kvorum_http_request_duration_seconds",
-            "Time from a request's arrival until its answer was sent; watches and other "
-            "streams last until the client ends them.",
+            "Time from receiving an HTTP request to sending its response. Watches and other "
+            "streams last until the client closes them.",
             lambda: list(self._durations.items()),
             _ROUTE,
             _METHOD,
         )
 
     def request(self, route: str, method: str, status: int, seconds: float) -> None:
-        """Count an answered request: ``route`` and ``method`` from fixed lists."""
+        """Record a completed request. ``route`` and ``method`` must come from fixed lists."""
         requests = self._requests.get((route, method, status))
         if requests is None:
             requests = _Requests(self._durations[route, method])
@@ -72,15 +72,14 @@ class RestMetrics(Topic):
         ]
 
 
-# --- grpc_metrics:
-# Calls that this node's gRPC servers answer, by method and code.
+# --- gRPC ------------------------------------------------------------------------------------
 
-_GRPC_METHOD = Label("method", "`package.Service/Method` of what the server has, else `other`")
+_GRPC_METHOD = Label("method", "`package.Service/Method` if the server implements it, else `other`")
 _CODE = Label("code", "name of the gRPC status: `OK`, `CANCELLED`, `UNAVAILABLE`, …")
 
 
 class GrpcMetrics(Topic):
-    """Fits the transport's observer of calls; what travels on a stream costs nothing here."""
+    """The observer of gRPC calls. Messages within a stream are not counted."""
 
     title = "gRPC"
 
@@ -92,9 +91,9 @@ class GrpcMetrics(Topic):
         self.add(
             "counter",
             "kvorum_grpc_requests_total",
-            "gRPC calls that have ended, by method and code, those of etcd's API included. A "
-            "stream counts when it ends: between nodes with UNAVAILABLE or CANCELLED when a node "
-            "stops, for watches with CANCELLED when the client ends them.",
+            "Completed gRPC calls, including the etcd API. A stream is counted when it ends: peer "
+            "streams with UNAVAILABLE or CANCELLED when a node stops, and watches with CANCELLED "
+            "when the client closes them.",
             self._all_requests,
             _GRPC_METHOD,
             _CODE,
@@ -102,52 +101,50 @@ class GrpcMetrics(Topic):
         self.add(
             "gauge",
             "kvorum_grpc_streams",
-            "gRPC streams that are open: one from each peer, one for each watch; not those of "
-            "etcd's API.",
+            "Open gRPC streams: one per peer and one per watch. Excludes the etcd API.",
             lambda: [((method,), count) for method, count in self._open.items()],
             _GRPC_METHOD,
         )
         self.add(
             "histogram",
             "kvorum_grpc_request_duration_seconds",
-            "Time to answer a gRPC call that is not a stream; of etcd's API the frequent ones, "
-            "such as Range, Put and Txn.",
+            "Duration of unary gRPC calls. For the etcd API, only frequent methods such as Range, "
+            "Put and Txn are timed.",
             lambda: [((method,), each) for method, each in self.durations.items() if each.sum],
             _GRPC_METHOD,
         )
 
     def count_too(self, ended: Callable[[], Counter[tuple[str, ...]]]) -> None:
-        """``ended`` returns the calls that another server has answered, by method and code."""
+        """Include another server's calls. ``ended`` returns their counts by method and code."""
         self._counted_elsewhere = ended
 
     def _all_requests(self) -> Series:
         return (Counter(self._requests.values) + self._counted_elsewhere()).items()
 
     def answered(self, method: str, code: str, seconds: float) -> None:
-        """A call that is no stream has ended."""
+        """Record a completed unary call."""
         self._requests.inc(method, code)
         self.durations[method].observe(seconds)
 
     def unknown(self) -> None:
-        """Somebody asked for a method that this server does not have."""
+        """Count a call to a method that this server does not implement."""
         self._requests.inc("other", "UNIMPLEMENTED")
 
     def opened(self, method: str) -> None:
-        """A stream has begun."""
+        """Record the start of a stream."""
         self._open[method] += 1
 
     def closed(self, method: str, code: str) -> None:
-        """A stream has ended."""
+        """Record the end of a stream."""
         self._open[method] -= 1
         self._requests.inc(method, code)
 
 
-# --- client_metrics:
-# How many clients each port has, and may have.
+# --- Client connections ----------------------------------------------------------------------
 
 
 class ClientSample(NamedTuple):
-    """``refused``: since the start."""
+    """The connection counts of one port. ``refused`` is the total since the node started."""
 
     connected: int
     connected_max: int
@@ -162,23 +159,22 @@ class ClientMetrics(Topic):
         self.add(
             "gauge",
             "kvorum_clients",
-            "Clients that are connected.",
+            "Open client connections.",
             lambda: self._samples(lambda sample: sample.connected),
             PORT,
         )
         self.add(
             "gauge",
             "kvorum_clients_max",
-            "So many clients may be connected: the share of the port in the limit on open files. "
-            "Others are refused; those that are there go on.",
+            "Maximum client connections: this port's share of the open file limit. Further "
+            "clients are rejected; existing ones are not affected.",
             lambda: self._samples(lambda sample: sample.connected_max),
             PORT,
         )
         self.add(
             "counter",
             "kvorum_clients_refused_total",
-            "Requests (`rest`) or connections (`etcd`) refused because too many clients were "
-            "connected.",
+            "Requests (`rest`) or connections (`etcd`) rejected because of the connection limit.",
             lambda: self._samples(lambda sample: sample.refused),
             PORT,
         )
@@ -190,8 +186,7 @@ class ClientMetrics(Topic):
         return [((port,), value_of(source())) for port, source in self._sources.items()]
 
 
-# --- user_metrics:
-# What a node counts about users.
+# --- Per-user limits -------------------------------------------------------------------------
 
 
 class UserMetrics(Topic):
@@ -200,8 +195,8 @@ class UserMetrics(Topic):
     def _declare(self) -> None:
         self.limited = self.counters_by(
             "kvorum_user_limited_total",
-            "Requests and watches that were refused because their user had reached "
-            "USER_REQUESTS_PER_S_MAX or USER_WATCHES_MAX.",
+            "Requests and watches rejected because the user reached USER_REQUESTS_PER_S_MAX or "
+            "USER_WATCHES_MAX.",
             "limit",
             ("requests", "watches"),
         )

@@ -1,4 +1,4 @@
-"""What the store holds, and how old the last backup is; read when somebody scrapes."""
+"""Metrics of stored data: the store, backups, snapshots, state checks, the disk and watches."""
 
 from typing import Annotated
 
@@ -7,16 +7,16 @@ from msgspec import Meta, Struct
 from kvorum.telemetry.metrics.meters import SampledTopic, Topic
 from kvorum.telemetry.metrics.raft import BATCH_BUCKETS
 
-# --- store_metrics
+# --- Store and backups -----------------------------------------------------------------------
 
 _Time = Annotated[float, Meta(ge=0, le=1e12)]
 _Count = Annotated[int, Meta(ge=0, le=(1 << 63) - 1)]
 
 
 class BackupSample(Struct, frozen=True):
-    """What ``kvorum backup`` noted of its last success; figures that can be shown."""
+    """The record that ``kvorum backup`` writes after a success, with bounds for validation."""
 
-    time: _Time  # Unix, seconds
+    time: _Time  # Unix time in seconds.
     revision: _Count
     bytes: _Count
 
@@ -37,45 +37,45 @@ class StoreSample(Struct, frozen=True, kw_only=True):
 
 
 _STORE_GAUGES: dict[str, str] = {
-    "keys": "Keys in the store.",
-    "store_bytes": "Size of the store as the quota counts it: keys, values, 256 bytes a key.",
-    "store_quota_bytes": "Value of kvorum_store_bytes at which writes are refused; 0: no limit.",
-    "store_is_full": "1 while writes are refused because of the quota, else 0. Deletes work; it "
-    "returns to 0 at 90 % of the quota.",
-    "revision": "Revision of the store: how many writes have changed it.",
-    "outcomes": "Outcomes of executed commands that are kept to recognise repeated requests.",
-    "leases": "Leases that have not ended, those of single keys included.",
-    "compacted_revision": "Oldest revision that can be read; older history is deleted.",
-    "history_revisions": "Past revisions that can still be read and watched.",
+    "keys": "Number of keys in the store.",
+    "store_bytes": "Store size as counted for the quota: keys, values, and 256 bytes per key.",
+    "store_quota_bytes": "Value of kvorum_store_bytes at which writes are rejected. 0: no limit.",
+    "store_is_full": "1 while writes are rejected because of the quota, else 0. Deletes still "
+    "work. It returns to 0 at 90 % of the quota.",
+    "revision": "Current revision of the store, which increases with each write that changes it.",
+    "outcomes": "Number of write outcomes kept to deduplicate retries.",
+    "leases": "Number of active leases, including those of keys with a TTL.",
+    "compacted_revision": "Oldest revision that can be read. Earlier history is compacted.",
+    "history_revisions": "Number of past revisions that can be read and watched.",
     "history_bytes": "Size of the keys and values in the history.",
-    "format_level": "Format of the stored data. It rises once all members run a release that "
-    "knows the next one.",
+    "format_level": "Format version of the stored data. It increases once all members run a "
+    "release that supports the next one.",
 }
-_BACKUP_NOTE = "From the key _backups/last, which `kvorum backup` writes; no series without it."
+_BACKUP_NOTE = "Read from the key _backups/last, which `kvorum backup` writes; absent without it."
 
 
 class StoreMetrics(SampledTopic[StoreSample]):
-    """The gauges of backups are the same on all nodes that are level."""
+    """The gauges of the store. Those about backups are equal on all up-to-date nodes."""
 
-    title = "The store"
+    title = "Store"
 
     def _declare(self) -> None:
         self.gauges_of_fields(_STORE_GAUGES)
         self._backup_gauge(
             "kvorum_backup_last_success_timestamp_seconds",
-            "When the last backup succeeded, seconds since 1970. Much older than the schedule: "
-            "check the job that makes the backups.",
+            "Unix time of the last successful backup. If it is much older than the schedule "
+            "allows, check the backup job.",
             "time",
         )
         self._backup_gauge(
             "kvorum_backup_last_revision",
-            "Revision of the store in the last backup; kvorum_revision minus this is what a "
-            "restore would lose.",
+            "Revision of the last backup. A restore would lose the revisions between this and "
+            "kvorum_revision.",
             "revision",
         )
         self._backup_gauge(
             "kvorum_backup_last_size_bytes",
-            "Size of the last backup. Much smaller than earlier ones: find out why.",
+            "Size of the last backup. Investigate if it is much smaller than earlier ones.",
             "bytes",
         )
 
@@ -86,34 +86,32 @@ class StoreMetrics(SampledTopic[StoreSample]):
         self.gauge(name, f"{text} {_BACKUP_NOTE}", value_of)
 
 
-# --- state_metrics:
-# Snapshots, comparisons of state, and standing still.
+# --- Snapshots, state checks and stalls ------------------------------------------------------
 
 SNAPSHOT_BUCKETS_S = (0.01, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0, 60.0, 300.0)
 
 
 class StateMetrics(Topic):
-    title = "Snapshots, comparisons of state, stalls"
+    title = "Snapshots, state checks and stalls"
 
     def _declare(self) -> None:
         self._snapshot_bytes = 0
         self._declare_snapshots()
         self.checks = self.counter(
             "kvorum_state_checks_total",
-            "Times this node's state was compared with a majority's. It grows every "
+            "Comparisons of this node's state hash with a majority's. It increases every "
             "STATE_CHECK_INTERVAL_S while there are writes.",
         )
         self.mismatches = self.counter(
             "kvorum_state_mismatches_total",
-            "Nodes whose state differs from the others' at the same entry; 0 if all is well. A "
-            "node that differs from a majority stops serving: stop it, keep its data for the "
-            "investigation, and start it with an empty directory.",
+            "Nodes found with a different state at the same log index; normally 0. A node that "
+            "differs from the majority stops serving. Stop it, keep its data for investigation, "
+            "and restart it with an empty directory.",
         )
         self.stalls = self.counters_by(
             "kvorum_stalls_total",
-            "Times this node did not respond for longer than an election timeout, by cause; a "
-            "leader then steps down. disk: a write took that long; event_loop: the process did not "
-            "run.",
+            "Times this node was unresponsive for longer than an election timeout, which makes a "
+            "leader step down. disk: a write took that long. event_loop: the process did not run.",
             "cause",
             ("disk", "event_loop"),
         )
@@ -127,22 +125,22 @@ class StateMetrics(Topic):
         self.add(
             "gauge",
             "kvorum_snapshot_size_bytes",
-            "Size of the newest snapshot that this node took since it started; 0: none yet.",
+            "Size of the latest snapshot that this node took since it started, or 0.",
             lambda: [((), self._snapshot_bytes)],
         )
         self.snapshot_failures = self.counter(
             "kvorum_snapshot_failures_total",
-            "Snapshots that could not be written, read, sent or installed; the node's log says "
-            "why. The log on disk grows until one succeeds.",
+            "Snapshots that could not be written, read, sent or installed; see the node's log. "
+            "The write-ahead log grows until a snapshot succeeds.",
         )
         self.snapshot_bytes_sent = self.counter(
             "kvorum_snapshot_sent_bytes_total",
-            "Bytes of snapshots sent to followers that needed deleted log entries.",
+            "Bytes of snapshots sent to followers that needed compacted log entries.",
         )
         self.snapshots_installed = self.counter(
             "kvorum_snapshots_installed_total",
-            "Snapshots received from a leader and loaded, because this node was too far behind for "
-            "the log. If that happens after short pauses, raise SNAPSHOT_KEEP_ENTRIES.",
+            "Snapshots installed from the leader because this node was too far behind. If this "
+            "happens after short outages, raise SNAPSHOT_KEEP_ENTRIES.",
         )
 
     def snapshot_taken(self, seconds: float, size_bytes: int) -> None:
@@ -150,8 +148,7 @@ class StateMetrics(Topic):
         self._snapshot_bytes = size_bytes
 
 
-# --- disk_metrics:
-# What the durable log costs, and how much room is left.
+# --- Disk ------------------------------------------------------------------------------------
 
 FSYNC_BUCKETS_S = (
     *(50e-6, 100e-6, 150e-6, 200e-6, 300e-6, 500e-6, 750e-6),
@@ -160,7 +157,7 @@ FSYNC_BUCKETS_S = (
 
 
 class DiskSample(Struct, frozen=True, kw_only=True):
-    """What cannot be had is None."""
+    """The disk usage at scrape time. Values that are unavailable are None."""
 
     wal_size_bytes: int
     data_free_bytes: int | None = None
@@ -170,56 +167,55 @@ class DiskSample(Struct, frozen=True, kw_only=True):
 
 
 _DISK_GAUGES: dict[str, str] = {
-    "wal_size_bytes": "Size of the log's segments on the disk, reserved space included. It falls "
-    "when a snapshot replaces segments; if it only grows, snapshots fail.",
-    "data_free_bytes": "Space left for this node in the file system of DATA_DIR. Without space, "
-    "the log cannot be written, and the node stops.",
+    "wal_size_bytes": "Size of the write-ahead log on disk, including preallocated space. It "
+    "shrinks after snapshots; steady growth means that snapshots are failing.",
+    "data_free_bytes": "Free space available to this node in the file system of DATA_DIR. The "
+    "node stops if it cannot write its log.",
     "data_size_bytes": "Size of the file system of DATA_DIR.",
-    "snapshot_last_index": "Index of the last entry in the newest snapshot on this node's disk; "
-    "no series before there is one. kvorum_applied_index minus this is what a restart replays.",
-    "snapshot_last_timestamp_seconds": "When that snapshot was written here, seconds since 1970; "
-    "no series before there is one. With few writes, snapshots are rare.",
+    "snapshot_last_index": "Last log index in the latest snapshot on disk; absent if there is "
+    "none. A restart replays the entries between this and kvorum_applied_index.",
+    "snapshot_last_timestamp_seconds": "Unix time at which the latest snapshot was written on "
+    "this node; absent if there is none. With few writes, snapshots are rare.",
 }
 
 
 class DiskMetrics(SampledTopic[DiskSample]):
-    """``synced`` fits the log's observer."""
+    """The disk metrics. ``synced`` is the observer of the write-ahead log."""
 
-    title = "The disk"
+    title = "Disk"
 
     sync_s: float | None = None
-    """What a batch took lately: the newest one counts for an eighth; None before the first."""
+    """The moving average of the fsync time, with weight 1/8; None before the first batch."""
 
     def _declare(self) -> None:
         self._fsync = self.histogram(
             "kvorum_wal_fsync_duration_seconds",
-            "Time to write one batch to the log and make it durable. p99 above 10 ms: the disk "
-            "determines the latency of writes; near the election timeout, leaders step down.",
+            "Time to write and fsync one batch of the log. With a p99 above 10 ms, the disk "
+            "dominates write latency. Near the election timeout, leaders step down.",
             FSYNC_BUCKETS_S,
         )
         self._written = self.counter("kvorum_wal_written_bytes_total", "Bytes appended to the log.")
         self._entries = self.histogram(
             "kvorum_wal_batch_entries",
-            "Log entries made durable together; each entry holds a batch of commands.",
+            "Log entries per fsync. Each entry holds a batch of commands.",
             BATCH_BUCKETS,
         )
         self.gauges_of_fields(_DISK_GAUGES)
 
     def synced(self, seconds: float, size_bytes: int, entries: int) -> None:
-        """One batch of ``entries`` in ``size_bytes`` was made durable."""
+        """Record that a batch of log entries was made durable."""
         self._fsync.observe(seconds)
-        former_s = seconds if self.sync_s is None else self.sync_s
-        self.sync_s = former_s + (seconds - former_s) / 8
+        average_s = seconds if self.sync_s is None else self.sync_s
+        self.sync_s = average_s + (seconds - average_s) / 8
         self._written.inc(size_bytes)
         self._entries.observe(entries)
 
 
-# --- watch_metrics:
-# What a node counts about watches, for Prometheus.
+# --- Watches ---------------------------------------------------------------------------------
 
 
 class WatchMetrics(Topic):
-    """Watches of this node; counted on the event loop, without locks."""
+    """The metrics of this node's watches."""
 
     title = "Watches"
 
@@ -229,25 +225,25 @@ class WatchMetrics(Topic):
         self.add(
             "gauge",
             "kvorum_watchers",
-            "Watches that are open on this node.",
+            "Open watches on this node.",
             lambda: [((), self.watchers)],
         )
         self.add(
             "counter",
             "kvorum_watch_events_sent_total",
-            "Events that were sent to watches.",
+            "Events sent to watchers.",
             lambda: [((), self.events_sent)],
         )
         self._ended = self.counters_by(
             "kvorum_watches_ended_total",
-            "Watches that ended: closed by the reader, compacted (its revisions are no "
-            "longer in the history: HISTORY_… are too small for it; those refused for this with "
-            "410 count, too), lagging (read too slowly), stopping (this node), or forbidden (a "
-            "right was taken away).",
+            "Ended watches: closed by the client (closed), the revision was compacted (compacted, "
+            "including watches rejected with 410; raise the HISTORY_ limits), the client read too "
+            "slowly (lagging), the node is stopping (stopping), or a permission was revoked "
+            "(forbidden).",
             "reason",
             ("closed", "compacted", "forbidden", "lagging", "stopping"),
         )
 
     def ended(self, reason: str) -> None:
-        """A watch is over, or was refused; ``reason`` from a fixed list."""
+        """Count a watch that ended or was rejected. ``reason`` must come from a fixed list."""
         self._ended.inc(reason)

@@ -94,7 +94,7 @@ def check_alone(podman: Podman, image: str) -> Iterator[str]:
         podman("volume", "rm", "--force", volume)
     yield "alone (OTHER_NODES=): serves, and again from its volume in a new container"
     refusal = podman.refused("run", "--rm", "--network=none", *hardening(), image)
-    assert "For a node that is alone: OTHER_NODES=" in refusal, refusal
+    assert "For a single node: OTHER_NODES=" in refusal, refusal
     yield "without any setting: refuses, and says how to run one node"
 
 

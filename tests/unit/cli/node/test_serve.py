@@ -136,7 +136,7 @@ def test_programs_and_members_of_clusters_are_not_welcomed() -> None:
 def test_half_a_cluster_is_refused() -> None:
     stderr = io.StringIO()
     assert serve(None, {"OTHER_NODES": "a:1,b:1"}, run=unreachable, stderr=stderr) == 2
-    assert "SELF_ADDRESS is missing, but OTHER_NODES names others" in stderr.getvalue()
+    assert "SELF_ADDRESS is missing, but OTHER_NODES is set" in stderr.getvalue()
 
 
 @pytest.mark.parametrize(

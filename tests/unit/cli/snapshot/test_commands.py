@@ -272,7 +272,7 @@ class TestRestore:
     def test_half_a_cluster_is_refused(self, backup: Path) -> None:
         run = kvorum(f"snapshot restore {backup} --other-nodes b:1")
         assert run.code == 2
-        assert "SELF_ADDRESS is missing, but OTHER_NODES names others" in run.err
+        assert "SELF_ADDRESS is missing, but OTHER_NODES is set" in run.err
 
     def test_data_that_are_there_stay(self, backup: Path, tmp_path: Path) -> None:
         (tmp_path / "one").mkdir()
