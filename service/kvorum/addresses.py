@@ -11,7 +11,7 @@ from ipaddress import IPv6Address, ip_address
 from pathlib import Path
 from urllib.parse import urlsplit
 
-OWNERS_SOCKET = "kvorum.sock"
+ADMIN_SOCKET = "kvorum.sock"
 """The file name of the admin socket in a node's data directory. Access to it grants full access."""
 
 _SOCKET_BYTES_MAX = 107

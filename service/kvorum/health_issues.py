@@ -66,7 +66,7 @@ _ABOUT: Final[Mapping[Kind, tuple[Severity, str]]] = MappingProxyType(
 )
 
 
-class Finding(Struct, frozen=True):
+class HealthIssue(Struct, frozen=True):
     """A health issue. ``runbook`` is the path of the documentation page that says what to do."""
 
     kind: Kind
@@ -96,7 +96,7 @@ class Health(StrEnum):
 _STORES_NOTHING = (Health.SILENT, Health.DISK_STALLED, Health.UNREACHABLE)
 
 
-class Seen(Struct, frozen=True, kw_only=True):
+class MemberHealth(Struct, frozen=True, kw_only=True):
     """The observed state of a member or an endpoint.
 
     ``why`` explains why it is unreachable or not serving. ``mismatches`` counts the state checks in
@@ -111,7 +111,7 @@ class Seen(Struct, frozen=True, kw_only=True):
     mismatches: int = 0
 
 
-class Fullness(Struct, frozen=True):
+class StoreUsage(Struct, frozen=True):
     """The size and quota of one member's store. ``quota_bytes`` is 0 if there is no quota."""
 
     size_bytes: int = 0
@@ -123,77 +123,79 @@ class Fullness(Struct, frozen=True):
         return self.size_bytes / self.quota_bytes if self.quota_bytes else 0.0
 
 
-def worst_first(found: Iterable[Finding]) -> list[Finding]:
+def worst_first(found: Iterable[HealthIssue]) -> list[HealthIssue]:
     """Sort critical issues first, and otherwise keep their order."""
     return sorted(found, key=lambda each: each.severity != "critical")
 
 
-def of_leadership(*, has_leader: bool) -> Iterator[Finding]:
+def check_leadership(*, has_leader: bool) -> Iterator[HealthIssue]:
     if not has_leader:
         text = "no leader is known: writes fail until a majority of the voters is running"
-        yield Finding(Kind.NO_LEADER, text)
+        yield HealthIssue(Kind.NO_LEADER, text)
 
 
-def of_releases(releases: Collection[str]) -> Iterator[Finding]:
+def check_releases(releases: Collection[str]) -> Iterator[HealthIssue]:
     if len(set(releases)) > 1:
         text = f"nodes run different releases: {', '.join(sorted(set(releases)))}"
-        yield Finding(Kind.VERSIONS, text)
+        yield HealthIssue(Kind.VERSIONS, text)
 
 
-def of_peers(are_open: Collection[str]) -> Iterator[Finding]:
+def check_peers(are_open: Collection[str]) -> Iterator[HealthIssue]:
     """Report members that enforce client authentication but do not authenticate peers."""
     if are_open:
         text = (
             f"{', '.join(sorted(are_open))}: the open peer port bypasses authentication; "
             "set PEER_TLS_MODE=required, or a CLUSTER_SECRET_FILE without a '-' line"
         )
-        yield Finding(Kind.OPEN_PEERS, text)
+        yield HealthIssue(Kind.OPEN_PEERS, text)
 
 
-def of_anonymous_access(members: Collection[str]) -> Iterator[Finding]:
+def check_anonymous_access(members: Collection[str]) -> Iterator[HealthIssue]:
     """Report members that have a client CA but also serve clients without a certificate."""
     if members:
-        yield Finding(Kind.ANONYMOUS_ACCESS, f"{', '.join(sorted(members))}: {ANONYMOUS_ACCESS}")
+        yield HealthIssue(
+            Kind.ANONYMOUS_ACCESS, f"{', '.join(sorted(members))}: {ANONYMOUS_ACCESS}"
+        )
 
 
-def of_stores(stores: Collection[Fullness]) -> Iterator[Finding]:
+def check_stores(stores: Collection[StoreUsage]) -> Iterator[HealthIssue]:
     """Report on the fullest store. Each node has its own size and may have its own quota."""
-    store = max(stores, key=lambda each: (each.is_full, each.share), default=Fullness())
+    store = max(stores, key=lambda each: (each.is_full, each.share), default=StoreUsage())
     used = f"{size_text(store.size_bytes)} of {size_text(store.quota_bytes)}"
     if store.is_full and store.share <= _FULL_MIN:
         text = (
             f"the store is marked full ({used}): either the NOSPACE alarm was raised (clear it "
             "with `etcdctl alarm disarm`), or the leader has a smaller QUOTA_BYTES"
         )
-        yield Finding(Kind.FULL, text)
+        yield HealthIssue(Kind.FULL, text)
     elif store.is_full:
         text = f"the store is full ({used}): delete keys, or raise QUOTA_BYTES on all nodes"
-        yield Finding(Kind.FULL, text)
+        yield HealthIssue(Kind.FULL, text)
     elif store.share > _NEARLY_FULL:
-        yield Finding(Kind.NEARLY_FULL, f"the store is nearly full: {used}")
+        yield HealthIssue(Kind.NEARLY_FULL, f"the store is nearly full: {used}")
 
 
-def of_members(seen: Sequence[Seen]) -> Iterator[Finding]:
+def check_members(seen: Sequence[MemberHealth]) -> Iterator[HealthIssue]:
     for each in seen:
         match each.health:
             case Health.UNREACHABLE:
-                yield Finding(Kind.UNREACHABLE, f"{each.name} is unreachable: {each.why}")
+                yield HealthIssue(Kind.UNREACHABLE, f"{each.name} is unreachable: {each.why}")
             case Health.NOT_SERVING:
                 why = each.why or "see its log"
-                yield Finding(Kind.NOT_SERVING, f"{each.name} stopped serving: {why}")
+                yield HealthIssue(Kind.NOT_SERVING, f"{each.name} stopped serving: {why}")
             case Health.SILENT:
-                yield Finding(Kind.SILENT, f"{each.name} is not responding to its peers")
+                yield HealthIssue(Kind.SILENT, f"{each.name} is not responding to its peers")
             case Health.DISK_STALLED:
-                yield Finding(Kind.DISK_STALLED, f"the disk of {each.name} is stalled")
+                yield HealthIssue(Kind.DISK_STALLED, f"the disk of {each.name} is stalled")
             case Health.LAGGING:
-                yield Finding(Kind.LAGGING, f"{each.name} is {each.lag} entries behind")
+                yield HealthIssue(Kind.LAGGING, f"{each.name} is {each.lag} entries behind")
             case _:
                 pass
         if each.mismatches:
-            yield Finding(Kind.MISMATCH, f"{each.name} found that nodes hold different data")
+            yield HealthIssue(Kind.MISMATCH, f"{each.name} found that nodes hold different data")
 
 
-def of_margin(seen: Sequence[Seen]) -> Iterator[Finding]:
+def check_margin(seen: Sequence[MemberHealth]) -> Iterator[HealthIssue]:
     """Report if one more failure would lose the quorum, or if stalled disks already have."""
     voters, healthy = margin(seen)
     if voters < 2 or any(each.health is Health.UNKNOWN for each in seen):
@@ -202,12 +204,12 @@ def of_margin(seen: Sequence[Seen]) -> Iterator[Finding]:
     idle = [each.health for each in seen if each.is_voter and each.health in _STORES_NOTHING]
     if voters - len(idle) >= needed:
         if healthy <= needed:
-            yield Finding(Kind.NO_MARGIN, f"{text}: one more failure would stop the cluster")
+            yield HealthIssue(Kind.NO_MARGIN, f"{text}: one more failure would stop the cluster")
     elif Health.DISK_STALLED in idle:  # It still responds, so the leader does not step down.
-        yield Finding(Kind.NO_MARGIN, f"{text}: no write can be committed")
+        yield HealthIssue(Kind.NO_MARGIN, f"{text}: no write can be committed")
 
 
-def margin(seen: Sequence[Seen]) -> tuple[int, int]:
+def margin(seen: Sequence[MemberHealth]) -> tuple[int, int]:
     """Return the number of voters, and how many of them are healthy."""
     voters = [each for each in seen if each.is_voter]
     healthy = sum(each.health in (Health.OK, Health.LAGGING) for each in voters)

@@ -58,9 +58,9 @@ USE_OF_THE_CLIENT = (
     "tests/integration/client/test_three_nodes.py",
     "--ignore=tests/unit/client/test_same_shape.py",  # needs ruff
     "--ignore=tests/unit/client/test_uvloop.py",
-    "--ignore=tests/unit/client/exchange/test_http.py",  # makes certificates
+    "--ignore=tests/unit/client/test_tls_context.py",  # makes certificates
     "--ignore=tests/unit/client/test_certificates.py",  # the same
-    "--ignore=tests/unit/client/exchange/test_tracing.py",  # needs OpenTelemetry
+    "--ignore=tests/unit/client/test_tracing.py",  # needs OpenTelemetry
 )
 
 

@@ -11,7 +11,7 @@ import socket
 from collections.abc import Callable
 from pathlib import Path
 
-from kvorum.addresses import OWNERS_SOCKET, socket_path
+from kvorum.addresses import ADMIN_SOCKET, socket_path
 
 _LOOK_S = 0.5
 
@@ -24,7 +24,7 @@ async def keep_owners_door(
     """Until it is cancelled. A directory that cannot hold a socket costs a warning."""
     while not is_needed():  # noqa: ASYNC110 - a poll: it happens once in a cluster's life
         await asyncio.sleep(_LOOK_S)
-    path = directory / OWNERS_SOCKET
+    path = directory / ADMIN_SOCKET
     try:
         listening = _bind(path)
     except OSError as error:

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import TypedDict
 from urllib.parse import urlsplit
 
-from kvorum.addresses import OWNERS_SOCKET, socket_path
+from kvorum.addresses import ADMIN_SOCKET, socket_path
 from kvorum.cli.errors import CommandFailed, wrong_usage
 from kvorum.client.http import RenewToken
 
@@ -88,7 +88,7 @@ def own_socket(arguments: Namespace, environ: Mapping[str, str]) -> str | None:
         return None
     if arguments.command in _SIGNING_IN or Logins().token(arguments.endpoint):
         return None
-    socket = Path(directory) / OWNERS_SOCKET
+    socket = Path(directory) / ADMIN_SOCKET
     return socket_path(socket) if os.access(socket, os.W_OK) else None
 
 

@@ -23,7 +23,7 @@ from typing import NamedTuple, Self, TextIO
 
 from msgspec.structs import replace
 
-from kvorum.addresses import OWNERS_SOCKET, rest_url, socket_path
+from kvorum.addresses import ADMIN_SOCKET, rest_url, socket_path
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.credentials import Credentials, first_line
 from kvorum.client import AsyncClient
@@ -67,7 +67,7 @@ class NodePlan(NamedTuple):
     @property
     def socket_file(self) -> Path:
         """The path of the node's admin socket."""
-        return self.directory / self.settings.data_dir / OWNERS_SOCKET
+        return self.directory / self.settings.data_dir / ADMIN_SOCKET
 
     @property
     def log_file(self) -> Path:

@@ -14,7 +14,7 @@ from kvorum.cli.session import asks
 from kvorum.client import Client
 from kvorum.client.http import UNKNOWN_CA
 from kvorum.client.model import Member
-from kvorum.health_issues import LAG_MAX, Finding, Fullness, Health, Kind, Seen
+from kvorum.health_issues import LAG_MAX, Health, HealthIssue, Kind, MemberHealth, StoreUsage
 from kvorum.sizes import duration_text, size_text
 
 if TYPE_CHECKING:
@@ -59,7 +59,7 @@ class Row(Struct, frozen=True):
         return Health.OK if is_known else Health.UNKNOWN
 
     @property
-    def seen(self) -> Seen:
+    def seen(self) -> MemberHealth:
         """This row in the form that the health rules evaluate."""
         node, name, why = self.node, self.name, ""
         if node is not None and node.error:
@@ -68,7 +68,7 @@ class Row(Struct, frozen=True):
             why = node.error.removeprefix("cannot be reached: ")
         elif node is not None:
             why = node.process.refusal
-        return Seen(
+        return MemberHealth(
             name=name,
             health=self.state,
             is_voter=self.member is not None and self.member.role == "voter",
@@ -124,7 +124,7 @@ def _lag(member: Member | None, node: NodeSample | None, committed: int) -> int 
     return max(behind, default=None)
 
 
-def alarms_of(sample: ClusterSample, rows: list[Row]) -> list[Finding]:
+def alarms_of(sample: ClusterSample, rows: list[Row]) -> list[HealthIssue]:
     """Return the cluster's health issues, most severe first."""
     seen = [row.seen for row in rows]
     if not sample.reachable:
@@ -138,9 +138,9 @@ def alarms_of(sample: ClusterSample, rows: list[Row]) -> list[Finding]:
             if is_nobody
             else "no endpoint returned a status"
         )
-        return [Finding(Kind.UNREACHABLE, nobody), *health_issues.of_members(seen)]
+        return [HealthIssue(Kind.UNREACHABLE, nobody), *health_issues.check_members(seen)]
     stores = [
-        Fullness(
+        StoreUsage(
             node.store.get("sizeBytes", 0),
             node.store.get("quotaBytes", 0),
             bool(node.store.get("isFull")),
@@ -150,20 +150,20 @@ def alarms_of(sample: ClusterSample, rows: list[Row]) -> list[Finding]:
     releases = [node.process.release for node in sample.reachable if node.process.release]
     found = [
         *_of_clusters(sample),
-        *health_issues.of_leadership(has_leader=bool(sample.leader_id)),
-        *health_issues.of_releases(releases),
-        *health_issues.of_stores(stores),
-        *health_issues.of_members(seen),
-        *health_issues.of_margin(seen),
+        *health_issues.check_leadership(has_leader=bool(sample.leader_id)),
+        *health_issues.check_releases(releases),
+        *health_issues.check_stores(stores),
+        *health_issues.check_members(seen),
+        *health_issues.check_margin(seen),
     ]
     return health_issues.worst_first(found)
 
 
-def _of_clusters(sample: ClusterSample) -> Iterator[Finding]:
+def _of_clusters(sample: ClusterSample) -> Iterator[HealthIssue]:
     clusters = sorted({str(node.info.get("clusterId", "")) for node in sample.reachable})
     if len(clusters) > 1:
         told = f"the endpoints belong to several clusters: {', '.join(clusters)}"
-        yield Finding(Kind.SEVERAL_CLUSTERS, told)
+        yield HealthIssue(Kind.SEVERAL_CLUSTERS, told)
 
 
 def margin(rows: list[Row]) -> tuple[int, int]:
@@ -198,7 +198,7 @@ class Picture(Struct, frozen=True):
 
     sample: ClusterSample
     rows: list[Row]
-    alarms: list[Finding]
+    alarms: list[HealthIssue]
 
     @classmethod
     def of(cls, sample: ClusterSample) -> "Picture":
@@ -330,7 +330,7 @@ def fields(picture: Picture) -> dict[str, object]:
     }
 
 
-def _alarm_fields(alarm: Finding) -> dict[str, str]:
+def _alarm_fields(alarm: HealthIssue) -> dict[str, str]:
     return {
         "kind": alarm.kind,
         "text": alarm.text,

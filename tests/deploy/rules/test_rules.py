@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from kvorum.health_issues import Finding, Kind
+from kvorum.health_issues import HealthIssue, Kind
 from tests.deploy.chart.helm import one, render
 from tests.deploy.rules.rule_file import (
     MADE_BY_PROMETHEUS,
@@ -140,7 +140,7 @@ def test_every_runbook_is_of_an_alert_or_a_finding_and_in_the_index() -> None:
     index = (RUNBOOKS / "README.md").read_text(encoding="utf-8")
     pages = {path.name for path in RUNBOOKS.glob("*.md")} - {"README.md"}
     alerts = {rule.runbook for rule in rules()}
-    findings = {Path(Finding(kind, "").runbook).name for kind in Kind}
+    findings = {Path(HealthIssue(kind, "").runbook).name for kind in Kind}
     assert pages == alerts | findings
     assert all(f"]({page})" in index for page in pages)
     for rule in rules():

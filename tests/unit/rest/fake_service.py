@@ -8,7 +8,7 @@ import msgspec
 from prometheus_client import CollectorRegistry
 
 from kvorum.errors import Conflict
-from kvorum.health_issues import Finding
+from kvorum.health_issues import HealthIssue
 from kvorum.mvcc.command import Command, Stamp, decode_batch, encode_batch, encode_command
 from kvorum.mvcc.key_range import KeyRange
 from kvorum.mvcc.outcome import Outcome
@@ -164,7 +164,7 @@ class FakeOverviews:
 
     def __init__(self, service: "FakeService") -> None:
         self._service = service
-        self.findings: tuple[Finding, ...] = ()
+        self.findings: tuple[HealthIssue, ...] = ()
         self.report = MemberReport(
             state="leader",
             term=1,

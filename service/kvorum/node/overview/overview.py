@@ -6,7 +6,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum import health_issues
-from kvorum.health_issues import LAG_MAX, Finding, Fullness, Health, Seen, worst_first
+from kvorum.health_issues import LAG_MAX, Health, HealthIssue, MemberHealth, StoreUsage, worst_first
 from kvorum.node.cluster.members_list import MembersView, MemberView
 from kvorum.node.overview.member_report import FollowerReport, MemberReport
 from kvorum.node.overview.reports import Reports
@@ -43,7 +43,7 @@ class Overview(Struct, frozen=True):
 
     membership: MembersView
     members: tuple[MemberStatus, ...]
-    findings: tuple[Finding, ...]
+    findings: tuple[HealthIssue, ...]
 
 
 class Overviews:
@@ -106,32 +106,32 @@ def _status_of_self(view: MemberView, own: MemberReport) -> MemberStatus:
     )
 
 
-def _findings(members: tuple[MemberStatus, ...]) -> Iterator[Finding]:
+def _findings(members: tuple[MemberStatus, ...]) -> Iterator[HealthIssue]:
     reports = [each.report for each in members if each.report is not None]
     seen = list(map(_seen, members))
     has_leader = any(each.view.is_leader for each in members) or any(
         report.state == Role.LEADER for report in reports
     )
     stores = [each.store for each in reports if each.store is not None]
-    yield from health_issues.of_leadership(has_leader=has_leader)
-    yield from health_issues.of_stores(
-        [Fullness(each.size_bytes, each.quota_bytes, each.is_full) for each in stores]
+    yield from health_issues.check_leadership(has_leader=has_leader)
+    yield from health_issues.check_stores(
+        [StoreUsage(each.size_bytes, each.quota_bytes, each.is_full) for each in stores]
     )
-    yield from health_issues.of_members(seen)
-    yield from health_issues.of_margin(seen)
-    yield from health_issues.of_peers(
+    yield from health_issues.check_members(seen)
+    yield from health_issues.check_margin(seen)
+    yield from health_issues.check_peers(
         [_seen(each).name for each in members if each.report and each.report.has_open_peers]
     )
-    yield from health_issues.of_anonymous_access(
+    yield from health_issues.check_anonymous_access(
         [_seen(each).name for each in members if each.report and each.report.allows_anonymous]
     )
     releases = (OLD_RELEASE if each.is_old else each.release for each in members if each.answers)
-    yield from health_issues.of_releases([each for each in releases if each])
+    yield from health_issues.check_releases([each for each in releases if each])
 
 
-def _seen(member: MemberStatus) -> Seen:
+def _seen(member: MemberStatus) -> MemberHealth:
     report, view = member.report, member.view
-    return Seen(
+    return MemberHealth(
         name=view.name or view.member,
         health=_health(member),
         is_voter=view.role == "voter",

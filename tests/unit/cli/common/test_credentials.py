@@ -7,7 +7,7 @@ from pathlib import Path
 import httpx
 import pytest
 
-from kvorum.addresses import OWNERS_SOCKET
+from kvorum.addresses import ADMIN_SOCKET
 from kvorum.cli import auth, credentials
 from kvorum.cli.arguments import parse
 from kvorum.cli.credentials import Credentials, Logins, credentials_of
@@ -21,12 +21,12 @@ ENDPOINT = "https://localhost:1"
 def environ(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, str]:
     """Of a node's machine."""
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))
-    (tmp_path / OWNERS_SOCKET).touch()
+    (tmp_path / ADMIN_SOCKET).touch()
     return {"DATA_DIR": str(tmp_path), "KVORUM_ENDPOINT": ENDPOINT}
 
 
 def test_a_login_counts_on_a_nodes_machine(environ: dict[str, str]) -> None:
-    socket = Credentials(socket_file=str(Path(environ["DATA_DIR"]) / OWNERS_SOCKET))
+    socket = Credentials(socket_file=str(Path(environ["DATA_DIR"]) / ADMIN_SOCKET))
     assert credentials_of(parse(["user", "list"], environ)) == socket
     Logins().keep([ENDPOINT], "kvt_1")
     arguments = parse(["user", "list"], environ)

@@ -2,7 +2,7 @@
 
 from litestar.types import ASGIApp
 
-from kvorum.health_issues import Finding, Kind
+from kvorum.health_issues import HealthIssue, Kind
 from tests.unit.rest.asgi import call
 from tests.unit.rest.fake_service import FakeService
 
@@ -22,7 +22,7 @@ async def test_a_node_tells_of_itself_and_names_the_others(app: ASGIApp) -> None
 
 
 async def test_findings_name_their_runbooks(app: ASGIApp, service: FakeService) -> None:
-    service.told.findings = (Finding(Kind.NO_LEADER, "no leader is known"),)
+    service.told.findings = (HealthIssue(Kind.NO_LEADER, "no leader is known"),)
     found = (await call(app, "GET", b"/cluster/status")).json["findings"]
     assert found == [
         {

@@ -1,7 +1,10 @@
 """Metrics: what is counted arrives in a scrape, under names that follow the conventions."""
 
+import asyncio
+import gc
 import re
 from collections import Counter
+from collections.abc import Callable, Iterator
 from typing import get_args
 
 import msgspec
@@ -14,6 +17,7 @@ from kvorum.raft.ready import Event, EventKind
 from kvorum.raft.types import NodeId, Term
 from kvorum.rest.http.route_labels import OTHER, RestObserver, method_label
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
+from kvorum.telemetry.metrics.process import GcPauses, LoopLag, ProcessMetrics
 from kvorum.telemetry.metrics.raft import (
     FailureReason,
     Follower,
@@ -35,6 +39,8 @@ from kvorum.telemetry.metrics.store import (
 from kvorum.transport.handshake.hello import RefusalKind
 from kvorum.transport.observer import CallObserver, DropReason, TransportObserver
 from kvorum.transport.peers.incoming_streams import MALFORMED
+
+# --- Node metrics ----------------------------------------------------------------------------
 
 SAMPLE = NodeSample(
     term=3,
@@ -386,3 +392,85 @@ def test_the_descriptions_name_all_values_that_code_uses(registry: CollectorRegi
     methods = labels_of(metrics, "kvorum_http_requests_total", "method")
     assert {method for method in methods if method_label(method) == method} == methods
     assert OTHER in methods
+
+
+# --- Event loop lag --------------------------------------------------------------------------
+
+
+class Steps:
+    """A clock that moves with each reading; at the end it sets ``done`` and stands still."""
+
+    def __init__(self, *times_s: float) -> None:
+        self._times_s = list(times_s)
+        self.done = asyncio.Event()
+
+    def __call__(self) -> float:
+        if len(self._times_s) > 1:
+            return self._times_s.pop(0)
+        self.done.set()
+        return self._times_s[0]
+
+
+async def measure(registry: CollectorRegistry, clock: Steps, interval_s: float) -> None:
+    task = asyncio.create_task(LoopLag(registry, interval_s=interval_s, clock_s=clock).run())
+    async with asyncio.timeout(10):
+        await clock.done.wait()
+    task.cancel()
+    with pytest.raises(asyncio.CancelledError):
+        await task
+
+
+async def test_lag_is_what_a_sleep_took_beyond_its_interval() -> None:
+    registry = CollectorRegistry()
+    interval_s = 1 / 1024
+    # on time, 0.3 s late, and then early, as a coarse timer may be
+    clock = Steps(0, interval_s, 1, 1.3 + interval_s, 2, 2, 3)
+    await measure(registry, clock, interval_s)
+    figure: Callable[..., float | None] = registry.get_sample_value
+    lag = "kvorum_event_loop_lag_seconds"
+    count, short = figure(f"{lag}_count"), figure(f"{lag}_bucket", {"le": "0.001"})
+    assert count is not None
+    assert count >= 3
+    assert figure(f"{lag}_sum") == pytest.approx(0.3)
+    assert short == figure(f"{lag}_bucket", {"le": "0.25"}) == count - 1
+    assert figure(f"{lag}_bucket", {"le": "0.5"}) == count
+
+
+# --- Version, process and garbage collection -------------------------------------------------
+
+
+def test_build_and_process_are_reported(registry: CollectorRegistry) -> None:
+    ProcessMetrics(registry, version="1.2.3")
+    assert registry.get_sample_value("kvorum_build_info", {"version": "1.2.3"}) == 1
+    resident = registry.get_sample_value("process_resident_memory_bytes")
+    assert resident is not None
+    assert resident > 1_000_000
+    assert registry.get_sample_value("python_gc_collections_total", {"generation": "0"})
+
+
+@pytest.fixture
+def automatic_collections_off() -> Iterator[None]:
+    gc.disable()
+    yield
+    gc.enable()
+
+
+@pytest.mark.usefixtures("automatic_collections_off")
+def test_pauses_are_measured_while_started(registry: CollectorRegistry) -> None:
+    def figure(kind: str, **labels: str) -> float | None:
+        return registry.get_sample_value(
+            f"kvorum_gc_pause_seconds_{kind}", {"generation": "2", **labels}
+        )
+
+    times = iter([1.0, 1.02, 2.0, 2.3])
+    pauses = GcPauses(registry, clock_s=lambda: next(times))
+    gc.collect()
+    assert figure("count") == 0
+    pauses.start()
+    gc.collect()
+    gc.collect()
+    pauses.stop()
+    gc.collect()
+    assert figure("count") == 2
+    assert figure("sum") == pytest.approx(0.32)
+    assert figure("bucket", le="0.025") == 1

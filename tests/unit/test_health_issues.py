@@ -5,15 +5,15 @@ from pathlib import Path
 import pytest
 
 from kvorum.health_issues import (
-    Finding,
-    Fullness,
     Health,
+    HealthIssue,
     Kind,
-    Seen,
-    of_margin,
-    of_peers,
-    of_releases,
-    of_stores,
+    MemberHealth,
+    StoreUsage,
+    check_margin,
+    check_peers,
+    check_releases,
+    check_stores,
     worst_first,
 )
 
@@ -22,11 +22,13 @@ ROOT = Path(__file__).resolve().parents[2]
 
 @pytest.mark.parametrize("kind", Kind)
 def test_every_finding_has_a_runbook(kind: Kind) -> None:
-    assert (ROOT / Finding(kind, "").runbook).is_file()
+    assert (ROOT / HealthIssue(kind, "").runbook).is_file()
 
 
 def test_the_worst_come_first_and_keep_their_order() -> None:
-    found = [Finding(kind, "") for kind in (Kind.SILENT, Kind.FULL, Kind.VERSIONS, Kind.NO_LEADER)]
+    found = [
+        HealthIssue(kind, "") for kind in (Kind.SILENT, Kind.FULL, Kind.VERSIONS, Kind.NO_LEADER)
+    ]
     kinds = [finding.kind for finding in worst_first(found)]
     assert kinds == [Kind.FULL, Kind.NO_LEADER, Kind.SILENT, Kind.VERSIONS]
 
@@ -45,20 +47,25 @@ def test_the_worst_come_first_and_keep_their_order() -> None:
     ],
 )
 def test_a_margin_of_none_is_told(healths: list[str], is_told: bool) -> None:
-    seen = [Seen(name=str(number), health=Health(each)) for number, each in enumerate(healths)]
-    assert [finding.kind for finding in of_margin(seen)] == [Kind.NO_MARGIN] * is_told
+    seen = [
+        MemberHealth(name=str(number), health=Health(each)) for number, each in enumerate(healths)
+    ]
+    assert [finding.kind for finding in check_margin(seen)] == [Kind.NO_MARGIN] * is_told
 
 
 def test_the_fullest_store_counts() -> None:
-    roomy, tight, full = Fullness(10, 100), Fullness(90, 100), Fullness(5, 100, is_full=True)
-    assert list(of_stores([roomy, Fullness(10**9, 0)])) == []
-    assert [finding.kind for finding in of_stores([roomy, tight])] == [Kind.NEARLY_FULL]
-    assert [finding.kind for finding in of_stores([tight, full])] == [Kind.FULL]
+    roomy, tight, full = StoreUsage(10, 100), StoreUsage(90, 100), StoreUsage(5, 100, is_full=True)
+    assert list(check_stores([roomy, StoreUsage(10**9, 0)])) == []
+    assert [finding.kind for finding in check_stores([roomy, tight])] == [Kind.NEARLY_FULL]
+    assert [finding.kind for finding in check_stores([tight, full])] == [Kind.FULL]
 
 
 def test_who_refuses_to_serve_still_stores() -> None:
-    seen = [Seen(name=each, health=Health(each)) for each in ("ok", "disk stalled", "not serving")]
-    [finding] = of_margin(seen)
+    seen = [
+        MemberHealth(name=each, health=Health(each))
+        for each in ("ok", "disk stalled", "not serving")
+    ]
+    [finding] = check_margin(seen)
     assert finding.text == "1 of 3 voters are healthy: one more failure would stop the cluster"
 
 
@@ -66,17 +73,17 @@ def test_who_refuses_to_serve_still_stores() -> None:
     ("size_bytes", "helps"), [(91, "delete keys"), (90, "etcdctl alarm disarm")]
 )
 def test_of_a_full_store_it_is_told_what_helps(size_bytes: int, helps: str) -> None:
-    [finding] = of_stores([Fullness(size_bytes, 100, is_full=True)])
+    [finding] = check_stores([StoreUsage(size_bytes, 100, is_full=True)])
     assert helps in finding.text
 
 
 def test_who_can_be_got_around_is_named() -> None:
-    assert list(of_peers([])) == []
-    [finding] = of_peers(["b", "a"])
+    assert list(check_peers([])) == []
+    [finding] = check_peers(["b", "a"])
     assert finding.text.startswith("a, b: the open peer port")
 
 
 def test_releases_are_named() -> None:
-    assert list(of_releases(["0.3.0", "0.3.0"])) == []
-    [finding] = of_releases(["0.4.0", "0.3.0", "0.4.0"])
+    assert list(check_releases(["0.3.0", "0.3.0"])) == []
+    [finding] = check_releases(["0.4.0", "0.3.0", "0.4.0"])
     assert finding.text == "nodes run different releases: 0.3.0, 0.4.0"

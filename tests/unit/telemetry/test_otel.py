@@ -1,5 +1,8 @@
 """Which requests are sampled, under which ids, and what their spans become."""
 
+import logging
+import threading
+import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from random import Random
@@ -7,13 +10,26 @@ from typing import get_args
 
 import msgspec
 import pytest
-from opentelemetry.sdk.trace import ReadableSpan
+from opentelemetry.sdk.trace import ReadableSpan, TracerProvider
+from opentelemetry.sdk.trace.export import SpanExporter, SpanExportResult
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 from opentelemetry.trace import SpanKind, StatusCode
 
-from kvorum.telemetry.otel import Tracing
+from kvorum.telemetry.otel import (
+    BATCH_MAX,
+    COMPLAINT_INTERVAL_S,
+    Exporter,
+    ExportFailed,
+    SpanQueue,
+    Tracing,
+    _reasons,
+)
 from kvorum.telemetry.spans import Kind, SamplerName, SpanContext, TracingOptions, parse_traceparent
+from tests.support.dead_endpoint import dead_endpoint
+from tests.support.otlp_receiver import otlp_receiver
 from tests.support.wait import eventually
+
+# --- Sampling and spans ----------------------------------------------------------------------
 
 OPTIONS = TracingOptions(
     endpoint="http://localhost:1",
@@ -240,3 +256,199 @@ def test_contexts_between_nodes() -> None:
     assert parse_traceparent(PARENT.traceparent) == PARENT
     for wrong in ("", f"00-{TRACE}-00f067aa0ba902b7-00", f"00-{'0' * 32}-00f067aa0ba902b7-01"):
         assert parse_traceparent(wrong) is None
+
+
+# --- Export failures -------------------------------------------------------------------------
+
+
+@pytest.fixture
+def span(monkeypatch: pytest.MonkeyPatch) -> ReadableSpan:
+    monkeypatch.setenv("OTEL_EXPORTER_OTLP_TIMEOUT", "1")
+    span = TracerProvider().get_tracer("test").start_span("span")
+    span.end()
+    assert isinstance(span, ReadableSpan)
+    return span
+
+
+def reason(endpoint: str, span: ReadableSpan) -> str:
+    exporter = Exporter(endpoint)
+    try:
+        with pytest.raises(ExportFailed) as caught:
+            exporter.export([span])
+    finally:
+        exporter.shutdown()
+    assert endpoint.partition("//")[2] in str(caught.value)
+    return str(caught.value)
+
+
+def test_a_collector_that_is_away(span: ReadableSpan, caplog: pytest.LogCaptureFixture) -> None:
+    with dead_endpoint() as endpoint:
+        for _ in range(2):
+            why = reason(endpoint, span)
+            assert "UNAVAILABLE" in why
+            assert "Connection refused" in why
+    assert not caplog.records
+
+
+def test_the_end_of_the_time_hides_no_reason() -> None:
+    log = logging.getLogger("opentelemetry.exporter.otlp.proto.grpc.exporter")
+    exporter = Exporter("http://127.0.0.1:1")
+    try:
+        for text in ("UNAVAILABLE: Connection refused", "DEADLINE_EXCEEDED"):
+            log.error(text)
+        assert _reasons.text == "UNAVAILABLE: Connection refused"
+    finally:
+        exporter.shutdown()
+
+
+def test_tls_where_the_collector_has_none(span: ReadableSpan) -> None:
+    with otlp_receiver() as collector:
+        why = reason(collector.endpoint.replace("http:", "https:"), span)
+        assert "handshake failed" in why
+        exporter = Exporter(collector.endpoint)
+        assert exporter.export([span]) is SpanExportResult.SUCCESS
+        exporter.shutdown()
+
+
+# --- The export queue ------------------------------------------------------------------------
+
+
+class Collector(SpanExporter):
+    """Takes spans while ``works``; answers nothing while ``hangs``, until it is shut down."""
+
+    def __init__(self) -> None:
+        self.batches: list[int] = []
+        self.works = True
+        self.raises = False
+        self.hangs = False
+        self.freed = threading.Event()
+
+    def export(self, spans: Sequence[ReadableSpan]) -> SpanExportResult:
+        self.batches.append(len(spans))
+        if self.hangs:
+            self.freed.wait(30)
+            return SpanExportResult.FAILURE
+        if self.raises:
+            raise ValueError("no such span")
+        return SpanExportResult.SUCCESS if self.works else SpanExportResult.FAILURE
+
+    def shutdown(self) -> None:
+        self.freed.set()
+
+
+class Clock:
+    def __init__(self) -> None:
+        self.now_s = 0.0
+
+    def __call__(self) -> float:
+        return self.now_s
+
+
+class QueueBench:
+    def __init__(self, *, queue_max: int = 1000, delay_s: float = 0.01) -> None:
+        self.collector, self.clock = Collector(), Clock()
+        self.queue = SpanQueue(
+            self.collector, queue_max=queue_max, delay_s=delay_s, clock_s=self.clock
+        )
+        self.counts = self.queue.counts
+
+    def end(self, count: int = 1) -> None:
+        for number in range(count):
+            self.queue.on_end(ReadableSpan(f"span {number}"))
+
+
+@contextmanager
+def queue_bench(*, queue_max: int = 1000, delay_s: float = 0.01) -> Iterator[QueueBench]:
+    bench = QueueBench(queue_max=queue_max, delay_s=delay_s)
+    try:
+        yield bench
+    finally:
+        bench.queue.close(0)
+
+
+def test_spans_leave_after_a_while_or_in_full_batches() -> None:
+    with queue_bench(delay_s=60) as bench:
+        bench.end(BATCH_MAX)
+        eventually("a full batch leaves at once", lambda: bench.counts["exported"] == BATCH_MAX)
+        assert bench.collector.batches == [BATCH_MAX]
+    with queue_bench() as bench:
+        bench.end()
+        eventually("one leaves after a while", lambda: bench.counts["exported"] == 1)
+
+
+def test_what_does_not_fit_is_dropped() -> None:
+    with queue_bench(queue_max=5) as bench:
+        bench.collector.hangs = True
+        bench.end()
+        eventually("the collector hangs", lambda: bench.collector.batches)
+        bench.end(7)
+        assert bench.counts["dropped"] == 2
+
+
+def test_one_warning_then_silence_then_another(caplog: pytest.LogCaptureFixture) -> None:
+    caplog.set_level(logging.INFO, "kvorum.tracing")
+
+    def fail(count: int) -> None:
+        bench.end()
+        eventually("it is thrown away", lambda: bench.counts["failed"] == count)
+
+    with queue_bench() as bench:
+        bench.collector.works = False
+        for count in (1, 2, 3):
+            fail(count)
+        assert [record.levelname for record in caplog.records] == ["WARNING"]
+        bench.clock.now_s += COMPLAINT_INTERVAL_S
+        fail(4)
+        assert [record.levelname for record in caplog.records] == ["WARNING", "WARNING"]
+        bench.collector.works = True
+        bench.end()
+        eventually("it goes on", lambda: bench.counts["exported"] == 1)
+        eventually("and says so", lambda: len(caplog.records) == 3)
+        assert caplog.records[-1].message == "spans are exported again"
+
+
+def test_an_exporter_that_raises_is_a_failure_like_any_other(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    with queue_bench() as bench:
+        bench.collector.raises = True
+        bench.end(2)
+        eventually("they are thrown away", lambda: bench.counts["failed"] == 2)
+        bench.collector.raises = False
+        bench.end()
+        eventually("the next one leaves", lambda: bench.counts["exported"] == 1)
+    assert caplog.records[0].__dict__["why"] == "no such span"
+
+
+def test_closing_sends_what_waits() -> None:
+    with queue_bench(delay_s=60) as bench:
+        bench.end(3)
+        bench.queue.close(30)
+        assert bench.counts["exported"] == 3
+        bench.end()
+        assert bench.counts["dropped"] == 1, "nobody sends it any more"
+
+
+def test_closing_does_not_wait_for_a_collector_that_hangs() -> None:
+    with queue_bench() as bench:
+        bench.collector.hangs = True
+        bench.end()
+        eventually("the collector hangs", lambda: bench.collector.batches)
+        bench.end(4)
+        began_s = time.monotonic()
+        bench.queue.close(0.05)
+        assert time.monotonic() - began_s < 10
+        assert bench.counts["dropped"] == 4
+
+
+def test_closing_does_not_wait_at_all_for_a_collector_that_is_away() -> None:
+    with queue_bench() as bench:
+        bench.collector.works = False
+        bench.end()
+        eventually("it is known to be away", lambda: bench.counts["failed"] == 1)
+        bench.collector.hangs = True
+        bench.end()
+        eventually("it hangs now", lambda: len(bench.collector.batches) == 2)
+        began_s = time.monotonic()
+        bench.queue.close(30)
+        assert time.monotonic() - began_s < 15
