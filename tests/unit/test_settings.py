@@ -174,7 +174,7 @@ class TestForeignVariables:
             (
                 "OTEL_TRACES_EXPORTER",
                 "otlp,console",
-                "there are only otlp and none; others are ignored",
+                "only otlp and none are supported; others are ignored",
             ),
         ],
     )

@@ -75,7 +75,7 @@ def test_endpoints(endpoint: str) -> None:
         ("OTEL_EXPORTER_OTLP_ENDPOINT", "grpc://c:4317", "does not start with http:// or"),
         ("OTEL_EXPORTER_OTLP_ENDPOINT", "http://:4317", "lacks a host"),
         ("OTEL_EXPORTER_OTLP_ENDPOINT", "http://c:99999", "Port out of range"),
-        ("OTEL_EXPORTER_OTLP_ENDPOINT", "http://c:4318/v1/traces", "more than a host and a port"),
+        ("OTEL_EXPORTER_OTLP_ENDPOINT", "http://c:4318/v1/traces", "only a host and a port"),
         ("OTEL_TRACES_SAMPLER", "sometimes", "'sometimes' is not one of 'always_on'"),
         ("OTEL_TRACES_SAMPLER_ARG", "often", "'often' is not a number"),
         ("OTEL_TRACES_SAMPLER_ARG", "1.5", "1.5 is greater than 1"),

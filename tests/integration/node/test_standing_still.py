@@ -69,7 +69,7 @@ async def test_a_follower_whose_disk_hangs_is_unready_and_everybody_hears_of_it(
         await asyncio.sleep(1)  # the answers to the last questions are old
         found = (await cluster[leader].service.overviews.look()).findings
         assert [each.kind for each in found] == [Kind.NO_MARGIN, Kind.DISK_STALLED]
-        assert found[1].text == f"the disk of {hangs} does not answer"
+        assert found[1].text == f"the disk of {hangs} is stalled"
         cluster.disks[hangs].sync_s = (0.001, 0.001)
         await cluster.until(lambda: cluster[hangs].service.is_ready()[0], timeout_s=70)
         assert cluster[hangs].sample("kvorum_is_disk_stalled") == 0

@@ -83,7 +83,7 @@ def test_lost_lines_are_told_now_and_then(caplog: pytest.LogCaptureFixture) -> N
     log = AuditLog("/dev/full", "n", metrics, now_s=lambda: now_s, waiting_bytes_max=0)
 
     def told() -> int:
-        return caplog.text.count("loses lines")
+        return caplog.text.count("dropping lines")
 
     log.tell(event("a"))
     log.tell(event("b"))
@@ -111,7 +111,7 @@ def test_one_pipe_for_it_and_the_nodes_own_log_is_warned_of(
     for fd in (pipes[0][0], *pipes[1]):
         os.close(fd)
     assert ("same pipe or socket" in caplog.text) == is_shared
-    assert ("loses lines" in caplog.text) != is_shared, "nobody waits for the reader"
+    assert ("dropping lines" in caplog.text) != is_shared, "nobody waits for the reader"
 
 
 def test_a_full_disk_stops_nobody_and_lost_lines_are_counted(tmp_path: Path) -> None:

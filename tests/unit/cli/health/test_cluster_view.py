@@ -86,7 +86,7 @@ def test_a_voter_whose_disk_stands_still_does_not_count_as_well() -> None:
     members = [member | {"isDiskStalled": member["name"] == "Node-2"} for member in told_members()]
     picture = Picture.of(ClusterSample(tuple(told_by(status(members=members), "http://h:8081"))))
     assert picture.rows[1].state is Health.DISK_STALLED
-    assert "the disk of Node-2 does not answer" in {alarm.text for alarm in picture.alarms}
+    assert "the disk of Node-2 is stalled" in {alarm.text for alarm in picture.alarms}
     assert "1 of 3 voters healthy, 0 may fail" in plain(picture)
 
 
