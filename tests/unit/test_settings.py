@@ -307,6 +307,8 @@ class TestProblems:
             ("SELF_ADDRESS", "localhost", "must end in a port"),
             ("SELF_ADDRESS", "0.0.0.0:8001", "cannot be reached from another node"),
             ("SELF_ADDRESS", "[::]:8001", "wildcard in LISTEN_ADDRESS"),
+            ("PEER_ALIAS", "peer.example", "must be a host name that contains {}"),
+            ("PEER_ALIAS", "{}.example:8001", "must be a host name that contains {}"),
             ("OTHER_NODES", "a:1,,b:1", "an address is empty"),
             ("OTHER_NODES", "a:1,b:1,A:1", "a:1 is listed more than once"),
             ("REST_ADDRESS", "localhost:8001", "is taken by SELF_ADDRESS"),

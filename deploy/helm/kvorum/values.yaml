@@ -265,6 +265,9 @@ etcd:
 headlessService:
   # -- Annotations of the headless Service.
   annotations: {}
+# -- Create a ClusterIP Service for each voter, at which the other nodes reach it. Without these, a cluster whose
+# pods are all replaced at once can be unavailable until DNS caches expire, usually for up to 30 s.
+peerServices: true
 
 networkPolicy:
   # -- Restrict connections from and to the pods. It has no effect if the network plug-in does not

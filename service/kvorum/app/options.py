@@ -99,6 +99,7 @@ def transport_options(
     return TransportOptions(
         self_address=settings.self_address,
         listen_address=settings.listen_address,
+        peer_alias=settings.peer_alias,
         node_id=settings.self_id,
         member_id=NodeId(identity.member_id),
         uid=identity.uid,

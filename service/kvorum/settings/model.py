@@ -73,6 +73,16 @@ def _host_names(value: tuple[str, ...]) -> tuple[str, ...]:
     return tuple(name if name == "*" else host_name(name) for name in value)
 
 
+def _alias_pattern(value: str) -> str:
+    try:
+        host_name(value.replace("{}", "node"))
+    except ValueError:
+        value = ""
+    if "{}" not in value:
+        raise ValueError("must be a host name that contains {}, such as {}-peer.kv.example")
+    return value
+
+
 def _origins(value: tuple[str, ...]) -> tuple[str, ...]:
     return tuple(canonical_origin(origin) for origin in value)
 
@@ -83,6 +93,7 @@ def _unless_blank(check: Callable[[str], str]) -> AfterValidator:
 
 ListenAddress = Annotated[str, AfterValidator(canonical_address)]
 OptionalAddress = Annotated[str, _unless_blank(canonical_address)]
+AliasPattern = Annotated[str, _unless_blank(_alias_pattern)]
 OptionalUrl = Annotated[str, _unless_blank(base_url)]
 PeerAddress = Annotated[str, AfterValidator(peer_address)]
 PeerAddresses = Annotated[tuple[PeerAddress, ...], NoDecode, BeforeValidator(_split_list)]
@@ -173,6 +184,13 @@ class Settings(BaseSettings):
         ),
         description="Address on which this node listens for peers (default: SELF_ADDRESS).",
         examples=["0.0.0.0:8001"],
+    )
+    peer_alias: AliasPattern = Field(
+        "",
+        description="A second host name at which each peer is dialled, with {} for the first "
+        "label of its own name. Use names whose IP addresses never change, so that DNS caches "
+        "cannot delay a reconnection. Empty: none.",
+        examples=["{}-peer.kv.example"],
     )
     rest_url: OptionalUrl = Field(
         "",

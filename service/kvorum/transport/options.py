@@ -30,7 +30,7 @@ class TransportOptions(Struct, frozen=True, kw_only=True):
     calls. Whoever left is served for another ``leave_grace_ms``. Links ping their peers at
     ``keepalive_interval_ms``; callers are pinged at ``caller_keepalive_ms`` only, since clients
     that watch are many. A lost peer is redialled at its last IP address for ``lookup_delay_ms``
-    before its name is resolved again (see ``peers.dialler``).
+    before its name is resolved again; ``peer_alias`` is PEER_ALIAS (see ``peers.dialler``).
     """
 
     self_address: str
@@ -46,6 +46,7 @@ class TransportOptions(Struct, frozen=True, kw_only=True):
     etcd_address: str = ""
     release: str = ""
     asks_to_join: bool = False
+    peer_alias: str = ""
 
     message_bytes_max: int = COMMAND_BYTES_MAX + (1 << 20)
     frame_bytes_max: int = 1 << 20

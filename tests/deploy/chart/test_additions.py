@@ -73,7 +73,7 @@ def test_programs_made_for_etcd_are_served_on_a_port_of_their_own(
     renders: dict[str, list[Manifest]], default: list[Manifest]
 ) -> None:
     etcd = renders["etcd"]
-    services = [each["spec"] for each in etcd if each["kind"] == "Service"]
+    services = [one(etcd, "Service", f"prod-kvorum{end}")["spec"] for end in ("", "-headless")]
     assert all("etcd" in {port["name"] for port in service["ports"]} for service in services)
     assert settings(etcd)["ETCD_ADDRESS"] == "0.0.0.0:2379"
     [clients] = [

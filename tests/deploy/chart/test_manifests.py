@@ -24,6 +24,7 @@ from tests.deploy.chart.kubernetes import Kubernetes
 from tests.deploy.chart.matrix import FILES
 
 LABEL = re.compile(r"([A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?)?")
+POD_NAME = "statefulset.kubernetes.io/pod-name"
 DNS_LABEL = re.compile(r"[a-z]([-a-z0-9]{0,61}[a-z0-9])?")
 
 
@@ -160,9 +161,22 @@ def test_selectors_mean_the_nodes_and_only_those(manifests: list[Manifest]) -> N
     ]
 
     for selector in selectors:
+        of_all = {key: value for key, value in selector.items() if key != POD_NAME}
         assert {
-            name for name, pod in pods.items() if _selects(selector, pod["metadata"]["labels"])
+            name for name, pod in pods.items() if _selects(of_all, pod["metadata"]["labels"])
         } == nodes
+
+
+def test_each_voter_has_a_service_under_its_alias(default: list[Manifest]) -> None:
+    pattern = one(default, "ConfigMap", "prod-kvorum")["data"]["PEER_ALIAS"]
+    for pod in ("prod-kvorum-0", "prod-kvorum-1", "prod-kvorum-2"):
+        name, _, domain = pattern.format(pod).partition(".")
+        spec = one(default, "Service", name)["spec"]
+        assert domain == "data.svc.cluster.local."
+        assert spec["selector"][POD_NAME] == pod
+        assert spec["publishNotReadyAddresses"], "no pod is ready before they reach each other"
+    assert "-peer." not in str(without := render({"peerServices": False}))
+    assert POD_NAME not in str(without)
 
 
 def test_every_pod_has_a_network_policy(manifests: list[Manifest]) -> None:

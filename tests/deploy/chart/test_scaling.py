@@ -20,7 +20,12 @@ from tests.deploy.chart.helm import (
 from tests.deploy.chart.matrix import FILES
 
 FOUNDED = "kvorum/founding-replicas"
-SCALED = {"StatefulSet/prod-kvorum", "ConfigMap/prod-kvorum-cluster"}
+
+
+def scaling(before: int, after: int) -> set[str]:
+    """Return the objects that change with the number of replicas."""
+    services = {f"Service/prod-kvorum-{n}-peer" for n in range(*sorted((before, after)))}
+    return services | {"StatefulSet/prod-kvorum", "ConfigMap/prod-kvorum-cluster"}
 
 
 def live(
@@ -94,7 +99,7 @@ def test_an_upgrade_scales_and_changes_nothing_else(replicas: int) -> None:
 
     assert founders(scaled) == 3
     assert stateful_set(scaled)["spec"]["replicas"] == replicas
-    assert differences(installed, scaled) == SCALED
+    assert differences(installed, scaled) == scaling(3, replicas)
     without_count = [
         stateful_set(found)["spec"] | {"replicas": None} for found in (installed, scaled)
     ]
@@ -116,7 +121,7 @@ def test_a_founder_that_was_alone_founds_no_second_cluster(replicas: int) -> Non
     again = live({"replicaCount": 1}, stateful_set(scaled))
 
     assert [named(found) for found in (installed, scaled, again)] == [1, 2, 1]
-    assert differences(installed, scaled) == SCALED | {"ConfigMap/prod-kvorum"}
+    assert differences(installed, scaled) == scaling(1, replicas) | {"ConfigMap/prod-kvorum"}
     assert stateful_set(scaled)["spec"]["template"] == stateful_set(installed)["spec"]["template"]
     assert differences(scaled, render({"replicaCount": replicas, "foundingReplicas": 1})) == set()
 
@@ -126,7 +131,7 @@ def test_scaling_everything_that_can_be_switched_on(full: list[Manifest]) -> Non
     smaller = render({"replicaCount": 3}, files=[FILES["full"]])
 
     assert founders(full) == founders(smaller) == 3
-    assert differences(full, smaller) == SCALED
+    assert differences(full, smaller) == scaling(5, 3)
     assert stateful_set(full)["spec"]["template"] == stateful_set(smaller)["spec"]["template"]
 
 

@@ -1,5 +1,7 @@
 """Peers connect although DNS still returns the addresses that they had before a restart."""
 
+import socket
+
 import pytest
 
 from kvorum.transport.connections import PeerTls
@@ -24,9 +26,13 @@ CURRENT, STALE = "127.0.0.1", "127.0.0.9"
 def dns(monkeypatch: pytest.MonkeyPatch) -> dict[str, str]:
     """Only the record of the first node is current."""
     records = dict(zip(NAMES, (CURRENT, STALE, STALE), strict=True))
-    monkeypatch.setattr(
-        "kvorum.transport.peers.dialler._addresses", lambda host, _port: [records[host]]
-    )
+
+    def resolve(host: str, _port: int) -> list[str]:
+        if host not in records:
+            raise socket.gaierror(socket.EAI_NONAME, "no such name")
+        return [records[host]]
+
+    monkeypatch.setattr("kvorum.transport.peers.dialler._addresses", resolve)
     return records
 
 
@@ -69,6 +75,35 @@ async def test_one_current_record_connects_all_members(
     _, two, three = nodes
     two.transport.send([ack(two.member, three.member, 7)])
     await eventually(lambda: three.inbox)
+
+
+@pytest.mark.parametrize("secure", [False, True], ids=["plain", "tls"])
+async def test_an_alias_connects_members_whose_records_are_all_stale(
+    cluster: Cluster, addresses: list[str], dns: dict[str, str], tls: MakeTls, secure: bool
+) -> None:
+    dns |= {"one.test": STALE, "one-peer.test": CURRENT}
+    one, two = [
+        await start(
+            cluster, addresses, number, tls=tls(name) if secure else None, peer_alias="{}-peer.test"
+        )
+        for number, name in enumerate(NAMES[:2], 1)
+    ]
+    await two.linked_to(one)
+    await one.linked_to(two)
+
+
+@pytest.mark.parametrize("alias", [{}, {"one-peer.test": STALE}], ids=["missing", "unreachable"])
+async def test_a_broken_alias_falls_back_to_the_name(
+    cluster: Cluster,
+    addresses: list[str],
+    dns: dict[str, str],
+    alias: dict[str, str],
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr("kvorum.transport.peers.dialler.ALIAS_ONLY_S", 0)
+    dns |= alias
+    one, two = [await start(cluster, addresses, n, peer_alias="{}-peer.test") for n in (1, 2)]
+    await two.linked_to(one)
 
 
 async def test_a_caller_behind_a_proxy_is_dialled_by_its_name(

@@ -80,6 +80,13 @@ it did not, if none of its claims is there, or where there is no cluster to ask.
 {{ include "kvorum.fullname" . }}-{}.{{ include "kvorum.peerDomain" . }}:8001
 {{- end -}}
 
+{{/* PEER_ALIAS, or empty if peerServices is false. The value is missing after an upgrade with --reuse-values. */}}
+{{- define "kvorum.peerAlias" -}}
+{{- if ne (toString .Values.peerServices) "false" -}}
+{}-peer.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}.
+{{- end -}}
+{{- end -}}
+
 {{/* OTHER_NODES with the pods 0 … count-1. Takes (list $ count). */}}
 {{- define "kvorum.otherNodes" -}}
 {{- $addresses := list -}}

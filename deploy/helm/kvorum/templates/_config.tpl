@@ -60,6 +60,9 @@ that they are the node's own.
   "REST_ADDRESS" (printf "%s:8081" .Values.bindAddress)
   "OTHER_NODES" (include "kvorum.otherNodes" (list . (include "kvorum.foundingReplicas" .)))
 -}}
+{{- with include "kvorum.peerAlias" . -}}
+{{- $_ := set $data "PEER_ALIAS" . -}}
+{{- end -}}
 {{- if .Values.etcd.enabled -}}
 {{- $_ := set $data "ETCD_ADDRESS" (printf "%s:2379" .Values.bindAddress) -}}
 {{- end -}}

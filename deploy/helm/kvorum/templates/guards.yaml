@@ -197,7 +197,7 @@ What the schema cannot see: values that do not fit together. All of it is told a
 does not exist yet; without a cluster, lookup returns nothing. */}}
 {{- if not (or $values.allowOfflineSecrets $live (lookup "apps/v1" "StatefulSet" .Release.Namespace "")) }}
 {{- $risk := "but the chart is rendered without a cluster to look up the existing one, so each apply would replace it and lock out clients" }}
-{{- $otherwise := "render with --dry-run=server, or set allowOfflineSecrets=true if this output is applied at most once" }}
+{{- $otherwise := "render with --dry-run=server --take-ownership, or set allowOfflineSecrets=true if this output is applied at most once" }}
 {{- if eq $values.tls.mode "generated" }}
 {{- $problems = append $problems (printf "tls.mode=generated creates the Secret %s, %s. Set tls.mode to existing or cert-manager, %s" (include "kvorum.certificateSecret" .) $risk $otherwise) }}
 {{- end }}

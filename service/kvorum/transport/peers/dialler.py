@@ -14,6 +14,10 @@ handshake is the same. A hint that fails is dropped, and the next attempt uses D
 The exception is a hint that worked until the peer went away. It is retried for a while, because a
 lookup at that moment would put the old address into a cache that other nodes share. A peer that
 returns at a new address calls this node, which ends the wait.
+
+Hints cannot help if every record is stale. For that case a peer can have an *alias*: a second name
+with a fixed IP address, such as that of a Kubernetes Service for one pod. The alias is tried first.
+If it does not resolve, or keeps failing, the peer's own name is used too.
 """
 
 import asyncio
@@ -30,12 +34,22 @@ from threading import Thread
 from kvorum.addresses import is_wildcard, split_address
 from kvorum.transport.connections import Protocol, Wire
 
+ALIAS_ONLY_S = 3.0
+"""How long a failing alias is retried before attempts alternate with the peer's own name."""
+
 
 class Dialler:
     """Has one look-up of the name under way at most, however long name servers are silent."""
 
-    def __init__(self, address: str, wire: Wire, *, lookup_delay_s: float = 0.0) -> None:
+    def __init__(
+        self, address: str, wire: Wire, *, alias: str = "", lookup_delay_s: float = 0.0
+    ) -> None:
+        """In ``alias``, {} stands for the first label of the peer's name."""
         self._host, self._port = split_address(address)
+        label = self._host.partition(".")[0]
+        self._alias = "" if _is_ip_address(self._host) else alias.replace("{}", label)
+        self._uses_alias = bool(self._alias)
+        self._alias_fails_since_s: float | None = None
         self._wire = wire
         self._is_plain = False  # while there is a choice
         self._is_absent = False  # nobody was there to choose for
@@ -107,8 +121,21 @@ class Dialler:
         self._is_plain = not is_settled and self._wire.has_choice
         if has_answered:
             self._reached, self._hint_expires_s = self._dialled, None
-        elif self.is_hinted and self._hint == self._dialled and not self._is_plain:
+            self._alias_fails_since_s = None
+        elif self._is_plain:
+            return  # The same address is tried again, without TLS.
+        elif not self.is_hinted:
+            self.try_other_name()
+        elif self._hint == self._dialled:
             self._hint_failed()
+
+    def try_other_name(self) -> None:
+        """Choose between the alias and the peer's own name after a failed attempt."""
+        now_s = time.monotonic()
+        if self._alias_fails_since_s is None:
+            self._alias_fails_since_s = now_s
+        is_early = now_s - self._alias_fails_since_s < ALIAS_ONLY_S
+        self._uses_alias = bool(self._alias) and (is_early or not self._uses_alias)
 
     def _hint_failed(self) -> None:
         now_s = time.monotonic()
@@ -119,7 +146,8 @@ class Dialler:
 
     async def _look_up(self) -> list[str]:
         if self._found is None:
-            self._found = _look_up(self._host, self._port)
+            alias = self._alias if self._uses_alias else ""
+            self._found = _look_up(self._host, self._port, alias)
         found = self._found
         try:
             await asyncio.wait((found,))  # it goes on if nobody waits any longer
@@ -155,15 +183,21 @@ def _is_absence(error: OSError) -> bool:
     return not was_there or isinstance(error, ConnectionRefusedError)
 
 
-def _look_up(host: str, port: int) -> "Future[list[str]]":
+def _look_up(host: str, port: int, alias: str) -> "Future[list[str]]":
     """In a thread that nobody waits for: a node must be able to stop meanwhile."""
     loop = asyncio.get_running_loop()
     found: Future[list[str]] = loop.create_future()
     found.add_done_callback(Future.exception)  # nobody may want to know by then
 
+    def resolve() -> list[str]:
+        if alias:
+            with suppress(socket.gaierror):  # not every peer has one
+                return _addresses(alias, port)
+        return _addresses(host, port)
+
     def look_up() -> None:
         try:
-            answer = partial(found.set_result, _addresses(host, port))
+            answer = partial(found.set_result, resolve())
         except OSError as error:
             answer = partial(found.set_exception, error)
         with suppress(RuntimeError):  # the event loop has ended

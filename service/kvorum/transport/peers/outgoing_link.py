@@ -83,7 +83,10 @@ class OutgoingLink:
         self._peer = peer
         self._address = address_of(peer)
         self._dialler = Dialler(
-            self._address, wire, lookup_delay_s=handshake.options.lookup_delay_ms / 1000
+            self._address,
+            wire,
+            alias=handshake.options.peer_alias,
+            lookup_delay_s=handshake.options.lookup_delay_ms / 1000,
         )
         self._on_member_hosts = on_member_hosts
         self._metadata = metadata
@@ -180,6 +183,8 @@ class OutgoingLink:
                 await self._greet(call, local[0] if local else "")
                 await self._serve(call, client.flush)
         except _Refused as refused:
+            if refused.refusal.kind is RefusalKind.WRONG_RECEIVER:
+                self._dialler.try_other_name()
             self._complain(refused.refusal)
             return True
         except (_Ended, MalformedMessage, TimeoutError) as error:

@@ -171,6 +171,7 @@ data:
   DATA_DIR: /var/lib/kvorum
   LISTEN_ADDRESS: 0.0.0.0:8001
   OTHER_NODES: prod-kvorum-0.prod-kvorum-headless.data.svc.cluster.local:8001,prod-kvorum-1.prod-kvorum-headless.data.svc.cluster.local:8001,prod-kvorum-2.prod-kvorum-headless.data.svc.cluster.local:8001
+  PEER_ALIAS: '{}-peer.data.svc.cluster.local.'
   REST_ADDRESS: 0.0.0.0:8081
 ---
 # Source: kvorum/templates/configmap.yaml
@@ -227,6 +228,90 @@ spec:
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
+---
+# Source: kvorum/templates/service-peers.yaml
+# A fixed IP address at which the other nodes reach this voter (PEER_ALIAS).
+apiVersion: v1
+kind: Service
+metadata:
+  name: prod-kvorum-0-peer
+  namespace: data
+  labels:
+    helm.sh/chart: kvorum-0.5.0
+    app.kubernetes.io/name: kvorum
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/component: node
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/managed-by: Helm
+spec:
+  publishNotReadyAddresses: true
+  ports:
+    - name: grpc-peer
+      port: 8001
+      targetPort: grpc-peer
+      appProtocol: tcp
+  selector:
+    app.kubernetes.io/name: kvorum
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/component: node
+    statefulset.kubernetes.io/pod-name: prod-kvorum-0
+---
+# Source: kvorum/templates/service-peers.yaml
+# A fixed IP address at which the other nodes reach this voter (PEER_ALIAS).
+apiVersion: v1
+kind: Service
+metadata:
+  name: prod-kvorum-1-peer
+  namespace: data
+  labels:
+    helm.sh/chart: kvorum-0.5.0
+    app.kubernetes.io/name: kvorum
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/component: node
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/managed-by: Helm
+spec:
+  publishNotReadyAddresses: true
+  ports:
+    - name: grpc-peer
+      port: 8001
+      targetPort: grpc-peer
+      appProtocol: tcp
+  selector:
+    app.kubernetes.io/name: kvorum
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/component: node
+    statefulset.kubernetes.io/pod-name: prod-kvorum-1
+---
+# Source: kvorum/templates/service-peers.yaml
+# A fixed IP address at which the other nodes reach this voter (PEER_ALIAS).
+apiVersion: v1
+kind: Service
+metadata:
+  name: prod-kvorum-2-peer
+  namespace: data
+  labels:
+    helm.sh/chart: kvorum-0.5.0
+    app.kubernetes.io/name: kvorum
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/component: node
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/managed-by: Helm
+spec:
+  publishNotReadyAddresses: true
+  ports:
+    - name: grpc-peer
+      port: 8001
+      targetPort: grpc-peer
+      appProtocol: tcp
+  selector:
+    app.kubernetes.io/name: kvorum
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/component: node
+    statefulset.kubernetes.io/pod-name: prod-kvorum-2
 ---
 # Source: kvorum/templates/service.yaml
 # For clients: any pod that is ready serves everything.
@@ -299,7 +384,7 @@ spec:
         app.kubernetes.io/component: node
       annotations:
         # A changed setting restarts the pods, one at a time.
-        checksum/config: d83c48c44db68ba14bab180b48aa568a0500ea7588f9e44b17f139cab8800c87
+        checksum/config: 35089ab40b61aa94ac63e835edaabd391cfdb80ae64564e40dde4df5234de172
     spec:
       serviceAccountName: prod-kvorum
       automountServiceAccountToken: false

@@ -253,6 +253,7 @@ data:
   OTEL_EXPORTER_OTLP_ENDPOINT: http://otel-collector.observability:4317
   OTEL_TRACES_SAMPLER_ARG: "0.05"
   OTHER_NODES: prod-kvorum-0.prod-kvorum-headless.data.svc.k8s.example:8001,prod-kvorum-1.prod-kvorum-headless.data.svc.k8s.example:8001,prod-kvorum-2.prod-kvorum-headless.data.svc.k8s.example:8001
+  PEER_ALIAS: '{}-peer.data.svc.k8s.example.'
   QUOTA_BYTES: "4294967296"
   REST_ADDRESS: 0.0.0.0:8081
 ---
@@ -319,6 +320,181 @@ spec:
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
+---
+# Source: kvorum/templates/service-peers.yaml
+# A fixed IP address at which the other nodes reach this voter (PEER_ALIAS).
+apiVersion: v1
+kind: Service
+metadata:
+  name: prod-kvorum-0-peer
+  namespace: data
+  labels:
+    team: storage
+    helm.sh/chart: kvorum-0.5.0
+    app.kubernetes.io/name: kvorum
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/component: node
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    example.com/owner: storage
+spec:
+  publishNotReadyAddresses: true
+  ipFamilyPolicy: PreferDualStack
+  ipFamilies:
+    - IPv4
+    - IPv6
+  ports:
+    - name: grpc-peer
+      port: 8001
+      targetPort: grpc-peer
+      appProtocol: tcp
+  selector:
+    app.kubernetes.io/name: kvorum
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/component: node
+    statefulset.kubernetes.io/pod-name: prod-kvorum-0
+---
+# Source: kvorum/templates/service-peers.yaml
+# A fixed IP address at which the other nodes reach this voter (PEER_ALIAS).
+apiVersion: v1
+kind: Service
+metadata:
+  name: prod-kvorum-1-peer
+  namespace: data
+  labels:
+    team: storage
+    helm.sh/chart: kvorum-0.5.0
+    app.kubernetes.io/name: kvorum
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/component: node
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    example.com/owner: storage
+spec:
+  publishNotReadyAddresses: true
+  ipFamilyPolicy: PreferDualStack
+  ipFamilies:
+    - IPv4
+    - IPv6
+  ports:
+    - name: grpc-peer
+      port: 8001
+      targetPort: grpc-peer
+      appProtocol: tcp
+  selector:
+    app.kubernetes.io/name: kvorum
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/component: node
+    statefulset.kubernetes.io/pod-name: prod-kvorum-1
+---
+# Source: kvorum/templates/service-peers.yaml
+# A fixed IP address at which the other nodes reach this voter (PEER_ALIAS).
+apiVersion: v1
+kind: Service
+metadata:
+  name: prod-kvorum-2-peer
+  namespace: data
+  labels:
+    team: storage
+    helm.sh/chart: kvorum-0.5.0
+    app.kubernetes.io/name: kvorum
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/component: node
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    example.com/owner: storage
+spec:
+  publishNotReadyAddresses: true
+  ipFamilyPolicy: PreferDualStack
+  ipFamilies:
+    - IPv4
+    - IPv6
+  ports:
+    - name: grpc-peer
+      port: 8001
+      targetPort: grpc-peer
+      appProtocol: tcp
+  selector:
+    app.kubernetes.io/name: kvorum
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/component: node
+    statefulset.kubernetes.io/pod-name: prod-kvorum-2
+---
+# Source: kvorum/templates/service-peers.yaml
+# A fixed IP address at which the other nodes reach this voter (PEER_ALIAS).
+apiVersion: v1
+kind: Service
+metadata:
+  name: prod-kvorum-3-peer
+  namespace: data
+  labels:
+    team: storage
+    helm.sh/chart: kvorum-0.5.0
+    app.kubernetes.io/name: kvorum
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/component: node
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    example.com/owner: storage
+spec:
+  publishNotReadyAddresses: true
+  ipFamilyPolicy: PreferDualStack
+  ipFamilies:
+    - IPv4
+    - IPv6
+  ports:
+    - name: grpc-peer
+      port: 8001
+      targetPort: grpc-peer
+      appProtocol: tcp
+  selector:
+    app.kubernetes.io/name: kvorum
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/component: node
+    statefulset.kubernetes.io/pod-name: prod-kvorum-3
+---
+# Source: kvorum/templates/service-peers.yaml
+# A fixed IP address at which the other nodes reach this voter (PEER_ALIAS).
+apiVersion: v1
+kind: Service
+metadata:
+  name: prod-kvorum-4-peer
+  namespace: data
+  labels:
+    team: storage
+    helm.sh/chart: kvorum-0.5.0
+    app.kubernetes.io/name: kvorum
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/component: node
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    example.com/owner: storage
+spec:
+  publishNotReadyAddresses: true
+  ipFamilyPolicy: PreferDualStack
+  ipFamilies:
+    - IPv4
+    - IPv6
+  ports:
+    - name: grpc-peer
+      port: 8001
+      targetPort: grpc-peer
+      appProtocol: tcp
+  selector:
+    app.kubernetes.io/name: kvorum
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/component: node
+    statefulset.kubernetes.io/pod-name: prod-kvorum-4
 ---
 # Source: kvorum/templates/service.yaml
 # For clients: any pod that is ready serves everything.
@@ -409,7 +585,7 @@ spec:
         app.kubernetes.io/component: node
       annotations:
         # A changed setting restarts the pods, one at a time.
-        checksum/config: eb949d3f9fe431f27d7ba47906671b4e85c99156375e8173bfec1d484e18484e
+        checksum/config: 2c758d6abc7d68fd7c21cffe589f00a7d785a57a910425cfc707d4d3059dbfc5
         example.com/sidecar: "false"
     spec:
       serviceAccountName: prod-kvorum

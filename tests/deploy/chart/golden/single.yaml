@@ -17,6 +17,7 @@ data:
   DATA_DIR: /var/lib/kvorum
   LISTEN_ADDRESS: 0.0.0.0:8001
   OTHER_NODES: prod-kvorum-0.prod-kvorum-headless.data.svc.cluster.local:8001
+  PEER_ALIAS: '{}-peer.data.svc.cluster.local.'
   REST_ADDRESS: 0.0.0.0:8081
 ---
 # Source: kvorum/templates/service-headless.yaml
@@ -53,6 +54,34 @@ spec:
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
+---
+# Source: kvorum/templates/service-peers.yaml
+# A fixed IP address at which the other nodes reach this voter (PEER_ALIAS).
+apiVersion: v1
+kind: Service
+metadata:
+  name: prod-kvorum-0-peer
+  namespace: data
+  labels:
+    helm.sh/chart: kvorum-0.5.0
+    app.kubernetes.io/name: kvorum
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/component: node
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/managed-by: Helm
+spec:
+  publishNotReadyAddresses: true
+  ports:
+    - name: grpc-peer
+      port: 8001
+      targetPort: grpc-peer
+      appProtocol: tcp
+  selector:
+    app.kubernetes.io/name: kvorum
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/component: node
+    statefulset.kubernetes.io/pod-name: prod-kvorum-0
 ---
 # Source: kvorum/templates/service.yaml
 # For clients: any pod that is ready serves everything.
@@ -122,7 +151,7 @@ spec:
         app.kubernetes.io/component: node
       annotations:
         # A changed setting restarts the pods, one at a time.
-        checksum/config: 52b0c3ea33e7091a227f283014728923d17ac75672d616eb6c047867e75bba6b
+        checksum/config: 744b7b51c38823dc360ef75ed6e39ea13a59a914cea10ada66b0283a43489f08
     spec:
       serviceAccountName: default
       automountServiceAccountToken: false

@@ -171,6 +171,7 @@ data:
   DATA_DIR: /var/lib/kvorum
   LISTEN_ADDRESS: '[::]:8001'
   OTHER_NODES: store-0.store-headless.data.svc.cluster.local:8001,store-1.store-headless.data.svc.cluster.local:8001,store-2.store-headless.data.svc.cluster.local:8001
+  PEER_ALIAS: '{}-peer.data.svc.cluster.local.'
   REST_ADDRESS: '[::]:8081'
 ---
 # Source: kvorum/templates/configmap.yaml
@@ -254,6 +255,90 @@ spec:
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
 ---
+# Source: kvorum/templates/service-peers.yaml
+# A fixed IP address at which the other nodes reach this voter (PEER_ALIAS).
+apiVersion: v1
+kind: Service
+metadata:
+  name: store-0-peer
+  namespace: data
+  labels:
+    helm.sh/chart: kvorum-0.5.0
+    app.kubernetes.io/name: kvorum
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/component: node
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/managed-by: Helm
+spec:
+  publishNotReadyAddresses: true
+  ports:
+    - name: grpc-peer
+      port: 8001
+      targetPort: grpc-peer
+      appProtocol: tcp
+  selector:
+    app.kubernetes.io/name: kvorum
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/component: node
+    statefulset.kubernetes.io/pod-name: store-0
+---
+# Source: kvorum/templates/service-peers.yaml
+# A fixed IP address at which the other nodes reach this voter (PEER_ALIAS).
+apiVersion: v1
+kind: Service
+metadata:
+  name: store-1-peer
+  namespace: data
+  labels:
+    helm.sh/chart: kvorum-0.5.0
+    app.kubernetes.io/name: kvorum
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/component: node
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/managed-by: Helm
+spec:
+  publishNotReadyAddresses: true
+  ports:
+    - name: grpc-peer
+      port: 8001
+      targetPort: grpc-peer
+      appProtocol: tcp
+  selector:
+    app.kubernetes.io/name: kvorum
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/component: node
+    statefulset.kubernetes.io/pod-name: store-1
+---
+# Source: kvorum/templates/service-peers.yaml
+# A fixed IP address at which the other nodes reach this voter (PEER_ALIAS).
+apiVersion: v1
+kind: Service
+metadata:
+  name: store-2-peer
+  namespace: data
+  labels:
+    helm.sh/chart: kvorum-0.5.0
+    app.kubernetes.io/name: kvorum
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/component: node
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/managed-by: Helm
+spec:
+  publishNotReadyAddresses: true
+  ports:
+    - name: grpc-peer
+      port: 8001
+      targetPort: grpc-peer
+      appProtocol: tcp
+  selector:
+    app.kubernetes.io/name: kvorum
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/component: node
+    statefulset.kubernetes.io/pod-name: store-2
+---
 # Source: kvorum/templates/service.yaml
 # For clients: any pod that is ready serves everything.
 apiVersion: v1
@@ -326,7 +411,7 @@ spec:
         app.kubernetes.io/component: node
       annotations:
         # A changed setting restarts the pods, one at a time.
-        checksum/config: a420e7dec4b6bdedb054fb9185253eac24783f1368770162e77b8ba096bcf245
+        checksum/config: e9435fdde24844353af61b1e92093c7fa1138c95cf399b03ebe4fa3eb02dbb44
     spec:
       serviceAccountName: store
       automountServiceAccountToken: false
