@@ -27,15 +27,14 @@ import uvloop
 
 from bench.local_cluster import GRPC_PORT, REST_PORT
 from bench.processes import resident_mib
-from kvorum.mvcc.command import Put, Stamp, encode_batch, encode_command
+from kvorum.mvcc.commands import Put, Stamp, encode_batch, encode_command
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.snapshots.loader import load_state
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import Entry, EntryId, EntryKind, HardState, Index, NodeId, Term
-from kvorum.storage.directory.data_directory import DataDirectory
-from kvorum.storage.files.file_system import OsFileSystem
-from kvorum.storage.files.worker import ThreadWorker
-from kvorum.storage.open_storage import open_storage
+from kvorum.storage.datadir import DataDirectory, open_storage
+from kvorum.storage.fs import OsFileSystem
+from kvorum.storage.worker import ThreadWorker
 
 BATCH = 1000
 ADDRESS = f"localhost:{GRPC_PORT + 1}"

@@ -2,7 +2,7 @@
 
 import tracemalloc
 
-from kvorum.mvcc.command import Put, Stamp, encode_batch, encode_command
+from kvorum.mvcc.commands import Put, Stamp, encode_batch, encode_command
 from kvorum.mvcc.state_machine import StateMachine
 
 BATCHES, COMMANDS = 1000, 100

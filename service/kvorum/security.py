@@ -24,8 +24,8 @@ from weakref import WeakValueDictionary
 from msgspec import Struct
 
 from kvorum.errors import InvalidRequest
-from kvorum.mvcc.key_range import KeyRange
-from kvorum.mvcc.user_changes import Access, Permission
+from kvorum.mvcc.commands import Access, Permission
+from kvorum.mvcc.types import KeyRange
 
 # --- Names and passwords ---------------------------------------------------------------------
 

@@ -16,7 +16,7 @@ from pathlib import Path
 import httpx
 import pytest
 
-from kvorum.storage.files.file_system import OsFileSystem
+from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.inspection import FoundRecord, read_log
 from tests.chaos.commands import DIRECTORY_PREFIX
 from tests.chaos.volume import BLOCK_BYTES, Volume, why_no_volume

@@ -1,13 +1,10 @@
 """Mutants of leases, transactions, history, watches, locks, and of the log's time."""
 
-from kvorum.mvcc.apply import compare, transaction
-from kvorum.mvcc.apply import lease_expiry as expiry
-from kvorum.mvcc.apply.execution import Execution
-from kvorum.mvcc.apply.quota import Quota
-from kvorum.mvcc.apply.writes import Writes
-from kvorum.mvcc.leases.all_leases import Leases
+from kvorum.mvcc import apply
+from kvorum.mvcc.apply import Execution, Quota, Writes
+from kvorum.mvcc.leases import Leases
 from kvorum.mvcc.outcome_table import OutcomeTable
-from kvorum.mvcc.store.reads import StoreReads
+from kvorum.mvcc.store import StoreReads
 from kvorum.node.apply.empty_batches import EmptyBatches
 from kvorum.node.apply.log_time import LogTime
 from kvorum.node.claims import queue
@@ -25,7 +22,7 @@ STATES = (
         "lease-reaped-early",
         "a lease ends a little before its deadline",
         ("twin", "simulator"),
-        (Edit(expiry, "reap", "deadline_ms > now_ms:", "deadline_ms > now_ms + 100:"),),
+        (Edit(apply, "reap", "deadline_ms > now_ms:", "deadline_ms > now_ms + 100:"),),
     ),
     Mutant(
         "renewal-without-effect",
@@ -52,7 +49,7 @@ STATES = (
         ("twin", "simulator"),
         (
             Edit(
-                transaction.Branch,
+                apply.Branch,
                 "__init__",
                 "raise Refusal(Status.LEASE_NOT_FOUND, missing_lease_message(op.lease))",
                 "break",
@@ -91,7 +88,7 @@ STATES = (
         ("twin", "simulator"),
         (
             Edit(
-                compare._Comparing,
+                apply._Comparing,
                 "_holds_of",
                 "if record is None or not isinstance(operand, bytes):",
                 "if record is None:\n            return False\n"

@@ -9,8 +9,8 @@ from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 
 from kvorum.errors import CorruptLog, DataDirectoryError
-from kvorum.storage.snapshots.format import snapshot_name
-from kvorum.storage.snapshots.kept_files import SUFFIX
+from kvorum.storage.snapshot_file import snapshot_name
+from kvorum.storage.snapshot_store import SUFFIX
 from tests.properties.test_wal_crash import ends, go_on_after_failures
 from tests.properties.test_wal_damage import changed_copies
 from tests.properties.test_wal_storage import (

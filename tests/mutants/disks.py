@@ -1,12 +1,10 @@
 """Mutants of the log and the snapshots on disk, and of what a start makes of them."""
 
-from kvorum.storage.log import record, segment
-from kvorum.storage.log.replay import Replay
-from kvorum.storage.log.segment_scan import SegmentScan
-from kvorum.storage.log.wal import LogWriter, Wal
-from kvorum.storage.snapshots import store as snapshots
-from kvorum.storage.snapshots.file import SnapshotScan, SnapshotWriter
-from kvorum.storage.snapshots.kept_files import SnapshotFiles
+from kvorum.storage import segment, snapshot_store
+from kvorum.storage.recovery import Replay, SegmentScan
+from kvorum.storage.snapshot_file import SnapshotScan, SnapshotWriter
+from kvorum.storage.snapshot_store import SnapshotFiles
+from kvorum.storage.wal import LogWriter, Wal
 from kvorum.testing.memory_fs import MemoryFileSystem
 from tests.mutants.mutant import Edit, Mutant
 
@@ -44,7 +42,7 @@ DISKS = (
         ("disk", "simulator"),
         (
             Edit(
-                record,
+                segment,
                 "decode_header",
                 "if crc32c(header[: _HEADER.size]) != checksum:",
                 "if False:",
@@ -77,7 +75,7 @@ DISKS = (
         ("disk", "simulator"),
         (
             Edit(
-                record,
+                segment,
                 "_decode_state",
                 "NodeId(body[_STATE.size : end].decode()) if flags & _HAS_VOTE else None",
                 "None",
@@ -114,7 +112,7 @@ DISKS = (
         ("disk",),
         (
             Edit(
-                snapshots.Snapshots,
+                snapshot_store.Snapshots,
                 "oldest",
                 "return kept[0] if len(kept) > 1 else None",
                 "return kept[-1] if kept else None",
@@ -156,6 +154,6 @@ DISKS = (
         "received-snapshot-not-synced",
         "a snapshot from the leader gets its name before its content is durable",
         ("disk", "simulator"),
-        (Edit(snapshots._Inbound, "complete", "file.sync()", "pass"),),
+        (Edit(snapshot_store._Inbound, "complete", "file.sync()", "pass"),),
     ),
 )

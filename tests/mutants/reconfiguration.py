@@ -13,7 +13,7 @@ from kvorum.raft import (
     transfer,
 )
 from kvorum.raft import reconfiguration as changes
-from kvorum.storage.snapshots import store as snapshots
+from kvorum.storage import snapshot_store
 from tests.mutants.mutant import Edit, Mutant
 
 RECONFIGURATION = (
@@ -207,7 +207,7 @@ RECONFIGURATION = (
                 "if chunk.data:",
             ),
             Edit(
-                snapshots._Inbound,
+                snapshot_store._Inbound,
                 "add",
                 "if offset != (0 if file is None else file.size_bytes):",
                 "if False:",

@@ -2,7 +2,7 @@
 
 from kvorum.mvcc.outcome_table import OutcomeTable
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.store.store import Store
+from kvorum.mvcc.store import Store
 from kvorum.node.apply.applier import Applier
 from kvorum.node.health.state_comparison import StateComparison
 from kvorum.node.loop.driver import Driver
@@ -108,7 +108,7 @@ REQUESTS = (
                 "    if batch is None:\n        return\n",
                 "    if batch is None:\n        return\n"
                 "    if receipt.entry is not None:\n"
-                "        from kvorum.mvcc.outcome import Status\n"
+                "        from kvorum.mvcc.types import Status\n"
                 "        for write in batch.writes:\n"
                 "            self.writes.answer(\n"
                 '                Outcome(write.request_id, Status.SUCCESS, "done", 0, 0)\n'
@@ -129,7 +129,7 @@ REQUESTS = (
                 "self._queue.appendleft(write)\n"
                 "            from msgspec import msgpack\n"
                 "            from msgspec.structs import replace\n"
-                "            from kvorum.mvcc.command import Command, encode_command\n"
+                "            from kvorum.mvcc.commands import Command, encode_command\n"
                 "            command = msgpack.decode(write.command, type=Command)\n"
                 "            again = replace(command, request_id=command.request_id + '+')\n"
                 "            write.command = encode_command(again)",
@@ -158,7 +158,7 @@ REQUESTS = (
                 Proposals,
                 "on_applied",
                 "self._supersede(batch)",
-                "from kvorum.mvcc.outcome import Status\n"
+                "from kvorum.mvcc.types import Status\n"
                 "            for write in batch.writes:\n"
                 "                self.writes.answer(\n"
                 '                    Outcome(write.request_id, Status.SUCCESS, "done", 0, 0)\n'
@@ -195,7 +195,7 @@ REQUESTS = (
                 Applier,
                 "apply",
                 "for entry in entries:\n        if",
-                "from kvorum.mvcc.command import decode_batch, stamped\n"
+                "from kvorum.mvcc.commands import decode_batch, stamped\n"
                 "    from msgspec.structs import replace\n\n"
                 "    def _restamped(self, data):\n"
                 "        stamp = replace(decode_batch(data)[0], time_ms=self._log_time.now_ms())\n"
@@ -214,7 +214,7 @@ REQUESTS = (
                 "freeze",
                 "store, outcomes = self._store, self._outcomes",
                 "store, outcomes = self._store, self._outcomes\n"
-                "    from kvorum.mvcc.command import Stamp\n"
+                "    from kvorum.mvcc.commands import Stamp\n"
                 "    outcomes.evict(Stamp(outcomes.now_ms, len(outcomes) // 2, 1 << 30))",
             ),
         ),

@@ -2,8 +2,8 @@
 
 from random import Random
 
-from kvorum.mvcc.command import Command, Delete, Put, Stamp, encode_batch, encode_command
-from kvorum.mvcc.restore_state import Restore
+from kvorum.mvcc.commands import Command, Delete, Put, Stamp, encode_batch, encode_command
+from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
 from tests.support.raft_invariants import require
 

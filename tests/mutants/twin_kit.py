@@ -3,7 +3,7 @@
 from random import Random
 
 from kvorum.errors import Compacted
-from kvorum.mvcc.command import (
+from kvorum.mvcc.commands import (
     Command,
     Compact,
     Compare,
@@ -23,9 +23,9 @@ from kvorum.mvcc.command import (
     encode_batch,
     encode_command,
 )
-from kvorum.mvcc.key_range import prefix_range
-from kvorum.mvcc.restore_state import Restore
+from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.types import prefix_range
 from kvorum.raft.types import Entry, EntryKind, Index, Term
 from kvorum.testing.history import WrongAnswer
 from kvorum.testing.oracle import Oracle, check_state

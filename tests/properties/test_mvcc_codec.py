@@ -3,7 +3,7 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kvorum.mvcc.command import (
+from kvorum.mvcc.commands import (
     UNSTAMPED,
     Command,
     Compact,

@@ -5,13 +5,12 @@ from unittest.mock import patch
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kvorum.mvcc.apply import lease_expiry as expiry
-from kvorum.mvcc.command import Command, LeaseGrant, LeaseKeepAlive, Put, Stamp
-from kvorum.mvcc.leases.all_leases import Leases
-from kvorum.mvcc.leases.lease_table import LeaseRow
-from kvorum.mvcc.outcome import Status
+from kvorum.mvcc import apply
+from kvorum.mvcc import keys as frozen_map
+from kvorum.mvcc.commands import Command, LeaseGrant, LeaseKeepAlive, Put, Stamp
+from kvorum.mvcc.leases import LeaseRow, Leases
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.store import frozen_map
+from kvorum.mvcc.types import Status
 from tests.support.mvcc_commands import entry
 
 KEEP = (100_000,) * 5
@@ -47,7 +46,7 @@ def test_alive_exactly_until_the_deadline(steps: list[tuple[int, list[str]]]) ->
 REAPED = 10
 
 
-@patch.object(expiry, "REAP_KEYS_MAX", REAPED)
+@patch.object(apply, "REAP_KEYS_MAX", REAPED)
 @given(st.lists(st.integers(0, 25), min_size=1, max_size=6), st.integers(0, 3))
 def test_all_that_is_due_ends_within_the_bound(key_counts: list[int], empty: int) -> None:
     """As many batches as their keys need at ``REAPED`` each, leases without keys like one."""

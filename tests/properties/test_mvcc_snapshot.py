@@ -8,8 +8,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kvorum.errors import SnapshotDamaged
-from kvorum.mvcc import snapshot
-from kvorum.mvcc.command import (
+from kvorum.mvcc import history, keys, snapshot
+from kvorum.mvcc.commands import (
     UNSTAMPED,
     Command,
     Compact,
@@ -27,10 +27,8 @@ from kvorum.mvcc.command import (
     encode_batch,
     encode_command,
 )
-from kvorum.mvcc.key_range import KeyRange
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.store import frozen_map, history, history_segment
-from kvorum.mvcc.store import ordered_keys as ordered
+from kvorum.mvcc.types import KeyRange
 from tests.support.frozen_blocks import blocks_of, restored
 
 KEYS = [b"k%d" % number for number in range(12)]
@@ -110,10 +108,10 @@ def _small_blocks() -> Iterator[None]:
     """So that a few items fill several of them."""
     with (
         patch.object(snapshot, "BLOCK_ITEMS", 3),
-        patch.object(frozen_map, "READ_ITEMS", 2),
-        patch.multiple(ordered, CHUNK_KEYS=4, _LOADED_KEYS=3, _SHORT_KEYS=1),
+        patch.object(keys, "READ_ITEMS", 2),
+        patch.multiple(keys, CHUNK_KEYS=4, _LOADED_KEYS=3, _SHORT_KEYS=1),
         patch.multiple(history, SEGMENT_BYTES=1000, SWEEP_EVENTS=2, _STRIDE=2),
-        patch.object(history_segment, "FEW_EVENTS", 1),
+        patch.object(history, "FEW_EVENTS", 1),
     ):
         yield
 

@@ -8,9 +8,9 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 
 from kvorum.errors import Compacted, FutureRevision
-from kvorum.mvcc.command import Command, Compact, CompareAndSet, Delete, DeleteOp, Put, Stamp, Txn
-from kvorum.mvcc.key_range import KeyRange
+from kvorum.mvcc.commands import Command, Compact, CompareAndSet, Delete, DeleteOp, Put, Stamp, Txn
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.types import KeyRange
 from tests.support.mvcc_commands import KEY_NAMES, LIMITS, LOGS, Batch, entry, small_limits
 from tests.support.mvcc_model import Model, without_messages
 

@@ -9,15 +9,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kvorum.errors import Compacted, FutureRevision
-from kvorum.mvcc.key_range import KeyRange
-from kvorum.mvcc.record import Event, Record
-from kvorum.mvcc.state_hash import PRIME, combine, event_factor, record_digest
-from kvorum.mvcc.store import history, history_segment, reads
-from kvorum.mvcc.store import ordered_keys as ordered
-from kvorum.mvcc.store.change import Change
-from kvorum.mvcc.store.charge import charge_of
-from kvorum.mvcc.store.history import EVENT_BYTES
-from kvorum.mvcc.store.store import ALL, Store
+from kvorum.mvcc import history
+from kvorum.mvcc import keys as ordered
+from kvorum.mvcc import store as reads
+from kvorum.mvcc.hashing import PRIME, combine, event_factor, record_digest
+from kvorum.mvcc.history import EVENT_BYTES
+from kvorum.mvcc.store import ALL, Store, charge_of
+from kvorum.mvcc.types import Change, Event, KeyRange, Record
 from tests.support.store_steps import Compact, Evict, Rebase, Step, Tick, Write, run, steps
 
 KEYS = [b"", b"a", b"a\0", b"b", b"ba", b"\xfe", b"\xff", b"\xff\xff"]
@@ -31,7 +29,7 @@ def _small_parts() -> Iterator[None]:
     with (
         patch.multiple(ordered, CHUNK_KEYS=4, _LOADED_KEYS=3, _SHORT_KEYS=1),
         patch.multiple(history, SEGMENT_BYTES=4 * EVENT_BYTES, SWEEP_EVENTS=2, _STRIDE=2),
-        patch.object(history_segment, "FEW_EVENTS", 1),
+        patch.object(history, "FEW_EVENTS", 1),
     ):
         yield
 
@@ -301,9 +299,7 @@ def test_a_view_shows_the_moment_it_was_made(
     records, events = sorted(model.present.items()), model.events
     view = store.freeze()
     got: list[tuple[bytes, Record]] = []
-    with patch(
-        "kvorum.mvcc.store.frozen_map.READ_ITEMS", data.draw(st.integers(1, 3), "at a time")
-    ):
+    with patch("kvorum.mvcc.keys.READ_ITEMS", data.draw(st.integers(1, 3), "at a time")):
         for step in second:
             for _ in range(data.draw(st.integers(0, 2), "reads")):
                 got += view.records.read()

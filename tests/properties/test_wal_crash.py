@@ -8,8 +8,8 @@ from random import Random
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from kvorum.storage.log.recovery import Recovered, recover
-from kvorum.storage.log.wal import continue_log
+from kvorum.storage.recovery import Recovered, recover
+from kvorum.storage.wal import continue_log
 from kvorum.testing.memory_fs import Fault, MemoryFileSystem
 from tests.unit.storage.histories import histories
 from tests.unit.storage.logs import (

@@ -12,8 +12,8 @@ from hypothesis import HealthCheck, assume, given, settings
 
 from kvorum.errors import CorruptLog
 from kvorum.raft.types import ORIGIN, EntryId
-from kvorum.storage.log.recovery import Recovered, recover
-from kvorum.storage.log.segment import RECORDS_OFFSET
+from kvorum.storage.recovery import Recovered, recover
+from kvorum.storage.segment import RECORDS_OFFSET
 from kvorum.testing.memory_fs import MemoryFileSystem
 from tests.unit.storage.histories import histories
 from tests.unit.storage.logs import (

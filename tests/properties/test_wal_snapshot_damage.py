@@ -8,7 +8,7 @@ from collections.abc import Iterator
 import pytest
 
 from kvorum.errors import DataDirectoryError
-from kvorum.storage.snapshots.format import snapshot_name
+from kvorum.storage.snapshot_file import snapshot_name
 from kvorum.testing.memory_fs import MemoryFileSystem
 from tests.unit.storage.logs import flipped
 from tests.unit.storage.snaps import DATA, SNAPSHOTS

@@ -16,9 +16,8 @@ from msgspec import Struct
 
 from kvorum.raft.snapshot import Snapshot
 from kvorum.raft.types import EntryId, HardState, Index, Term
-from kvorum.storage.directory.data_directory import DataDirectory
-from kvorum.storage.log.wal import LogWriteError
-from kvorum.storage.open_storage import Storage, open_storage
+from kvorum.storage.datadir import DataDirectory, Storage, open_storage
+from kvorum.storage.wal import LogWriteError
 from kvorum.testing.memory_fs import MemoryFileSystem
 from tests.unit.storage.inline_worker import InlineWorker
 from tests.unit.storage.logs import PowerCut, cut_after, entry

@@ -14,8 +14,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kvorum.errors import Compacted, WatchEnded
-from kvorum.mvcc.key_range import KeyRange, prefix_range, single_key
-from kvorum.mvcc.record import Event
+from kvorum.mvcc.types import Event, KeyRange, prefix_range, single_key
 from kvorum.node.watches import fanout as watch_fanout
 from kvorum.node.watches import feed as watch_feed
 from kvorum.node.watches import lookup_limits as watch_places

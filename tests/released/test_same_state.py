@@ -12,35 +12,33 @@ from random import Random
 
 import pytest
 
-from kvorum.mvcc.command import (
-    ChangeUsers,
-    Command,
-    CompareAndSet,
-    Put,
-    Stamp,
-    encode_batch,
-    encode_command,
-)
-from kvorum.mvcc.format_level import USERS_LEVEL
-from kvorum.mvcc.key_range import prefix_range
-from kvorum.mvcc.user_changes import (
+from kvorum.mvcc.commands import (
     Access,
     AddRole,
     AddToken,
     AddUser,
     Change,
+    ChangeUsers,
+    Command,
+    CompareAndSet,
     DeleteUser,
     GrantPermission,
     GrantRole,
     Mode,
     Permission,
+    Put,
     RevokeAllTokens,
     RevokeRole,
     RotateToken,
     SetMode,
     SetPassword,
+    Stamp,
     UseTokens,
+    encode_batch,
+    encode_command,
 )
+from kvorum.mvcc.format_level import USERS_LEVEL
+from kvorum.mvcc.types import prefix_range
 from tests.mutants import twin_kit
 from tests.released import state_hashes
 from tests.released.kept import COMMITS, unpack_program

@@ -5,28 +5,30 @@ They are optional, so that the node goes on answering everybody.
 
 from pathlib import Path
 
-from kvorum.mvcc.command import ChangeUsers, decode_batch, encode_batch, encode_command
-from kvorum.mvcc.key_range import prefix_range
-from kvorum.mvcc.user_changes import (
+from kvorum.mvcc.commands import (
     Access,
     AddRole,
     AddToken,
     AddUser,
     Change,
+    ChangeUsers,
     GrantPermission,
     Mode,
     Permission,
     RotateToken,
     SetMode,
+    decode_batch,
+    encode_batch,
+    encode_command,
 )
+from kvorum.mvcc.types import prefix_range
 from kvorum.raft.types import ORIGIN, Entry, EntryKind, Index
-from kvorum.storage.directory.identity import Identity, read_identity
-from kvorum.storage.directory.layout import SNAPSHOTS, WAL
-from kvorum.storage.files.file_system import OsFileSystem
-from kvorum.storage.log.recovery import recover
-from kvorum.storage.log.segment import SEGMENT_BYTES
-from kvorum.storage.log.wal import continue_log
-from kvorum.storage.snapshots.kept_files import SnapshotFiles
+from kvorum.storage.fs import OsFileSystem
+from kvorum.storage.layout import SNAPSHOTS, WAL, Identity, read_identity
+from kvorum.storage.recovery import recover
+from kvorum.storage.segment import SEGMENT_BYTES
+from kvorum.storage.snapshot_store import SnapshotFiles
+from kvorum.storage.wal import continue_log
 
 HASH = "$argon2id$v=19$m=19456,t=2,p=1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNoaGFzaA"
 TOKEN_ID = "0123456789abcdef"

@@ -8,7 +8,7 @@ from random import Random
 import pytest
 from msgspec.structs import replace
 
-from kvorum.mvcc.command import Put, Stamp, encode_batch, encode_command
+from kvorum.mvcc.commands import Put, Stamp, encode_batch, encode_command
 from kvorum.raft.messages import AppendResponse, Message, RequestVote, VoteResponse
 from kvorum.raft.types import Entry, EntryId, EntryKind, HardState, Index, NodeId, Role, Term
 from kvorum.testing.checks import Durable, InvariantBroken

@@ -2,10 +2,10 @@
 
 import pytest
 
-from kvorum.mvcc.command import Command, CompareAndSet, Delete, Put, Stamp, encode_batch
-from kvorum.mvcc.command import encode_command as encoded
-from kvorum.mvcc.outcome import Status
+from kvorum.mvcc.commands import Command, CompareAndSet, Delete, Put, Stamp, encode_batch
+from kvorum.mvcc.commands import encode_command as encoded
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.types import Status
 from kvorum.raft.types import Entry, EntryKind, Index, Term
 from kvorum.testing.history import History, Read, WrongAnswer, check_revisions
 from kvorum.testing.linearizability import Answer, Kind, Operation

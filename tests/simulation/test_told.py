@@ -4,10 +4,9 @@ from collections.abc import Sequence
 
 import pytest
 
-from kvorum.mvcc.command import DeleteOp, LeaseGrant, Put, PutOp, Stamp, Txn, encode_batch
-from kvorum.mvcc.command import encode_command as encoded
-from kvorum.mvcc.key_range import prefix_range
-from kvorum.mvcc.outcome import Status
+from kvorum.mvcc.commands import DeleteOp, LeaseGrant, Put, PutOp, Stamp, Txn, encode_batch
+from kvorum.mvcc.commands import encode_command as encoded
+from kvorum.mvcc.types import Status, prefix_range
 from kvorum.node.watches.feed import Selector
 from kvorum.raft.types import Entry, EntryKind, Index, Term
 from kvorum.testing.history import WrongAnswer

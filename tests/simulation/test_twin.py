@@ -5,12 +5,12 @@
 
 import pytest
 
-from kvorum.mvcc.apply.lease_expiry import REAP_KEYS_MAX
-from kvorum.mvcc.command import LeaseGrant, Put, Stamp, encode_batch
-from kvorum.mvcc.command import encode_command as encoded
-from kvorum.mvcc.outcome import Status
+from kvorum.mvcc.apply import REAP_KEYS_MAX
+from kvorum.mvcc.commands import LeaseGrant, Put, Stamp, encode_batch
+from kvorum.mvcc.commands import encode_command as encoded
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.store.charge import KEY_BYTES
+from kvorum.mvcc.store import KEY_BYTES
+from kvorum.mvcc.types import Status
 from kvorum.raft.types import Entry, EntryKind, Index, Term
 from kvorum.testing.history import WrongAnswer
 from kvorum.testing.oracle import Oracle, check_state

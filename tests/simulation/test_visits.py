@@ -2,22 +2,27 @@
 
 import pytest
 
-from kvorum.mvcc.command import ChangeUsers, Command, Put, Stamp, encode_batch, encode_command
-from kvorum.mvcc.key_range import prefix_range
-from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.user_changes import (
+from kvorum.mvcc.commands import (
     Access,
     AddRole,
     AddUser,
     Change,
+    ChangeUsers,
+    Command,
     GrantPermission,
     GrantRole,
     Mode,
     Permission,
+    Put,
     RevokePermission,
     RevokeRole,
     SetMode,
+    Stamp,
+    encode_batch,
+    encode_command,
 )
+from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.types import prefix_range
 from kvorum.raft.types import Entry, EntryKind, Index, Term
 from kvorum.testing.history import WrongAnswer
 from kvorum.testing.oracle import Oracle, check_state

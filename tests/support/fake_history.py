@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from prometheus_client import CollectorRegistry
 
 from kvorum.errors import Compacted
-from kvorum.mvcc.record import Event, Record
+from kvorum.mvcc.types import Event, Record
 from kvorum.node.watches.hub import WatchHub
 from kvorum.telemetry.metrics.store import WatchMetrics
 

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 
-from kvorum.mvcc.restore_state import Restore
+from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
 
 

@@ -6,10 +6,8 @@ from unittest.mock import patch
 
 from hypothesis import strategies as st
 
-from kvorum.mvcc import state_machine
-from kvorum.mvcc.apply import compare, execution, transaction
-from kvorum.mvcc.apply import lease_expiry as expiry
-from kvorum.mvcc.command import (
+from kvorum.mvcc import apply, leases, state_machine
+from kvorum.mvcc.commands import (
     FIRST_ATTEMPT,
     UNSTAMPED,
     Command,
@@ -31,7 +29,6 @@ from kvorum.mvcc.command import (
     encode_batch,
     encode_command,
 )
-from kvorum.mvcc.leases import lease
 from tests.support.compiled import skip_if_compiled
 from tests.support.mvcc_model import Limits
 
@@ -43,11 +40,11 @@ def small_limits() -> Iterator[None]:
     """``LIMITS``, large leases of three keys, and two puts are many."""
     with ExitStack() as stack:
         for module, name, value in (
-            (execution, "DELETE_KEYS_MAX", LIMITS.deleted),
-            (transaction, "DELETE_KEYS_MAX", LIMITS.deleted),
-            (compare, "COMPARED_KEYS_MAX", LIMITS.compared),
-            (expiry, "REAP_KEYS_MAX", LIMITS.reaped),
-            (lease, "_FEW_KEYS", 2),
+            (apply, "DELETE_KEYS_MAX", LIMITS.deleted),
+            (apply, "DELETE_KEYS_MAX", LIMITS.deleted),
+            (apply, "COMPARED_KEYS_MAX", LIMITS.compared),
+            (apply, "REAP_KEYS_MAX", LIMITS.reaped),
+            (leases, "_FEW_KEYS", 2),
             (state_machine, "PUTS_MIN", 2),
         ):
             skip_if_compiled(module.__name__)

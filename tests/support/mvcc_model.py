@@ -7,7 +7,7 @@ from typing import Any
 
 from msgspec import Struct
 
-from kvorum.mvcc.command import (
+from kvorum.mvcc.commands import (
     REPEATABLE,
     UNSTAMPED,
     Advertise,
@@ -32,10 +32,9 @@ from kvorum.mvcc.command import (
     Txn,
     WriteOp,
 )
-from kvorum.mvcc.outcome import Outcome, Status
-from kvorum.mvcc.record import Event, Record
-from kvorum.mvcc.store.charge import KEY_BYTES, OWN_LEASE_BYTES
-from kvorum.mvcc.store.history import EVENT_BYTES
+from kvorum.mvcc.history import EVENT_BYTES
+from kvorum.mvcc.store import KEY_BYTES, OWN_LEASE_BYTES
+from kvorum.mvcc.types import Event, Outcome, Record, Status
 
 _RELATIONS: dict[Relation, Callable[[Any, Any], bool]] = {
     Relation.EQUAL: eq,

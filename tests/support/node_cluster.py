@@ -16,7 +16,7 @@ import msgspec
 from prometheus_client import CollectorRegistry
 
 from kvorum.mvcc.format_level import FIRST_LEVEL, NEWEST_LEVEL
-from kvorum.mvcc.restore_state import Restore
+from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.audit.telling import Audit
 from kvorum.node.member import Member, Ports

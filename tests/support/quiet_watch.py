@@ -3,7 +3,7 @@
 import asyncio
 from typing import cast
 
-from kvorum.mvcc.record import Event, Record
+from kvorum.mvcc.types import Event, Record
 from kvorum.node.watches.feed import Change, Changes
 from kvorum.node.watches.watch import Watch
 

@@ -6,9 +6,9 @@ from hypothesis import strategies as st
 from hypothesis.strategies import SearchStrategy
 from msgspec import Struct
 
-from kvorum.mvcc.command import PutOp
-from kvorum.mvcc.record import Record
-from kvorum.mvcc.store.store import Store
+from kvorum.mvcc.commands import PutOp
+from kvorum.mvcc.store import Store
+from kvorum.mvcc.types import Record
 
 
 class Write(Struct, frozen=True):

@@ -9,8 +9,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kvorum.errors import InvalidRequest
-from kvorum.mvcc.key_range import EVERYTHING, KeyRange, prefix_range, single_key
-from kvorum.mvcc.user_changes import Access, Permission
+from kvorum.mvcc.commands import Access, Permission
+from kvorum.mvcc.types import EVERYTHING, KeyRange, prefix_range, single_key
 from kvorum.security import (
     MergedRanges,
     MergedRoles,

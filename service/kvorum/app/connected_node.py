@@ -7,7 +7,7 @@ from random import SystemRandom
 from typing import Final
 
 from kvorum.errors import Unauthenticated
-from kvorum.mvcc.key_range import KeyRange
+from kvorum.mvcc.types import KeyRange
 from kvorum.node.audit.telling import Audit
 from kvorum.node.cluster.own_facts import Assignment, OwnFacts
 from kvorum.node.member import Member, Ports

@@ -3,10 +3,9 @@
 import os
 from pathlib import Path
 
-from kvorum.storage.directory.data_directory import DataDirectory
-from kvorum.storage.log.wal import Wal
-from kvorum.storage.snapshots.kept_files import snapshot_path
-from kvorum.storage.snapshots.store import Snapshots
+from kvorum.storage.datadir import DataDirectory
+from kvorum.storage.snapshot_store import Snapshots, snapshot_path
+from kvorum.storage.wal import Wal
 from kvorum.telemetry.metrics.store import DiskSample
 
 

@@ -23,10 +23,10 @@ from kvorum.http2.server import Handshakes, Server
 from kvorum.node.health.availability import Serving
 from kvorum.rest.http.asgi import ASGIApp, HTTPScope
 from kvorum.settings import Settings
-from kvorum.storage.directory.data_directory import Identity
+from kvorum.storage.datadir import Identity
 from kvorum.telemetry.metrics.distribution import Distribution
 from kvorum.telemetry.metrics.requests import ClientSample
-from kvorum.tls.gate import Gate
+from kvorum.tls.connection import Gate
 
 _STOPPED = "etcdserver: server stopped"
 """Clients go on elsewhere by themselves."""

@@ -14,9 +14,9 @@ from kvorum.errors import (
     UserChangeRefused,
 )
 from kvorum.health_issues import ANONYMOUS_ACCESS
-from kvorum.mvcc.key_range import prefix_range
-from kvorum.mvcc.user_changes import Access, GrantPermission, Mode, Permission
-from kvorum.mvcc.users.rows import BACKUP, OPERATOR, ROOT
+from kvorum.mvcc.auth import BACKUP, OPERATOR, ROOT
+from kvorum.mvcc.commands import Access, GrantPermission, Mode, Permission
+from kvorum.mvcc.types import prefix_range
 from kvorum.node.guard import Guard
 from kvorum.node.users.administration import NewUser
 from kvorum.security import PASSWORD_CHARACTERS_MIN, check_password, check_user_name

@@ -12,7 +12,7 @@ from kvorum.raft.types import NodeId
 from kvorum.rest.http.browser_rules import BrowserRules, rules
 from kvorum.rest.http.options import RestOptions
 from kvorum.settings import Settings
-from kvorum.storage.directory.data_directory import Identity
+from kvorum.storage.datadir import Identity
 from kvorum.transport.options import TransportOptions
 
 _TICKS_PER_HEARTBEAT = 10

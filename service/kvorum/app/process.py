@@ -47,11 +47,9 @@ from kvorum.rest.direct.dispatcher import Direct
 from kvorum.rest.http.options import RestOptions
 from kvorum.rest.traced_app import TracedApp
 from kvorum.settings import Settings, split_address
-from kvorum.storage.directory.data_directory import DataDirectory
-from kvorum.storage.files.file_system import OsFileSystem
-from kvorum.storage.files.unfinished import Unfinished
-from kvorum.storage.files.worker import ThreadWorker
-from kvorum.storage.open_storage import Storage, open_storage
+from kvorum.storage.datadir import DataDirectory, Storage, open_storage
+from kvorum.storage.fs import OsFileSystem
+from kvorum.storage.worker import ThreadWorker, Unfinished
 from kvorum.telemetry.audit import AuditLog
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
 

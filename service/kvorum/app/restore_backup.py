@@ -16,16 +16,15 @@ from pathlib import Path
 from msgspec import Struct
 
 from kvorum.errors import DataDirectoryError, SnapshotDamaged
-from kvorum.mvcc.restore_state import Restore
+from kvorum.mvcc.commands import Mode
+from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.user_changes import Mode
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import EntryId, NodeId
-from kvorum.storage.directory.from_backup import refuse_occupied, restore_directory
-from kvorum.storage.directory.identity import Identity, format_at
-from kvorum.storage.files.file_system import FileSystem, Opener
-from kvorum.storage.snapshots.file import SnapshotScan
-from kvorum.storage.snapshots.format import Head
+from kvorum.storage.datadir import refuse_occupied, restore_directory
+from kvorum.storage.fs import FileSystem, Opener
+from kvorum.storage.layout import Identity, format_at
+from kvorum.storage.snapshot_file import Head, SnapshotScan
 
 Progress = Callable[[int, int], None]
 """``f(done, total)``, in bytes of the file."""

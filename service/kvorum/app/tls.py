@@ -16,10 +16,8 @@ from kvorum.errors import StartError
 from kvorum.rest.http.asgi import ASGIApp, HTTPScope, Receive, Scope, Send
 from kvorum.settings import Settings
 from kvorum.telemetry.metrics.process import CertificateSample, TlsMetrics
-from kvorum.tls.certificates import Certificates
-from kvorum.tls.files import Files
-from kvorum.tls.gate import Gate, Rules
-from kvorum.tls.handshakes import Handshakes
+from kvorum.tls.certificates import Certificates, Files
+from kvorum.tls.connection import Gate, Handshakes, Rules
 from kvorum.transport.connections import PeerTls, Wire
 from kvorum.transport.peers.admission import WITHOUT_SECRET, Admission
 

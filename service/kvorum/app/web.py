@@ -17,7 +17,7 @@ from kvorum.errors import StartError
 from kvorum.rest.direct.dispatcher import Direct
 from kvorum.rest.http.asgi import ASGIApp
 from kvorum.telemetry.metrics.requests import ClientSample
-from kvorum.tls.gate import Gate
+from kvorum.tls.connection import Gate
 
 _BACKLOG = 2048
 _CONNECTIONS_MAX = 1 << 20

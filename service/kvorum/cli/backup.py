@@ -25,7 +25,7 @@ from kvorum.client.model import Json
 from kvorum.client.sync.backup import Backup
 from kvorum.errors import SnapshotDamaged
 from kvorum.sizes import size_text
-from kvorum.storage.files.file_system import OsFileSystem
+from kvorum.storage.fs import OsFileSystem
 
 _TRIES = 4
 _REST_S = 1.0

@@ -20,7 +20,7 @@ from kvorum.cli.output import Progress
 from kvorum.cli.snapshot import Download
 from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc.snapshot import decode_head
-from kvorum.storage.files.file_system import FileSystem
+from kvorum.storage.fs import FileSystem
 
 
 class Content(Struct, frozen=True):

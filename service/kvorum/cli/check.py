@@ -33,9 +33,8 @@ from kvorum.cli.signals import ending_in_order
 from kvorum.client import AsyncClient, Client
 from kvorum.client.errors import ClientError
 from kvorum.sizes import milliseconds_text
-from kvorum.storage.files.file_system import File, FileSystem, OsFileSystem
-from kvorum.storage.log.record import HEADER_BYTES
-from kvorum.storage.log.segment import RECORDS_OFFSET, SEGMENT_BYTES
+from kvorum.storage.fs import File, FileSystem, OsFileSystem
+from kvorum.storage.segment import HEADER_BYTES, RECORDS_OFFSET, SEGMENT_BYTES
 
 # --- Thresholds ------------------------------------------------------------------------------
 #

@@ -34,7 +34,7 @@ from kvorum.cli.signals import ending_in_order
 from kvorum.cli.values import STANDARD_INPUT
 from kvorum.client import Client
 from kvorum.client.model import KeyValue
-from kvorum.storage.files.file_system import OsFileSystem
+from kvorum.storage.fs import OsFileSystem
 
 # --- File formats ----------------------------------------------------------------------------
 

@@ -54,7 +54,7 @@ from kvorum.client.errors import (
 )
 from kvorum.client.txn import key, put
 from kvorum.saved_text import MARK_BYTES, encoding_of
-from kvorum.storage.files.file_system import OsFileSystem
+from kvorum.storage.fs import OsFileSystem
 
 # --- Input -----------------------------------------------------------------------------------
 

@@ -13,8 +13,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from kvorum.cli.errors import CommandFailed, failed
-from kvorum.storage.files.file_system import FileSystem
-from kvorum.storage.files.sequential_file import SequentialFile
+from kvorum.storage.fs import FileSystem, SequentialFile
 
 UNFINISHED = ".unfinished"
 

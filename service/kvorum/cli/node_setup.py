@@ -14,8 +14,8 @@ from kvorum.addresses import rest_url
 from kvorum.cli.console import Exit
 from kvorum.errors import ConfigurationError, DataDirectoryError, StartError
 from kvorum.settings import Settings, load_settings
-from kvorum.storage.directory.identity import read_identity
-from kvorum.storage.files.file_system import OsFileSystem
+from kvorum.storage.fs import OsFileSystem
+from kvorum.storage.layout import read_identity
 from kvorum.telemetry.logs import configure_logs
 
 _WELCOME = """\

@@ -18,13 +18,16 @@ from kvorum.cli.session import reports_errors
 from kvorum.cli.snapshot import Source, source_of
 from kvorum.errors import ConfigurationError, KvorumError, StartError
 from kvorum.settings import Settings
-from kvorum.storage.directory.identity import FormerIdentity, Identity, read_identity
-from kvorum.storage.directory.layout import IDENTITY
-from kvorum.storage.directory.lock import lock_directory
-from kvorum.storage.directory.recover_cluster import RescueReport, rescue
-from kvorum.storage.directory.state_mark import wrong_state_at
-from kvorum.storage.files.file_system import FileSystem
-from kvorum.storage.files.for_owner import OwnersFileSystem
+from kvorum.storage.fs import FileSystem, OwnersFileSystem
+from kvorum.storage.layout import (
+    IDENTITY,
+    FormerIdentity,
+    Identity,
+    lock_directory,
+    read_identity,
+    wrong_state_at,
+)
+from kvorum.storage.recover_cluster import RescueReport, rescue
 
 # --- snapshot restore ------------------------------------------------------------------------
 

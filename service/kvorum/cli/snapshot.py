@@ -26,8 +26,8 @@ from kvorum.client.sync.backup import Backup as SavedBackup
 from kvorum.errors import DataDirectoryError, SnapshotDamaged
 from kvorum.mvcc.snapshot import Head, decode_head
 from kvorum.sizes import size_text
-from kvorum.storage.files.file_system import FileSystem, Opener, OsFileSystem
-from kvorum.storage.snapshots.file import SnapshotScan
+from kvorum.storage.fs import FileSystem, Opener, OsFileSystem
+from kvorum.storage.snapshot_file import SnapshotScan
 
 if TYPE_CHECKING:
     from kvorum.cli.s3 import Bucket

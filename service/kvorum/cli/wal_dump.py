@@ -9,15 +9,13 @@ import msgspec
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.output import counted, json_line, printable, shortened
 from kvorum.errors import DataDirectoryError
-from kvorum.mvcc.command import ChangeUsers, Command, decode_batch
+from kvorum.mvcc.auth import described
+from kvorum.mvcc.commands import ChangeUsers, Command, decode_batch
 from kvorum.mvcc.format_level import decode_level
-from kvorum.mvcc.users.description import described
 from kvorum.raft.membership import Membership, decode_membership
 from kvorum.raft.types import ORIGIN, Entry, EntryId, EntryKind, HardState
 from kvorum.sizes import size_text
-from kvorum.storage.directory.identity import FormerIdentity, Identity, read_identity
-from kvorum.storage.directory.layout import IDENTITY, SNAPSHOTS, WAL
-from kvorum.storage.files.file_system import FileSystem, OsFileSystem
+from kvorum.storage.fs import FileSystem, OsFileSystem
 from kvorum.storage.inspection import (
     Damage,
     FoundRecord,
@@ -28,7 +26,8 @@ from kvorum.storage.inspection import (
     read_log,
     read_snapshots,
 )
-from kvorum.storage.log.recovery import Recovered
+from kvorum.storage.layout import IDENTITY, SNAPSHOTS, WAL, FormerIdentity, Identity, read_identity
+from kvorum.storage.recovery import Recovered
 
 # --- Log entries as JSON ---------------------------------------------------------------------
 

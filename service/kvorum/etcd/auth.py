@@ -15,8 +15,8 @@ from kvorum.etcd.methods import Messages, service, steps, stream
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.etcd.users import changing
 from kvorum.http2.calls import Handlers, host_of
-from kvorum.mvcc.user_changes import Mode, SetMode
-from kvorum.mvcc.users.rows import ROOT
+from kvorum.mvcc.auth import ROOT
+from kvorum.mvcc.commands import Mode, SetMode
 from kvorum.node.asked import Asked
 from kvorum.node.guard import Guard
 from kvorum.node.service import KvService

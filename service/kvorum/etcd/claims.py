@@ -14,12 +14,9 @@ from kvorum.etcd.known_leases import KnownLeases
 from kvorum.etcd.lease_numbers import lease_id, lease_number
 from kvorum.etcd.pairs import content_type_of
 from kvorum.http2.calls import CallFailed, Handlers, Status, StreamCall, StreamHandler
-from kvorum.mvcc.command import Compare, DeleteOp, Field, PutOp, Relation
-from kvorum.mvcc.key_range import KeyRange, prefix_range, single_key
-from kvorum.mvcc.outcome import Outcome
-from kvorum.mvcc.outcome import Status as Ending
-from kvorum.mvcc.record import Record
-from kvorum.mvcc.user_changes import Access
+from kvorum.mvcc.commands import Access, Compare, DeleteOp, Field, PutOp, Relation
+from kvorum.mvcc.types import KeyRange, Outcome, Record, prefix_range, single_key
+from kvorum.mvcc.types import Status as Ending
 from kvorum.node.claims.leader_watch import LeaderWatch
 from kvorum.node.claims.new_lease import Renewal, insist_on_withdrawal, revoke
 from kvorum.node.claims.queue import ClaimQueue, Item, until_gone

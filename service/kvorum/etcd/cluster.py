@@ -12,7 +12,7 @@ from kvorum.etcd.methods import Reply, service, steps, unary
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.etcd.promotions import Promotions
 from kvorum.http2.calls import Handlers, UnaryCall
-from kvorum.mvcc.users.rows import OPERATOR
+from kvorum.mvcc.auth import OPERATOR
 from kvorum.node.asked import Asked
 from kvorum.node.cluster.members_list import MemberView
 from kvorum.node.service import KvService

@@ -10,7 +10,7 @@ from kvorum.etcd.methods import Messages, service, steps, stream
 from kvorum.etcd.pairs import pair
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed, Handlers, Status
-from kvorum.mvcc.outcome import Status as Ending
+from kvorum.mvcc.types import Status as Ending
 from kvorum.node.claims.queue import Item
 
 _NO_LEADER: Final = "election: no leader"

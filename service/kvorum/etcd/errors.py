@@ -31,8 +31,8 @@ from kvorum.errors import (
     WatchEnded,
 )
 from kvorum.http2.calls import CallFailed, Status
-from kvorum.mvcc.outcome import LEASES_FULL_MESSAGE, TOO_MANY_COMPARED_MESSAGE, Outcome
-from kvorum.mvcc.outcome import Status as Ending
+from kvorum.mvcc.types import LEASES_FULL_MESSAGE, TOO_MANY_COMPARED_MESSAGE, Outcome
+from kvorum.mvcc.types import Status as Ending
 
 _PREFIX = "etcdserver: "
 

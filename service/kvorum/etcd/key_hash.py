@@ -5,8 +5,7 @@ from typing import NamedTuple
 from zlib import crc32
 
 from kvorum.errors import FutureRevision
-from kvorum.mvcc.key_range import KeyRange
-from kvorum.mvcc.record import Record
+from kvorum.mvcc.types import KeyRange, Record
 from kvorum.node.service import KvService
 
 PAGE_KEYS = 1000

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Sequence
 from operator import attrgetter
 from typing import Final
 
-from kvorum.mvcc.key_range import KeyRange, single_key
+from kvorum.mvcc.types import KeyRange, single_key
 
 _ENDLESS: Final = b"\0"
 

@@ -6,7 +6,7 @@ from typing import Final, TypeVar
 
 from kvorum.errors import LeaseNotFound
 from kvorum.etcd.lease_numbers import lease_id, lease_number
-from kvorum.mvcc.leases.lease import Lease
+from kvorum.mvcc.leases import Lease
 from kvorum.node.reads.read_results import LeaseView
 from kvorum.node.service import KvService
 

@@ -28,7 +28,7 @@ from kvorum.etcd.keys.write_ops import lease_numbers_in
 from kvorum.etcd.methods import Reply, service, steps, unary
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import Handlers, UnaryCall, UnaryHandler
-from kvorum.mvcc.users.rows import OPERATOR
+from kvorum.mvcc.auth import OPERATOR
 from kvorum.node.asked import Asked
 from kvorum.node.reads.read_results import LeaseView, ReadResult
 from kvorum.node.service import KvService

@@ -16,7 +16,7 @@ from kvorum.etcd.lease_numbers import lease_id, lease_number
 from kvorum.etcd.methods import Messages, Reply, service, steps, stream, unary
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import Handlers, StreamCall, UnaryCall
-from kvorum.mvcc.outcome import Outcome, Status
+from kvorum.mvcc.types import Outcome, Status
 from kvorum.node.service import KvService
 from kvorum.node.writes.write_checks import TTL_MS_MAX
 

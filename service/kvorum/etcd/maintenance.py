@@ -12,7 +12,7 @@ from kvorum.etcd.methods import Messages, service, steps, stream, unary
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.etcd.snapshots import send_snapshot
 from kvorum.http2.calls import CallFailed, Handlers, Status, UnaryCall
-from kvorum.mvcc.users.rows import OPERATOR
+from kvorum.mvcc.auth import OPERATOR
 from kvorum.node.asked import Asked
 from kvorum.node.service import KvService
 from kvorum.raft.types import NodeId

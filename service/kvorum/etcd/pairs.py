@@ -8,8 +8,8 @@ from msgspec import Raw
 
 from kvorum.etcd.lease_numbers import lease_number
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.mvcc.json_equality import check_nesting
-from kvorum.mvcc.record import Record
+from kvorum.mvcc.json_compare import check_nesting
+from kvorum.mvcc.types import Record
 
 BYTES_TYPE: Final = "application/octet-stream"
 JSON_BYTES_MAX: Final = 64 << 10

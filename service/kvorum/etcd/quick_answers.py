@@ -6,7 +6,7 @@ To make a message costs several times as much as to fill one, so each kind is ma
 from kvorum.etcd.header import Headers
 from kvorum.etcd.pairs import fill_pair
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.mvcc.record import Record
+from kvorum.mvcc.types import Record
 
 
 class QuickAnswers:

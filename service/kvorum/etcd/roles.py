@@ -10,8 +10,8 @@ from kvorum.etcd.methods import service, steps
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.etcd.users import changing
 from kvorum.http2.calls import Handlers
-from kvorum.mvcc.key_range import EVERYTHING, KeyRange, single_key
-from kvorum.mvcc.user_changes import (
+from kvorum.mvcc.auth import FIXED_ROLES, ROOT
+from kvorum.mvcc.commands import (
     Access,
     AddRole,
     DeleteRole,
@@ -19,7 +19,7 @@ from kvorum.mvcc.user_changes import (
     Permission,
     RevokePermission,
 )
-from kvorum.mvcc.users.rows import FIXED_ROLES, ROOT
+from kvorum.mvcc.types import EVERYTHING, KeyRange, single_key
 from kvorum.node.service import KvService
 
 _ALL: Final = pb.Permission(permType=pb.Permission.READWRITE, range_end=b"\0")

@@ -11,7 +11,8 @@ from kvorum.etcd.header import Headers
 from kvorum.etcd.methods import service, steps
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed, Handlers, StreamHandler
-from kvorum.mvcc.user_changes import (
+from kvorum.mvcc.auth import ROOT
+from kvorum.mvcc.commands import (
     AddUser,
     Change,
     DeleteUser,
@@ -20,7 +21,6 @@ from kvorum.mvcc.user_changes import (
     RevokeRole,
     SetPassword,
 )
-from kvorum.mvcc.users.rows import ROOT
 from kvorum.node.asked import Asked
 from kvorum.node.service import KvService
 

@@ -10,9 +10,9 @@ level  what it adds
 3      the formats of the first release
 4      outcomes are bounded by bytes, too (:mod:`kvorum.mvcc.outcome_table`)
 5      users, roles and tokens (:mod:`kvorum.mvcc.users`)
-6      stores that begin at revision 1 (:class:`kvorum.mvcc.command.Begin`), and alarms
-       (:class:`kvorum.mvcc.command.SetAlarm`)
-7      client addresses of members (:class:`kvorum.mvcc.command.Advertise`)
+6      stores that begin at revision 1 (:class:`kvorum.mvcc.commands.Begin`), and alarms
+       (:class:`kvorum.mvcc.commands.SetAlarm`)
+7      client addresses of members (:class:`kvorum.mvcc.commands.Advertise`)
 =====  ===========================================================================
 """
 

@@ -16,9 +16,9 @@ from collections.abc import Collection, Iterator, Sequence
 from operator import attrgetter
 from typing import Final
 
-from kvorum.mvcc.command import UNSTAMPED, Stamp
-from kvorum.mvcc.outcome import SUCCESS_MESSAGE, Outcome, Status
-from kvorum.mvcc.state_hash import PRIME, outcome_digest, success_digests
+from kvorum.mvcc.commands import UNSTAMPED, Stamp
+from kvorum.mvcc.hashing import PRIME, outcome_digest, success_digests
+from kvorum.mvcc.types import SUCCESS_MESSAGE, Outcome, Status
 
 SEGMENT_OUTCOMES: Final = 1024
 """When it has as many, the next ones begin another."""
@@ -78,7 +78,7 @@ class OutcomeTable:
 
     @property
     def digest(self) -> int:
-        """Of all that is kept (:mod:`kvorum.mvcc.state_hash`)."""
+        """Of all that is kept (:mod:`kvorum.mvcc.hashing`)."""
         return self._sum % PRIME
 
     @property

@@ -14,7 +14,7 @@ A sequence of MessagePack arrays with a byte before the first::
     [4, [[revision, time_ms, key, kind, record, previous], ...]]                  oldest first
 
     record: [value, create_revision, mod_revision, version, lease, content_type]
-    counters, user, role, token: :mod:`kvorum.mvcc.users.rows`
+    counters, user, role, token: :mod:`kvorum.mvcc.auth`
 
 Blocks of users (5) come only once users have been changed, at level 5 then. Their counters are
 the same in all of them. The block of alarms (6) comes only if there are any, at level 6 then.
@@ -39,17 +39,12 @@ from typing import Annotated, Final, TypeVar
 import msgspec
 from msgspec import Meta
 
+from kvorum.mvcc.auth import Counters, Role, Token, User, UsersView
 from kvorum.mvcc.format_level import decode_level, encode_level
-from kvorum.mvcc.introductions import Introduction
-from kvorum.mvcc.leases.all_leases import Leases
-from kvorum.mvcc.leases.lease_table import LeaseRow
-from kvorum.mvcc.outcome import Outcome, Status
-from kvorum.mvcc.record import Event, Record
-from kvorum.mvcc.row import Row
-from kvorum.mvcc.store.store import Store
-from kvorum.mvcc.store.store_view import StoreView
-from kvorum.mvcc.users.rows import Counters, Role, Token, User
-from kvorum.mvcc.users.table import UsersView
+from kvorum.mvcc.leases import LeaseRow, Leases
+from kvorum.mvcc.members import Introduction
+from kvorum.mvcc.store import Store
+from kvorum.mvcc.types import Event, Outcome, Record, Row, Status, StoreView
 
 BLOCK_BYTES: Final = 256 << 10
 """Keys and values of a block, roughly; more if a single value is larger."""

@@ -5,8 +5,8 @@ from typing import Final
 
 from msgspec import Struct
 
-from kvorum.mvcc.key_range import KeyRange
-from kvorum.mvcc.user_changes import Change
+from kvorum.mvcc.commands import Change
+from kvorum.mvcc.types import KeyRange
 from kvorum.raft import membership
 
 ADDRESS: Final[ContextVar[str | None]] = ContextVar("kvorum.address", default=None)

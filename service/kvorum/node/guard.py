@@ -21,8 +21,8 @@ from kvorum.errors import (
     Unauthenticated,
     UserLimited,
 )
-from kvorum.mvcc.user_changes import AddToken, Mode, RevokeTokens
-from kvorum.mvcc.users.rows import ROOT, User
+from kvorum.mvcc.auth import ROOT, User
+from kvorum.mvcc.commands import AddToken, Mode, RevokeTokens
 from kvorum.node.asked import ADDRESS
 from kvorum.node.audit.guard_telling import GuardTelling
 from kvorum.node.audit.telling import followed

@@ -6,7 +6,7 @@ here, so that a batch is closed, or a turn ended, before it holds up everybody e
 
 from collections.abc import Sequence
 
-from kvorum.mvcc.command import (
+from kvorum.mvcc.commands import (
     DELETE_KEYS_MAX,
     Command,
     Compact,
@@ -18,8 +18,8 @@ from kvorum.mvcc.command import (
     Txn,
     WriteOp,
 )
-from kvorum.mvcc.key_range import KeyRange
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.types import KeyRange
 
 _VALUE = Field.VALUE  # fetching a member of an enum costs more than a name
 HEAVY = 256

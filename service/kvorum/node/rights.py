@@ -8,10 +8,9 @@ log, and reads that wait for their turn, are looked at again.
 from collections.abc import Sequence
 from typing import Final
 
-from kvorum.mvcc.command import Command
-from kvorum.mvcc.key_range import KeyRange
-from kvorum.mvcc.leases.lease import Lease
-from kvorum.mvcc.user_changes import Access, Change
+from kvorum.mvcc.commands import Access, Change, Command
+from kvorum.mvcc.leases import Lease
+from kvorum.mvcc.types import KeyRange
 from kvorum.node.asked import Asked
 
 Need = tuple[Access, KeyRange]

@@ -4,9 +4,9 @@ from collections.abc import Callable, Iterable
 
 from kvorum.compiling import mypyc_attr
 from kvorum.errors import Conflict, KvorumError, NoLeader
-from kvorum.mvcc.command import LeaseKeepAlive
-from kvorum.mvcc.key_range import KeyRange
-from kvorum.mvcc.users.rows import BACKUP, OPERATOR, ROOT
+from kvorum.mvcc.auth import BACKUP, OPERATOR, ROOT
+from kvorum.mvcc.commands import LeaseKeepAlive
+from kvorum.mvcc.types import KeyRange
 from kvorum.node.asked import Asked, member_change
 from kvorum.node.claims.claims import Claims
 from kvorum.node.claims.queues import ClaimQueues

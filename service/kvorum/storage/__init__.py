@@ -22,8 +22,8 @@ number.
 ``identity.json`` is written last, after the first segment exists: a directory that has an identity
 always has a log. Format 1 had no ``member_id`` (it was the address) and no ``uid``; it is read, and
 written anew at once. ``rescue`` is there while a new cluster is made of this directory
-(``kvorum.storage.directory.recover_cluster``), ``restoring`` while a backup is written into it
-(``kvorum.storage.directory.from_backup``).
+(``kvorum.storage.recover_cluster``), ``restoring`` while a backup is written into it
+(``kvorum.storage.datadir``).
 
 Segments
 ========
@@ -148,10 +148,10 @@ the log.
 "Cut" means filled with zeros and synced before anything is appended. Refusing changes nothing on
 the disk. Whatever is recovered is synced before it is used, because the process, and not the
 machine, may have died between a write and its sync. It is read from the disk, not from the page
-cache, which still shows what a failed sync did not write (``kvorum.storage.files.file_system``).
+cache, which still shows what a failed sync did not write (``kvorum.storage.fs``).
 
 A block that cannot be read stops recovery, with one exception: if the file system reports that the
-block was never written (``kvorum.storage.files.linux.failed_writes``), it counts as zeros under
+block was never written (``kvorum.storage.fs.failed_writes``), it counts as zeros under
 the rules above and is then overwritten with zeros.
 
 What this guarantees: the result is always a prefix of the batches that were appended, and

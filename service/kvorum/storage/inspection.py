@@ -16,34 +16,27 @@ from msgspec.structs import replace
 
 from kvorum.errors import CorruptLog, SnapshotDamaged
 from kvorum.raft.types import ORIGIN, EntryId, Index
-from kvorum.storage.directory.identity import FormerIdentity, Identity
-from kvorum.storage.directory.layout import SNAPSHOTS, WAL
-from kvorum.storage.directory.state_mark import wrong_state_at
-from kvorum.storage.files.dry_run import DryRun
-from kvorum.storage.files.file_system import FileSystem, Reader
-from kvorum.storage.log.record import (
+from kvorum.storage.fs import DryRun, FileSystem, Reader
+from kvorum.storage.layout import SNAPSHOTS, WAL, FormerIdentity, Identity, wrong_state_at
+from kvorum.storage.recovery import Recovered, end_of_nonzero, recover
+from kvorum.storage.segment import (
     ALIGNMENT,
     HEADER_BYTES,
+    RECORDS_OFFSET,
     BadRecord,
     Batch,
     Header,
+    SegmentHeader,
     crc32c,
     decode_header,
     decode_payload,
-)
-from kvorum.storage.log.recovery import Recovered, recover
-from kvorum.storage.log.segment import (
-    RECORDS_OFFSET,
-    SegmentHeader,
     first_sequence,
     read_header,
     read_seal,
     segment_path,
 )
-from kvorum.storage.log.segment_scan import end_of_nonzero
-from kvorum.storage.snapshots.file import ForeignFile, SnapshotScan
-from kvorum.storage.snapshots.format import Head, parse_name
-from kvorum.storage.snapshots.kept_files import SUFFIX, SnapshotFiles
+from kvorum.storage.snapshot_file import ForeignFile, Head, SnapshotScan, parse_name
+from kvorum.storage.snapshot_store import SUFFIX, SnapshotFiles
 
 
 class FoundSegment(Struct, frozen=True):

@@ -5,7 +5,7 @@ from heapq import heappop, heappush
 
 from msgspec import Struct
 
-from kvorum.mvcc.outcome import Status
+from kvorum.mvcc.types import Status
 from kvorum.testing.linearizability import Answer, Kind, Operation
 
 ANSWERS = {

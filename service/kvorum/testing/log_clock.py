@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 
 from msgspec import Struct
 
-from kvorum.mvcc.command import decode_batch
+from kvorum.mvcc.commands import decode_batch
 from kvorum.raft.types import EntryKind, Index, Term
 from kvorum.testing.checks import Decision
 from kvorum.testing.history import WrongAnswer

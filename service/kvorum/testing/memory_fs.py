@@ -19,8 +19,8 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from kvorum.storage.files.file_system import Content, File, Reader
-from kvorum.storage.log.record import SECTOR_BYTES
+from kvorum.storage.fs import Content, File, Reader
+from kvorum.storage.segment import SECTOR_BYTES
 
 Fault = Callable[[str, Path], None]
 """``f(operation, path)`` is called before each operation; what it raises is the outcome.

@@ -9,7 +9,7 @@ from collections.abc import Iterable
 
 from msgspec import Struct
 
-from kvorum.mvcc.command import (
+from kvorum.mvcc.commands import (
     UNSTAMPED,
     Advertise,
     Begin,
@@ -20,9 +20,8 @@ from kvorum.mvcc.command import (
     Stamp,
     decode_batch,
 )
-from kvorum.mvcc.key_range import prefix_range
-from kvorum.mvcc.outcome import Status
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.types import Status, prefix_range
 from kvorum.raft.types import Entry, EntryKind
 from kvorum.testing.history import ANSWERS, History, WrongAnswer
 from kvorum.testing.plain_store import Kept, PlainStore

@@ -8,8 +8,8 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from msgspec import Struct
 
-from kvorum.mvcc.apply.lease_expiry import REAP_KEYS_MAX
-from kvorum.mvcc.command import (
+from kvorum.mvcc.apply import REAP_KEYS_MAX
+from kvorum.mvcc.commands import (
     UNSTAMPED,
     Begin,
     Command,
@@ -29,9 +29,8 @@ from kvorum.mvcc.command import (
     Txn,
     WriteOp,
 )
-from kvorum.mvcc.key_range import KeyRange
-from kvorum.mvcc.outcome import Status
-from kvorum.mvcc.store.history import EVENT_BYTES
+from kvorum.mvcc.history import EVENT_BYTES
+from kvorum.mvcc.types import KeyRange, Status
 
 
 class Kept(Struct, frozen=True):

@@ -4,24 +4,27 @@ from bisect import bisect_left, bisect_right
 
 from msgspec import Struct
 
-from kvorum.mvcc.command import Command, CompareAndSet, Delete, Put, checked_index_of
-from kvorum.mvcc.key_range import KeyRange
-from kvorum.mvcc.outcome import Status
-from kvorum.mvcc.user_changes import (
+from kvorum.mvcc.commands import (
     Access,
     AddRole,
     AddToken,
     AddUser,
     Change,
+    Command,
+    CompareAndSet,
+    Delete,
     GrantPermission,
     GrantRole,
     Mode,
+    Put,
     RevokeAllTokens,
     RevokePermission,
     RevokeRole,
     SetMode,
     UseTokens,
+    checked_index_of,
 )
+from kvorum.mvcc.types import KeyRange, Status
 
 
 class _State(Struct):

@@ -11,10 +11,9 @@ from kvorum.node.cluster.own_facts import Assignment
 from kvorum.node.snapshots.loader import load_state
 from kvorum.node.start_state import Origin, origin_of
 from kvorum.raft.types import ORIGIN
-from kvorum.storage.directory.data_directory import DataDirectory, Identity
-from kvorum.storage.log.recovery import recover
-from kvorum.storage.open_storage import Storage, open_storage
-from kvorum.storage.snapshots.kept_files import SnapshotFiles
+from kvorum.storage.datadir import DataDirectory, Identity, Storage, open_storage
+from kvorum.storage.recovery import recover
+from kvorum.storage.snapshot_store import SnapshotFiles
 from kvorum.testing.checks import Durable
 from kvorum.testing.sim_disk import SimulatedDisk
 from kvorum.testing.virtual_time import Gate

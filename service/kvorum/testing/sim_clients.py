@@ -14,7 +14,7 @@ from typing import Protocol, TypeVar
 from msgspec import Struct
 
 from kvorum.errors import KvorumError, OutcomeUnknown, Rejected
-from kvorum.mvcc.outcome import Outcome
+from kvorum.mvcc.types import Outcome
 from kvorum.node.guard import Guard
 from kvorum.node.reads.read_results import ReadResult
 from kvorum.node.service import KvService

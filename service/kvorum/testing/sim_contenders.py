@@ -12,8 +12,8 @@ from random import Random
 from typing import Final, TypeVar
 
 from kvorum.errors import InvalidRequest, OutcomeUnknown, Rejected
-from kvorum.mvcc.command import Compare, Field, PutOp, Relation
-from kvorum.mvcc.outcome import Status
+from kvorum.mvcc.commands import Compare, Field, PutOp, Relation
+from kvorum.mvcc.types import Status
 from kvorum.node.claims.claims import Claims
 from kvorum.node.claims.queue import Claim
 from kvorum.node.service import KvService

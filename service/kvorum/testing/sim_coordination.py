@@ -11,9 +11,8 @@ from random import Random
 from typing import Final, TypeVar
 
 from kvorum.errors import InvalidRequest, OutcomeUnknown, Rejected
-from kvorum.mvcc.command import Compare, DeleteOp, Field, PutOp, Relation, WriteOp
-from kvorum.mvcc.key_range import KeyRange, RangePage, prefix_range
-from kvorum.mvcc.outcome import Outcome, Status
+from kvorum.mvcc.commands import Compare, DeleteOp, Field, PutOp, Relation, WriteOp
+from kvorum.mvcc.types import KeyRange, Outcome, RangePage, Status, prefix_range
 from kvorum.node.service import KvService
 from kvorum.node.writes.txn_results import Get, TxnOp, TxnResult
 from kvorum.testing.linearizability import Answer, Kind, Operation

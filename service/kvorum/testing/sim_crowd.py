@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Sequence
 from random import Random
 
-from kvorum.mvcc.key_range import prefix_range, single_key
+from kvorum.mvcc.types import prefix_range, single_key
 from kvorum.node.watches.feed import Selector
 from kvorum.testing.history import History
 from kvorum.testing.sim_backups import Saver

@@ -23,7 +23,7 @@ from kvorum.node.service import KvService
 from kvorum.node.start_state import Origin
 from kvorum.raft.core import Core
 from kvorum.raft.types import Entry, EntryId, HardState, Index, NodeId
-from kvorum.storage.directory.data_directory import Identity
+from kvorum.storage.datadir import Identity
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 from kvorum.testing.checks import Durable, Invariants
 from kvorum.testing.sim_boot import Booted, Tenant, boot, durable_on

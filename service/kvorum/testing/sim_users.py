@@ -15,9 +15,7 @@ from kvorum.errors import (
     UserChangeRefused,
     WatchEnded,
 )
-from kvorum.mvcc.key_range import prefix_range
-from kvorum.mvcc.outcome import Outcome
-from kvorum.mvcc.user_changes import (
+from kvorum.mvcc.commands import (
     Access,
     AddRole,
     AddToken,
@@ -32,6 +30,7 @@ from kvorum.mvcc.user_changes import (
     RevokeRole,
     SetMode,
 )
+from kvorum.mvcc.types import Outcome, prefix_range
 from kvorum.node.guard import Guard
 from kvorum.node.reads.read_results import ReadResult
 from kvorum.node.service import KvService

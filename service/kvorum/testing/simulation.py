@@ -9,7 +9,7 @@ from random import Random
 from msgspec import Struct
 from msgspec.structs import replace
 
-from kvorum.mvcc.outcome import Status
+from kvorum.mvcc.types import Status
 from kvorum.testing.checks import log_of, require
 from kvorum.testing.history import WrongAnswer, check_revisions
 from kvorum.testing.linearizability import check

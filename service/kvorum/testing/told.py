@@ -10,8 +10,7 @@ from operator import itemgetter
 
 from msgspec import Struct
 
-from kvorum.mvcc.key_range import KeyRange
-from kvorum.mvcc.outcome import Status
+from kvorum.mvcc.types import KeyRange, Status
 from kvorum.node.watches.feed import Selector
 from kvorum.testing.history import WrongAnswer
 from kvorum.testing.oracle import Oracle

@@ -5,7 +5,7 @@ from math import inf
 
 from msgspec import Struct
 
-from kvorum.mvcc.user_changes import Access
+from kvorum.mvcc.commands import Access
 from kvorum.testing.history import WrongAnswer
 from kvorum.testing.oracle import Oracle
 

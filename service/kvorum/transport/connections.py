@@ -7,8 +7,7 @@ from collections.abc import Callable, Sequence
 from typing import Final, NamedTuple, TypeVar, cast
 
 from kvorum.tls.certificates import Certificates
-from kvorum.tls.connection import dial
-from kvorum.tls.gate import Gate
+from kvorum.tls.connection import Gate, dial
 
 SCHEME: Final = "http"
 _BACKLOG: Final = 2048

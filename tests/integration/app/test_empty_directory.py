@@ -8,7 +8,7 @@ import msgspec
 from prometheus_client import CollectorRegistry
 
 from kvorum.app.connected_node import Node
-from kvorum.mvcc.command import Introduce, Put, Stamp, encode_batch, encode_command
+from kvorum.mvcc.commands import Introduce, Put, Stamp, encode_batch, encode_command
 from kvorum.raft.membership import Membership, encode_membership
 from kvorum.raft.types import Entry, EntryKind, HardState, Index, NodeId, Term
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics

@@ -13,8 +13,8 @@ import pytest
 from prometheus_client import CollectorRegistry
 
 from kvorum.app.connected_node import Node
-from kvorum.mvcc.command import Put, Stamp, encode_batch, encode_command
-from kvorum.mvcc.key_range import prefix_range
+from kvorum.mvcc.commands import Put, Stamp, encode_batch, encode_command
+from kvorum.mvcc.types import prefix_range
 from kvorum.node.users.sign_in import Caller
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import Entry, EntryKind, HardState, Index, Term

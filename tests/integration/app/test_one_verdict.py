@@ -9,8 +9,8 @@ import httpx
 import pytest
 
 from kvorum.client import Client
-from kvorum.mvcc.key_range import KeyRange, single_key
-from kvorum.mvcc.user_changes import Access, Permission
+from kvorum.mvcc.commands import Access, Permission
+from kvorum.mvcc.types import KeyRange, single_key
 from kvorum.transport.pb import kvorum_pb2 as pb
 from kvorum.transport.pb import kvorum_pb2_grpc
 from tests.integration.etcd.test_generated_rights import EDGES, Need, is_allowed

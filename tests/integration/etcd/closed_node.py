@@ -8,8 +8,7 @@ from google.protobuf.message import Message
 
 from kvorum.etcd.api import METHODS
 from kvorum.etcd.lease_numbers import lease_id
-from kvorum.mvcc.format_level import USERS_LEVEL
-from kvorum.mvcc.user_changes import (
+from kvorum.mvcc.commands import (
     Access,
     AddRole,
     AddUser,
@@ -18,6 +17,7 @@ from kvorum.mvcc.user_changes import (
     Permission,
     SetMode,
 )
+from kvorum.mvcc.format_level import USERS_LEVEL
 from kvorum.node.audit.telling import Audit
 from kvorum.node.guard import Guard
 from tests.support.node_cluster import cluster_of

@@ -8,8 +8,8 @@ import pytest
 
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed, Status
-from kvorum.mvcc.key_range import KeyRange
-from kvorum.mvcc.user_changes import Access, Permission
+from kvorum.mvcc.commands import Access, Permission
+from kvorum.mvcc.types import KeyRange
 from tests.integration.etcd.closed_node import ClosedNode, closed_node
 from tests.support.virtual_time import in_virtual_time
 

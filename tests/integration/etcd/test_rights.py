@@ -9,11 +9,11 @@ from google.protobuf.message import Message
 from kvorum.etcd.api import METHODS
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed, Status
-from kvorum.mvcc.key_range import KeyRange, prefix_range, single_key
-from kvorum.mvcc.user_changes import (
+from kvorum.mvcc.commands import (
     Access,
     Permission,
 )
+from kvorum.mvcc.types import KeyRange, prefix_range, single_key
 from tests.integration.etcd.closed_node import LEASE, ClosedNode, closed_node
 from tests.support.virtual_time import in_virtual_time
 

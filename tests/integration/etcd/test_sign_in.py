@@ -9,8 +9,7 @@ from kvorum.errors import KvorumError, NoLeader, PasswordsWait
 from kvorum.etcd.http.app import EtcdHttp
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed, Status
-from kvorum.mvcc.key_range import EVERYTHING, prefix_range, single_key
-from kvorum.mvcc.user_changes import (
+from kvorum.mvcc.commands import (
     Access,
     GrantPermission,
     Mode,
@@ -19,6 +18,7 @@ from kvorum.mvcc.user_changes import (
     RevokePermission,
     SetMode,
 )
+from kvorum.mvcc.types import EVERYTHING, prefix_range, single_key
 from kvorum.node.asked import ADDRESS
 from kvorum.node.audit.telling import TOLD_KEY_BYTES_MAX, Audit
 from kvorum.node.guard import Guard

@@ -6,7 +6,7 @@ Sleeping here, as in all of these tests, passes virtual time: nobody really wait
 import asyncio
 
 from kvorum.errors import OutcomeUnknown, Rejected
-from kvorum.mvcc.outcome import Outcome
+from kvorum.mvcc.types import Outcome
 from kvorum.raft.types import NodeId
 from tests.support.node_cluster import NodeCluster
 

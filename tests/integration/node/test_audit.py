@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 
 from kvorum.errors import InvalidRequest, OutcomeUnknown, PermissionDenied, Rejected, WatchEnded
-from kvorum.mvcc.key_range import prefix_range, single_key
-from kvorum.mvcc.user_changes import Access, AddUser, DeleteUser, Mode, RevokePermission
+from kvorum.mvcc.commands import Access, AddUser, DeleteUser, Mode, RevokePermission
+from kvorum.mvcc.types import prefix_range, single_key
 from kvorum.node.asked import ADDRESS
 from kvorum.node.audit.telling import Audit
 from kvorum.node.service import KvService

@@ -10,9 +10,9 @@ import pytest
 
 from kvorum.errors import PermissionDenied
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.mvcc.key_range import prefix_range
+from kvorum.mvcc.commands import Access, AddUser, GrantPermission, Permission, RevokeRole
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.user_changes import Access, AddUser, GrantPermission, Permission, RevokeRole
+from kvorum.mvcc.types import prefix_range
 from kvorum.node.service import KvService
 from kvorum.node.users.sign_in import Caller
 from kvorum.tls.peer_certificate import PeerCertificate

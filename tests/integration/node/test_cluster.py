@@ -9,7 +9,7 @@ from asyncio import Future
 import pytest
 
 from kvorum.errors import NoLeader, OutcomeUnknown, Rejected
-from kvorum.mvcc.outcome import Outcome
+from kvorum.mvcc.types import Outcome
 from kvorum.raft.messages import AppendEntries
 from tests.integration.node.clients import assert_same_state, value, write
 from tests.support.node_cluster import NodeCluster, cluster_of

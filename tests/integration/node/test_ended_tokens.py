@@ -9,8 +9,8 @@ from typing import Final, NoReturn
 import pytest
 
 from kvorum.errors import PermissionDenied, Unauthenticated, WatchEnded
-from kvorum.mvcc.key_range import KeyRange, prefix_range
-from kvorum.mvcc.user_changes import Access, AddUser, DeleteUser, RevokeRole, RevokeTokens
+from kvorum.mvcc.commands import Access, AddUser, DeleteUser, RevokeRole, RevokeTokens
+from kvorum.mvcc.types import KeyRange, prefix_range
 from kvorum.node.service import KvService
 from kvorum.node.users.sign_in import Caller
 from kvorum.node.users.user_rights import UserRights

@@ -10,16 +10,16 @@ from typing import Any
 import pytest
 
 from kvorum.errors import Conflict, InvalidRequest, PermissionDenied
-from kvorum.mvcc.command import PutOp
-from kvorum.mvcc.key_range import EVERYTHING, single_key
-from kvorum.mvcc.user_changes import (
+from kvorum.mvcc.commands import (
     Access,
     AddRole,
     AddUser,
     GrantPermission,
     GrantRole,
     Permission,
+    PutOp,
 )
+from kvorum.mvcc.types import EVERYTHING, single_key
 from kvorum.node.asked import Asked
 from kvorum.node.service import KvService
 from kvorum.node.users.sign_in import Caller

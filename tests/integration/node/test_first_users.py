@@ -17,8 +17,8 @@ from kvorum.errors import Conflict, Rejected
 from kvorum.etcd.http.app import EtcdHttp
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed, Status
+from kvorum.mvcc.commands import Mode
 from kvorum.mvcc.format_level import FIRST_LEVEL, USERS_LEVEL
-from kvorum.mvcc.user_changes import Mode
 from kvorum.node.cluster.first_revision import PATIENCE_S
 from kvorum.node.users import administration
 from kvorum.node.users.administration import NewUser

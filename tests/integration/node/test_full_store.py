@@ -9,7 +9,7 @@ import logging
 import pytest
 from msgspec.structs import replace
 
-from kvorum.mvcc.outcome import Status
+from kvorum.mvcc.types import Status
 from kvorum.raft.types import NodeId
 from tests.integration.node.clients import write
 from tests.support.node_cluster import NodeCluster, cluster_of

@@ -17,18 +17,18 @@ from kvorum.errors import (
     UsersCountNow,
     WatchEnded,
 )
-from kvorum.mvcc.command import Command, Put
-from kvorum.mvcc.key_range import prefix_range, single_key
-from kvorum.mvcc.outcome import Outcome, Status
-from kvorum.mvcc.user_changes import (
+from kvorum.mvcc.commands import (
     AddRole,
+    Command,
     GrantRole,
     Mode,
+    Put,
     RevokePermission,
     RevokeRole,
     RevokeTokens,
     SetMode,
 )
+from kvorum.mvcc.types import Outcome, Status, prefix_range, single_key
 from kvorum.node.service import KvService
 from kvorum.node.users.sign_in import Caller
 from kvorum.node.writes.txn_results import Get

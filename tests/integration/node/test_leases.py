@@ -5,7 +5,7 @@ Time is virtual: a sleep decides the order of events, and nobody really waits.
 
 import asyncio
 
-from kvorum.mvcc.outcome import Outcome, Status
+from kvorum.mvcc.types import Outcome, Status
 from kvorum.raft.types import NodeId
 from tests.support.node_cluster import NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time

@@ -5,9 +5,9 @@ from typing import NoReturn
 import pytest
 
 from kvorum.errors import PermissionDenied
-from kvorum.mvcc.key_range import single_key
-from kvorum.mvcc.leases.lease import Lease
-from kvorum.mvcc.user_changes import Access, GrantPermission, Permission
+from kvorum.mvcc.commands import Access, GrantPermission, Permission
+from kvorum.mvcc.leases import Lease
+from kvorum.mvcc.types import single_key
 from tests.integration.node.users_bench import ANN, ROOT, bench_of
 from tests.support.virtual_time import in_virtual_time
 

@@ -11,7 +11,7 @@ import pytest
 
 from kvorum.errors import Rejected, Stopped
 from kvorum.health_issues import Kind
-from kvorum.mvcc.key_range import single_key
+from kvorum.mvcc.types import single_key
 from kvorum.raft.types import NodeId
 from tests.integration.node.clients import value, write
 from tests.support.node_cluster import NodeCluster, cluster_of

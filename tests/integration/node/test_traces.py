@@ -7,8 +7,7 @@ from contextlib import suppress
 import pytest
 
 from kvorum.errors import OutcomeUnknown, Rejected
-from kvorum.mvcc.key_range import prefix_range
-from kvorum.mvcc.outcome import Outcome
+from kvorum.mvcc.types import Outcome, prefix_range
 from kvorum.node.audit.telling import Audit
 from kvorum.node.tracing.span_limits import AGE_NS_MAX
 from kvorum.raft.messages import AppendResponse, Message, ProposeResponse, ReadIndex

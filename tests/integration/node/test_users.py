@@ -21,24 +21,27 @@ from kvorum.errors import (
     UserChangeRefused,
     WatchEnded,
 )
-from kvorum.mvcc.command import Compare, DeleteOp, Field, PutOp, Relation
-from kvorum.mvcc.format_level import OUTCOMES_BYTES_LEVEL, USERS_LEVEL
-from kvorum.mvcc.key_range import EVERYTHING, KeyRange, prefix_range, single_key
-from kvorum.mvcc.outcome import Status
-from kvorum.mvcc.user_changes import (
+from kvorum.mvcc.commands import (
     Access,
     AddUser,
+    Compare,
+    DeleteOp,
     DeleteUser,
+    Field,
     GrantPermission,
     GrantRole,
     Mode,
     Permission,
+    PutOp,
+    Relation,
     RevokeAllTokens,
     RevokePermission,
     RevokeRole,
     RevokeTokens,
     SetMode,
 )
+from kvorum.mvcc.format_level import OUTCOMES_BYTES_LEVEL, USERS_LEVEL
+from kvorum.mvcc.types import EVERYTHING, KeyRange, Status, prefix_range, single_key
 from kvorum.node.users.administration import NewUser
 from kvorum.node.users.passwords import STRANGERS_MAX
 from kvorum.node.users.sign_in import Caller

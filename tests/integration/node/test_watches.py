@@ -12,8 +12,7 @@ from random import Random
 import pytest
 
 from kvorum.errors import NoLeader, OutcomeUnknown, Rejected, WatchEnded
-from kvorum.mvcc.key_range import KeyRange, prefix_range, single_key
-from kvorum.mvcc.record import Event
+from kvorum.mvcc.types import Event, KeyRange, prefix_range, single_key
 from kvorum.node.watches.beginning import reach_present
 from kvorum.node.watches.cut_off import AFTER_S
 from kvorum.node.watches.watch import Watch

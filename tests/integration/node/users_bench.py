@@ -3,10 +3,7 @@
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
-from kvorum.mvcc.format_level import USERS_LEVEL
-from kvorum.mvcc.key_range import prefix_range
-from kvorum.mvcc.outcome import Status
-from kvorum.mvcc.user_changes import (
+from kvorum.mvcc.commands import (
     Access,
     AddRole,
     AddUser,
@@ -16,6 +13,8 @@ from kvorum.mvcc.user_changes import (
     Permission,
     SetMode,
 )
+from kvorum.mvcc.format_level import USERS_LEVEL
+from kvorum.mvcc.types import Status, prefix_range
 from kvorum.node.audit.telling import Audit
 from kvorum.node.service import KvService
 from kvorum.node.users.sign_in import Caller

@@ -14,8 +14,7 @@ from litestar.types import ASGIApp
 from msgspec import Struct
 from prometheus_client import CollectorRegistry
 
-from kvorum.mvcc.key_range import EVERYTHING, KeyRange, prefix_range, single_key
-from kvorum.mvcc.user_changes import (
+from kvorum.mvcc.commands import (
     Access,
     AddRole,
     AddUser,
@@ -23,6 +22,7 @@ from kvorum.mvcc.user_changes import (
     GrantRole,
     Permission,
 )
+from kvorum.mvcc.types import EVERYTHING, KeyRange, prefix_range, single_key
 from kvorum.rest.app import create_app
 from kvorum.rest.http.options import RestOptions
 from kvorum.rest.http.route_rules import ROUTES, find_route

@@ -12,7 +12,7 @@ import pytest
 from httpx_sse import EventSource, ServerSentEvent, connect_sse
 
 from kvorum.app.restore_backup import load_backup
-from kvorum.storage.files.file_system import OsFileSystem
+from kvorum.storage.fs import OsFileSystem
 from tests.support.nodes import NodeProcess
 from tests.support.wait import eventually
 

@@ -13,8 +13,8 @@ from litestar.types import ASGIApp
 from prometheus_client import CollectorRegistry
 
 from kvorum.errors import Overloaded, Unauthenticated
+from kvorum.mvcc.auth import Role, User
 from kvorum.mvcc.format_level import USERS_LEVEL
-from kvorum.mvcc.users.rows import Role, User
 from kvorum.node import guard as guards
 from kvorum.node.users import administration, failed_logins
 from kvorum.node.users.sign_in import Caller

@@ -7,10 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.tls.certificates import Certificates
-from kvorum.tls.files import Files
-from kvorum.tls.gate import Gate, Rules
-from kvorum.tls.handshakes import Handshakes
+from kvorum.tls.certificates import Certificates, Files
+from kvorum.tls.connection import Gate, Handshakes, Rules
 from kvorum.transport.connections import PeerTls
 from tests.integration.transport.harness import Cluster, MakeTls
 from tests.support.certificates import Authority

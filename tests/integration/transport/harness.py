@@ -9,7 +9,7 @@ from random import Random
 
 import msgspec
 
-from kvorum.mvcc.key_range import KeyRange
+from kvorum.mvcc.types import KeyRange
 from kvorum.node.users.sign_in import Caller
 from kvorum.node.watches.watch import Watch
 from kvorum.raft.messages import AppendEntries, AppendResponse, Message

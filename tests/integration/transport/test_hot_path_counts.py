@@ -17,9 +17,8 @@ import msgspec
 import pytest
 from prometheus_client import CollectorRegistry
 
-from kvorum.mvcc.key_range import KeyRange
-from kvorum.mvcc.outcome import Outcome
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.types import KeyRange, Outcome
 from kvorum.node.member import Member, Ports
 from kvorum.node.start_state import Origin
 from kvorum.node.users.sign_in import Caller
@@ -27,9 +26,9 @@ from kvorum.node.watches.watch import Watch
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import Message, TimeoutNow
 from kvorum.raft.types import Index, NodeId, Term
-from kvorum.storage.files.file_system import OsFileSystem
-from kvorum.storage.files.worker import ThreadWorker
-from kvorum.storage.log.wal import Wal, create_log, open_log
+from kvorum.storage.fs import OsFileSystem
+from kvorum.storage.wal import Wal, create_log, open_log
+from kvorum.storage.worker import ThreadWorker
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 from kvorum.transport.transport import Transport
 from tests.integration.transport.harness import Recorder, free_addresses, node_options

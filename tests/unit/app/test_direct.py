@@ -13,7 +13,7 @@ from prometheus_client import CollectorRegistry
 from kvorum.app.http_protocol import HttpProtocol
 from kvorum.app.web import WebServer, bind
 from kvorum.errors import Rejected
-from kvorum.mvcc.command import Compact, Put
+from kvorum.mvcc.commands import Compact, Put
 from kvorum.rest.app import create_app
 from kvorum.rest.direct.dispatcher import Direct
 from kvorum.rest.direct.pending_request import Connection

@@ -11,9 +11,8 @@ from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.snapshots.loader import load_state
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import EntryId, Index, NodeId, Term
-from kvorum.storage.directory.data_directory import DataDirectory
-from kvorum.storage.files.file_system import OsFileSystem
-from kvorum.storage.open_storage import Storage, open_storage
+from kvorum.storage.datadir import DataDirectory, Storage, open_storage
+from kvorum.storage.fs import OsFileSystem
 from kvorum.telemetry.metrics.store import DiskSample
 from tests.unit.storage.inline_worker import InlineWorker
 

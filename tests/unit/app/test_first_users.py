@@ -7,8 +7,8 @@ import pytest
 
 from kvorum.app.first_users import read_users, set_up_users
 from kvorum.errors import StartError
+from kvorum.mvcc.commands import Mode, SetMode
 from kvorum.mvcc.format_level import USERS_LEVEL
-from kvorum.mvcc.user_changes import Mode, SetMode
 from kvorum.node.users.administration import NewUser
 from tests.support.node_cluster import cluster_of
 from tests.support.virtual_time import in_virtual_time

@@ -9,8 +9,8 @@ from kvorum.app import process
 from kvorum.node.cluster.own_facts import Assignment
 from kvorum.raft.types import NodeId
 from kvorum.settings import Settings, load_settings
-from kvorum.storage.directory.data_directory import DataDirectory, Identity
-from kvorum.storage.files.file_system import OsFileSystem
+from kvorum.storage.datadir import DataDirectory, Identity
+from kvorum.storage.fs import OsFileSystem
 
 ADDRESS = "localhost:8001"
 JOINED = Assignment(NodeId(f"{ADDRESS}#1f"), "cluster")

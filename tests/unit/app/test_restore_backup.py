@@ -15,18 +15,15 @@ from kvorum.app.restore_backup import (
     restore_backup,
 )
 from kvorum.errors import DataDirectoryError, SnapshotDamaged
-from kvorum.mvcc.command import Put, Stamp, encode_batch, encode_command
+from kvorum.mvcc.commands import Mode, Put, Stamp, encode_batch, encode_command
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.user_changes import Mode
 from kvorum.node.snapshots.loader import load_state
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import NodeId
-from kvorum.storage.directory.data_directory import DataDirectory
-from kvorum.storage.open_storage import open_storage
-from kvorum.storage.snapshots.file import SnapshotWriter
-from kvorum.storage.snapshots.format import Head
+from kvorum.storage.datadir import DataDirectory, open_storage
+from kvorum.storage.snapshot_file import Head, SnapshotWriter
 from kvorum.testing.memory_fs import MemoryFileSystem, no_fault
-from tests.unit.mvcc.users.users_bench import full_bench
+from tests.unit.mvcc.users_bench import full_bench
 from tests.unit.storage.inline_worker import InlineWorker
 from tests.unit.storage.logs import PowerCut, cut_after, flipped
 from tests.unit.storage.snaps import at

@@ -8,7 +8,7 @@ import pytest
 from kvorum.app.http_protocol import HttpProtocol
 from kvorum.app.room import Room
 from kvorum.errors import Overloaded
-from kvorum.mvcc.command import Put
+from kvorum.mvcc.commands import Put
 from kvorum.rest.direct.dispatcher import Direct
 from kvorum.rest.http.unread_answers import LONG_BYTES, SLOW_S, UnreadAnswers
 from tests.support.virtual_time import in_virtual_time

@@ -6,8 +6,8 @@ from kvorum import errors
 from kvorum.errors import KvorumError
 from kvorum.etcd.errors import check, failure_of
 from kvorum.http2.calls import CallFailed, Status
-from kvorum.mvcc.outcome import Outcome
-from kvorum.mvcc.outcome import Status as Ending
+from kvorum.mvcc.types import Outcome
+from kvorum.mvcc.types import Status as Ending
 
 
 @pytest.mark.parametrize(

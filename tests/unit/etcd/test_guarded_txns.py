@@ -9,8 +9,8 @@ from kvorum.errors import Rejected
 from kvorum.etcd.keys.guarded_txns import ATTEMPTS
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed
-from kvorum.mvcc.command import Command, Delete, Put
-from kvorum.mvcc.outcome import Outcome
+from kvorum.mvcc.commands import Command, Delete, Put
+from kvorum.mvcc.types import Outcome
 from tests.unit.etcd.fake_calls import FakeUnaryCall, ask
 from tests.unit.etcd.node_services import node_services
 from tests.unit.rest.fake_service import FakeService

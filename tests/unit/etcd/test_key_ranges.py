@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kvorum.etcd.key_ranges import has_key, key_range, split, union
-from kvorum.mvcc.key_range import KeyRange
+from kvorum.mvcc.types import KeyRange
 
 KEYS = [bytes((letter,)) for letter in b"abcdefgh"]
 keys = st.sampled_from(KEYS)

@@ -12,8 +12,8 @@ from kvorum.etcd.keys.txn_checks import REQUEST_BYTES_MAX
 from kvorum.etcd.lease_numbers import lease_id
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed, Handlers, Status
-from kvorum.mvcc.command import Begin, Compact, Delete, LeaseGrant, LeaseRevoke, Put
-from kvorum.mvcc.key_range import KeyRange
+from kvorum.mvcc.commands import Begin, Compact, Delete, LeaseGrant, LeaseRevoke, Put
+from kvorum.mvcc.types import KeyRange
 from tests.unit.etcd.fake_calls import FakeUnaryCall, ask
 from tests.unit.etcd.node_services import node_services
 from tests.unit.rest.fake_service import INTERNAL_KEY, FakeService

@@ -10,8 +10,8 @@ from kvorum.etcd.known_leases import LEASES_PER_TURN, KnownLeases
 from kvorum.etcd.lease_numbers import lease_number
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed
-from kvorum.mvcc.command import LeaseGrant, LeaseRevoke, Put
-from kvorum.mvcc.leases.lease_table import NEWEST_MAX
+from kvorum.mvcc.commands import LeaseGrant, LeaseRevoke, Put
+from kvorum.mvcc.leases import NEWEST_MAX
 from kvorum.node.reads.read_results import LeaseView
 from tests.support.wait import soon
 from tests.unit.etcd.fake_calls import FakeStreamCall, ask

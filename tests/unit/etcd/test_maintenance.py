@@ -9,7 +9,7 @@ from kvorum.etcd.header import member_number
 from kvorum.etcd.key_hash import PAGE_KEYS, hash_keys
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed
-from kvorum.mvcc.command import Put
+from kvorum.mvcc.commands import Put
 from tests.unit.etcd.fake_calls import ask
 from tests.unit.etcd.node_services import node_services
 from tests.unit.rest.fake_service import FakeService

@@ -5,7 +5,7 @@ import pytest
 from kvorum.etcd.lease_numbers import lease_id
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed
-from kvorum.mvcc.command import LeaseGrant, Put
+from kvorum.mvcc.commands import LeaseGrant, Put
 from tests.unit.etcd.test_kv import Client
 from tests.unit.rest.fake_service import FakeService
 

@@ -12,8 +12,8 @@ from kvorum.etcd.pairs import pair
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.etcd.watches.conversation import NO_WATCH
 from kvorum.http2.calls import CallFailed, Handlers, Status
-from kvorum.mvcc.command import Compact, DeleteOp, Put, Txn
-from kvorum.mvcc.record import Record
+from kvorum.mvcc.commands import Compact, DeleteOp, Put, Txn
+from kvorum.mvcc.types import Record
 from tests.support.virtual_time import in_virtual_time
 from tests.unit.etcd.fake_calls import FakeStreamCall
 from tests.unit.etcd.node_services import PROGRESS_S, node_services

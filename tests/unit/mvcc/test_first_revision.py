@@ -3,7 +3,7 @@
 import pytest
 
 from kvorum.errors import SnapshotDamaged
-from kvorum.mvcc.command import (
+from kvorum.mvcc.commands import (
     Begin,
     Command,
     Compact,
@@ -20,8 +20,8 @@ from kvorum.mvcc.command import (
     encode_command,
 )
 from kvorum.mvcc.format_level import NEWEST_LEVEL, USERS_LEVEL
-from kvorum.mvcc.outcome import Outcome, Status
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.types import Outcome, Status
 from tests.support.frozen_blocks import blocks_of, restored
 
 HOUR_MS = 3_600_000

@@ -1,8 +1,8 @@
 """Retention of outcomes: by count, by age, on the log's time only."""
 
-from kvorum.mvcc.command import UNSTAMPED, Stamp
-from kvorum.mvcc.outcome import Outcome, Status
+from kvorum.mvcc.commands import UNSTAMPED, Stamp
 from kvorum.mvcc.outcome_table import OUTCOME_BYTES, OVERHEAD_BYTES, SEGMENT_OUTCOMES, OutcomeTable
+from kvorum.mvcc.types import Outcome, Status
 
 
 def add(table: OutcomeTable, request_id: str) -> None:

@@ -9,7 +9,7 @@ import pytest
 from msgspec import msgpack
 
 from kvorum.errors import SnapshotDamaged
-from kvorum.mvcc.command import (
+from kvorum.mvcc.commands import (
     Command,
     Delete,
     Introduce,
@@ -32,7 +32,7 @@ from kvorum.mvcc.snapshot import (
     decode_block,
 )
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.store.store import SHARDS
+from kvorum.mvcc.store import SHARDS
 from tests.support.frozen_blocks import blocks_of, restored
 
 STAMP = Stamp(5_000, 10_000, 60, 10_000, 60, 1 << 30)

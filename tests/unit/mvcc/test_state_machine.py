@@ -10,7 +10,7 @@ import pytest
 from msgspec.structs import replace
 
 from kvorum.errors import Compacted
-from kvorum.mvcc.command import (
+from kvorum.mvcc.commands import (
     UNSTAMPED,
     Command,
     Compact,
@@ -21,11 +21,10 @@ from kvorum.mvcc.command import (
     encode_batch,
     encode_command,
 )
-from kvorum.mvcc.outcome import Outcome, Status
+from kvorum.mvcc.history import SWEEP_EVENTS
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.store.charge import KEY_BYTES
-from kvorum.mvcc.store.history import SWEEP_EVENTS
-from kvorum.mvcc.store.store import Record
+from kvorum.mvcc.store import KEY_BYTES, Record
+from kvorum.mvcc.types import Outcome, Status
 
 STAMP = Stamp(time_ms=5_000, outcomes_count_max=100, outcomes_age_s_max=60)
 

@@ -12,11 +12,11 @@ from itertools import pairwise
 import msgspec
 from prometheus_client import CollectorRegistry
 
-from kvorum.mvcc.command import Put, Stamp, encode_batch, encode_command
+from kvorum.mvcc.commands import Put, Stamp, encode_batch, encode_command
 from kvorum.mvcc.format_level import FIRST_LEVEL
-from kvorum.mvcc.introductions import Introduction
-from kvorum.mvcc.outcome import Outcome, Status
+from kvorum.mvcc.members import Introduction
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.types import Outcome, Status
 from kvorum.node.health.known_leader import KnownLeader
 from kvorum.node.options import NodeOptions
 from kvorum.node.reads.linearizable import LinearizableReads

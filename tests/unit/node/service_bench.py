@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from prometheus_client import CollectorRegistry
 
-from kvorum.mvcc.command import Command, decode_batch
+from kvorum.mvcc.commands import Command, decode_batch
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.member import Member, Ports
 from kvorum.node.start_state import Origin

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from kvorum.mvcc.command import Delete, Put, encode_batch, encode_command
+from kvorum.mvcc.commands import Delete, Put, encode_batch, encode_command
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.metric_samples import BACKUP_KEY, last_backup
 from kvorum.telemetry.metrics.store import BackupSample

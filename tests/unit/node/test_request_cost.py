@@ -2,7 +2,7 @@
 
 import pytest
 
-from kvorum.mvcc.command import (
+from kvorum.mvcc.commands import (
     DELETE_KEYS_MAX,
     Command,
     Compact,

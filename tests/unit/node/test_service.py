@@ -5,9 +5,9 @@ import asyncio
 import pytest
 
 from kvorum.errors import Forbidden, Rejected, TooLarge
-from kvorum.mvcc.command import CompareAndSet, Delete, LeaseKeepAlive, Put
-from kvorum.mvcc.outcome import Outcome, Status
-from kvorum.mvcc.store.store import Record
+from kvorum.mvcc.commands import CompareAndSet, Delete, LeaseKeepAlive, Put
+from kvorum.mvcc.store import Record
+from kvorum.mvcc.types import Outcome, Status
 from kvorum.node.cluster.status import Leadership
 from kvorum.node.reads.read_results import ReadResult, Staleness
 from kvorum.raft.ready import ReadState

@@ -9,10 +9,9 @@ from prometheus_client import CollectorRegistry
 
 from kvorum.errors import Conflict
 from kvorum.health_issues import HealthIssue
-from kvorum.mvcc.command import Command, Stamp, decode_batch, encode_batch, encode_command
-from kvorum.mvcc.key_range import KeyRange
-from kvorum.mvcc.outcome import Outcome
+from kvorum.mvcc.commands import Command, Stamp, decode_batch, encode_batch, encode_command
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.types import KeyRange, Outcome
 from kvorum.node.apply.log_time import LogTime
 from kvorum.node.claims.queues import ClaimQueues
 from kvorum.node.cluster.first_revision import FirstRevision

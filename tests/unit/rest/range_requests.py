@@ -3,7 +3,7 @@
 import msgspec
 
 from kvorum.errors import NoLeader, OutcomeUnknown, Overloaded
-from kvorum.mvcc.command import Put
+from kvorum.mvcc.commands import Put
 from tests.unit.rest.asgi import JSON
 from tests.unit.rest.fake_service import FakeService
 from tests.unit.rest.key_requests import Case, Prepare, failing, nothing

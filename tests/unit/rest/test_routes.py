@@ -8,7 +8,7 @@ from litestar.types import ASGIApp
 from prometheus_client import CollectorRegistry, Counter
 
 from kvorum.errors import NoLeader
-from kvorum.mvcc.command import CompareAndSet, Delete, Introduce, Put
+from kvorum.mvcc.commands import CompareAndSet, Delete, Introduce, Put
 from kvorum.raft.membership import AddLearner, Promote
 from kvorum.rest.app import create_app
 from tests.unit.rest.asgi import call

@@ -3,7 +3,7 @@
 from typing import Any, cast
 
 from kvorum.errors import OutcomeUnknown
-from kvorum.mvcc.outcome import Status
+from kvorum.mvcc.types import Status
 from kvorum.node.service import KvService
 from kvorum.rest.direct.keys import DirectKeyRequest
 from kvorum.rest.direct.pending_request import Connection, DirectRequest

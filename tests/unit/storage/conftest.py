@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.storage.files.file_system import OsFileSystem
-from kvorum.storage.files.worker import ThreadWorker, Worker
-from kvorum.storage.log.wal import create_log
+from kvorum.storage.fs import OsFileSystem
+from kvorum.storage.wal import create_log
+from kvorum.storage.worker import ThreadWorker, Worker
 
 
 @pytest.fixture

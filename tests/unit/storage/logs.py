@@ -8,11 +8,10 @@ from msgspec import Struct
 
 from kvorum.errors import CorruptLog
 from kvorum.raft.types import ORIGIN, Entry, EntryId, EntryKind, HardState, Index, NodeId, Term
-from kvorum.storage.files.file_system import FileSystem
-from kvorum.storage.log.record import Frame, encode
-from kvorum.storage.log.recovery import Recovered, recover
-from kvorum.storage.log.segment import RECORDS_OFFSET
-from kvorum.storage.log.wal import continue_log, create_log
+from kvorum.storage.fs import FileSystem
+from kvorum.storage.recovery import Recovered, recover
+from kvorum.storage.segment import RECORDS_OFFSET, Frame, encode
+from kvorum.storage.wal import continue_log, create_log
 from kvorum.testing.memory_fs import MemoryFileSystem
 
 WAL = Path("/wal")

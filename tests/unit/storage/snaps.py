@@ -10,8 +10,8 @@ from kvorum.node.ports import SnapshotSink
 from kvorum.raft.membership import Membership
 from kvorum.raft.snapshot import Snapshot
 from kvorum.raft.types import EntryId, Index, NodeId, Term
-from kvorum.storage.files.file_system import FileSystem
-from kvorum.storage.snapshots.store import Snapshots, open_snapshots
+from kvorum.storage.fs import FileSystem
+from kvorum.storage.snapshot_store import Snapshots, open_snapshots
 from kvorum.testing.memory_fs import Fault, MemoryFileSystem
 from tests.unit.storage.inline_worker import InlineWorker
 

@@ -11,15 +11,13 @@ import pytest
 from kvorum.node.ports import SnapshotSink
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import ORIGIN, Entry, EntryId, EntryKind, HardState, Index, NodeId, Term
-from kvorum.storage.files import unfinished
-from kvorum.storage.files.file_system import OsFile, OsFileSystem, write_file
-from kvorum.storage.files.unfinished import Unfinished
-from kvorum.storage.files.worker import ThreadWorker
-from kvorum.storage.log.record import RECORD_BYTES_MIN
-from kvorum.storage.log.segment import RECORDS_OFFSET
-from kvorum.storage.log.wal import LogWriteError, UseLevel, Wal, any_level, create_log, open_log
-from kvorum.storage.snapshots import store
-from kvorum.storage.snapshots.store import Snapshots, open_snapshots
+from kvorum.storage import snapshot_store
+from kvorum.storage import worker as unfinished
+from kvorum.storage.fs import OsFile, OsFileSystem, write_file
+from kvorum.storage.segment import RECORD_BYTES_MIN, RECORDS_OFFSET
+from kvorum.storage.snapshot_store import Snapshots, open_snapshots
+from kvorum.storage.wal import LogWriteError, UseLevel, Wal, any_level, create_log, open_log
+from kvorum.storage.worker import ThreadWorker, Unfinished
 from tests.unit.storage.inline_worker import InlineWorker
 from tests.unit.storage.snaps import (
     CLUSTER,
@@ -116,7 +114,7 @@ async def test_a_snapshot_received_in_part_gives_its_room_to_the_log(
 async def test_a_snapshot_that_is_loaded_gives_its_room_to_the_log(
     tmp_path: Path, workers: tuple[ThreadWorker, ThreadWorker], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(store, "AHEAD_BYTES", 1)
+    monkeypatch.setattr(snapshot_store, "AHEAD_BYTES", 1)
     snapshot, content = LARGE
     log, snapshots = _opened(tmp_path, workers)
     await snapshots.receive(snapshot, 0, content)

@@ -10,7 +10,6 @@ from pathlib import Path
 import pytest
 
 from kvorum.raft.types import Index
-from kvorum.storage.directory.identity import Identity
 from kvorum.storage.inspection import (
     Damage,
     FoundRecord,
@@ -20,8 +19,9 @@ from kvorum.storage.inspection import (
     read_log,
     read_snapshots,
 )
-from kvorum.storage.log.recovery import recover
-from kvorum.storage.log.wal import LogWriter, continue_log
+from kvorum.storage.layout import Identity
+from kvorum.storage.recovery import recover
+from kvorum.storage.wal import LogWriter, continue_log
 from kvorum.testing.memory_fs import Fault, MemoryFileSystem
 from tests.unit.storage.logs import entry, flipped, overwritten, state
 from tests.unit.storage.snaps import DATA, SNAPSHOTS, at, bad_sector, fails_with, snaps, taken

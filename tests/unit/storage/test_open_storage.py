@@ -8,11 +8,10 @@ import pytest
 from kvorum.errors import CorruptLog, DataDirectoryError, SnapshotDamaged
 from kvorum.raft.snapshot import Snapshot
 from kvorum.raft.types import Index
-from kvorum.storage.directory.data_directory import DataDirectory
-from kvorum.storage.files.file_system import OsFileSystem
-from kvorum.storage.files.worker import Worker
-from kvorum.storage.open_storage import Storage, open_storage
-from kvorum.storage.snapshots.format import snapshot_name
+from kvorum.storage.datadir import DataDirectory, Storage, open_storage
+from kvorum.storage.fs import OsFileSystem
+from kvorum.storage.snapshot_file import snapshot_name
+from kvorum.storage.worker import Worker
 from kvorum.testing.memory_fs import MemoryFileSystem
 from tests.unit.storage.inline_worker import InlineWorker
 from tests.unit.storage.logs import entry, flipped, state

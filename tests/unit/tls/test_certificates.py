@@ -10,8 +10,7 @@ from cryptography import x509
 from cryptography.x509.oid import ExtensionOID
 
 from kvorum.errors import StartError
-from kvorum.tls.certificates import Certificates
-from kvorum.tls.files import Files
+from kvorum.tls.certificates import Certificates, Files
 from tests.support.certificates import Authority, PairFiles, check_strictly
 
 DAY_S = 86_400
@@ -142,7 +141,7 @@ async def test_whatever_a_library_says_of_a_new_pair_the_node_goes_on(
     def fail(*_: object) -> None:
         raise error
 
-    monkeypatch.setattr("kvorum.tls.files._read_certificates", fail)
+    monkeypatch.setattr("kvorum.tls.certificates._read_certificates", fail)
     shutil.copy(other.certificate, pair.certificate)
     await found.look()
     assert found.context(0) is context

@@ -6,8 +6,8 @@ from kvorum.etcd.key_ranges import key_range
 from kvorum.etcd.keys.local_state import LocalState
 from kvorum.etcd.lease_numbers import lease_number
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.mvcc.command import Compare, Field, Relation
-from kvorum.mvcc.record import Record
+from kvorum.mvcc.commands import Compare, Field, Relation
+from kvorum.mvcc.types import Record
 
 _Held = tuple[bool, Sequence[Compare]]
 

@@ -25,9 +25,8 @@ from kvorum.etcd.keys.txn_answers import TxnAnswer, applied
 from kvorum.etcd.keys.write_ops import Writes
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import UnaryCall
-from kvorum.mvcc.command import Compare
-from kvorum.mvcc.outcome import Outcome
-from kvorum.mvcc.record import Record
+from kvorum.mvcc.commands import Compare
+from kvorum.mvcc.types import Outcome, Record
 from kvorum.node.options import TXN_OPS_MAX
 from kvorum.node.service import KvService
 from kvorum.node.writes.txn_results import revision_before

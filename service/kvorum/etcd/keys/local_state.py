@@ -5,8 +5,7 @@ from typing import Final
 
 from kvorum.etcd.errors import Refusal
 from kvorum.etcd.known_leases import KnownLeases
-from kvorum.mvcc.key_range import KeyRange
-from kvorum.mvcc.record import Record
+from kvorum.mvcc.types import KeyRange, Record
 from kvorum.node.reads.read_service import RANGE_BYTES_MAX
 from kvorum.node.service import KvService
 

@@ -5,8 +5,8 @@ from typing import Final
 
 from kvorum.etcd.key_ranges import key_range
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.mvcc.key_range import KeyRange, single_key
-from kvorum.mvcc.user_changes import Access
+from kvorum.mvcc.commands import Access
+from kvorum.mvcc.types import KeyRange, single_key
 
 _READ: Final = Access.READ  # fetching a member of an enum costs more than a name
 _WRITE: Final = Access.WRITE

@@ -13,7 +13,7 @@ from kvorum.etcd.keys.write_ops import Writes
 from kvorum.etcd.known_leases import KnownLeases
 from kvorum.etcd.pairs import content_type_of
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.mvcc.command import Compare, Field, PutOp, Relation, WriteOp
+from kvorum.mvcc.commands import Compare, Field, PutOp, Relation, WriteOp
 
 _RELATIONS: Final = MappingProxyType[int, Relation](
     {

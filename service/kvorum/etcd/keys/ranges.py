@@ -15,7 +15,7 @@ from kvorum.etcd.keys.local_state import SLICE_KEYS, Item, LocalState, Part
 from kvorum.etcd.keys.turns import Building, Reservation
 from kvorum.etcd.pairs import pair, pair_without_value, size_of_pairs
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.mvcc.key_range import KeyRange
+from kvorum.mvcc.types import KeyRange
 from kvorum.node.reads.read_service import RANGE_BYTES_MAX
 
 _Request = pb.RangeRequest

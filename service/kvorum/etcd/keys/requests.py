@@ -19,8 +19,7 @@ from kvorum.etcd.methods import Reply
 from kvorum.etcd.pairs import pair, size_of_pairs
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import UnaryCall
-from kvorum.mvcc.outcome import Outcome, Status
-from kvorum.mvcc.record import Record
+from kvorum.mvcc.types import Outcome, Record, Status
 from kvorum.node.service import KvService
 from kvorum.node.writes.txn_results import revision_before
 

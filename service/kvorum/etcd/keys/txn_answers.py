@@ -14,7 +14,7 @@ from kvorum.etcd.keys.ranges import Ranges
 from kvorum.etcd.keys.turns import Building, Reservation, Steps
 from kvorum.etcd.pairs import fill_pair, size_of_pairs
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.mvcc.key_range import KeyRange, single_key
+from kvorum.mvcc.types import KeyRange, single_key
 from kvorum.node.writes.txn_results import RESULTS_BYTES_MAX
 
 

@@ -10,7 +10,7 @@ from kvorum.etcd.errors import Refusal
 from kvorum.etcd.key_ranges import has_key, key_range, union
 from kvorum.etcd.keys.ranges import check_range
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.mvcc.key_range import KeyRange
+from kvorum.mvcc.types import KeyRange
 
 OPERATIONS_MAX: Final = 128
 """Of a branch, and comparisons; what is nested has what the level above it leaves."""

@@ -6,9 +6,8 @@ from kvorum.etcd.key_ranges import key_range, split, union
 from kvorum.etcd.known_leases import KnownLeases
 from kvorum.etcd.pairs import content_type_of
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.mvcc.command import DeleteOp, PutOp, WriteOp
-from kvorum.mvcc.key_range import KeyRange
-from kvorum.mvcc.record import Record
+from kvorum.mvcc.commands import DeleteOp, PutOp, WriteOp
+from kvorum.mvcc.types import KeyRange, Record
 
 
 def put_op(request: pb.PutRequest, leases: KnownLeases) -> PutOp:

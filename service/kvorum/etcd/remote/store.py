@@ -23,7 +23,7 @@ from kvorum.etcd.remote.model import (
 )
 from kvorum.http2.calls import CallFailed, Status
 from kvorum.http2.client import Client
-from kvorum.mvcc.key_range import prefix_range
+from kvorum.mvcc.types import prefix_range
 
 PAGE_BYTES: Final = 1 << 20
 PAGE_KEYS: Final = 1000

@@ -7,7 +7,7 @@ from typing import Final
 from kvorum.errors import Compacted, Forbidden, Overloaded, Unauthenticated, WatchEnded
 from kvorum.etcd.key_ranges import key_range
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.mvcc.key_range import KeyRange
+from kvorum.mvcc.types import KeyRange
 from kvorum.node.service import KvService
 from kvorum.node.watches.feed import Change, Changes
 from kvorum.node.watches.watch import Watch

@@ -8,7 +8,7 @@ from typing import Final
 from kvorum.etcd.keys.turns import TURN_S
 from kvorum.etcd.pairs import pair
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.mvcc.record import Event
+from kvorum.mvcc.types import Event
 from kvorum.node.watches.feed import Changes
 from kvorum.node.watches.frames import Frames
 

@@ -10,7 +10,7 @@ than outside. It may be less, by what it takes to get a new leader.
 from collections.abc import Callable
 from typing import Final
 
-from kvorum.mvcc.command import Stamp
+from kvorum.mvcc.commands import Stamp
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.options import NodeOptions
 from kvorum.node.ports import Clock

@@ -5,7 +5,7 @@ from collections.abc import Awaitable, Callable, Coroutine
 from functools import partial
 from typing import Any, TypeVar
 
-from kvorum.mvcc.key_range import EVERYTHING, KeyRange, prefix_range, single_key
+from kvorum.mvcc.types import EVERYTHING, KeyRange, prefix_range, single_key
 from kvorum.node.audit.telling import Telling, Told, followed, tell_end
 from kvorum.node.reads.read_results import (
     KeyCount,

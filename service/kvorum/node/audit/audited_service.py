@@ -4,8 +4,8 @@ from collections.abc import Iterable
 from functools import partial
 from typing import Any
 
-from kvorum.mvcc.key_range import EVERYTHING, KeyRange
-from kvorum.mvcc.user_changes import Access
+from kvorum.mvcc.commands import Access
+from kvorum.mvcc.types import EVERYTHING, KeyRange
 from kvorum.node.asked import Asked, member_change
 from kvorum.node.audit.telling import Telling, followed
 from kvorum.node.cluster.log_pages import LogPage

@@ -5,9 +5,8 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any
 
-from kvorum.mvcc.command import Command, Compare
-from kvorum.mvcc.key_range import KeyRange
-from kvorum.mvcc.outcome import Outcome
+from kvorum.mvcc.commands import Command, Compare
+from kvorum.mvcc.types import KeyRange, Outcome
 from kvorum.node.audit.telling import Telling, Told, Whence, tell_end
 from kvorum.node.waiter import Waiter
 from kvorum.node.writes.txn_results import Get, TxnOp, TxnResult, branch_taken

@@ -2,8 +2,7 @@
 
 from msgspec import Struct
 
-from kvorum.mvcc.key_range import KeyRange
-from kvorum.mvcc.user_changes import (
+from kvorum.mvcc.commands import (
     AddToken,
     AddUser,
     Change,
@@ -16,6 +15,7 @@ from kvorum.mvcc.user_changes import (
     SetMode,
     SetUp,
 )
+from kvorum.mvcc.types import KeyRange
 
 
 class ChangeWords(Struct, frozen=True, kw_only=True):

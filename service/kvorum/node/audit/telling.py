@@ -9,7 +9,9 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.errors import OutcomeUnknown, PermissionDenied
-from kvorum.mvcc.command import (
+from kvorum.mvcc.commands import (
+    Access,
+    Change,
     ChangeUsers,
     Command,
     Compact,
@@ -22,9 +24,7 @@ from kvorum.mvcc.command import (
     SetAlarm,
     Txn,
 )
-from kvorum.mvcc.key_range import KeyRange, single_key
-from kvorum.mvcc.outcome import Outcome, Status
-from kvorum.mvcc.user_changes import Access, Change
+from kvorum.mvcc.types import KeyRange, Outcome, Status, single_key
 from kvorum.node.asked import ADDRESS, Asked
 from kvorum.node.audit.change_words import name_of, words_of
 from kvorum.node.rights import Rights

@@ -20,9 +20,8 @@ from kvorum.errors import (
     PermissionDenied,
     Rejected,
 )
-from kvorum.mvcc.command import Compare, DeleteOp, Field, PutOp, Relation
-from kvorum.mvcc.key_range import KeyRange, prefix_range
-from kvorum.mvcc.outcome import Outcome, Status
+from kvorum.mvcc.commands import Compare, DeleteOp, Field, PutOp, Relation
+from kvorum.mvcc.types import KeyRange, Outcome, Status, prefix_range
 from kvorum.node.claims.leader_watch import LeaderWatch
 from kvorum.node.claims.new_lease import (
     Renewal,

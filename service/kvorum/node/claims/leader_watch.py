@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Callable
 from typing import Generic, TypeVar
 
-from kvorum.mvcc.record import Event
+from kvorum.mvcc.types import Event
 from kvorum.node.claims.queue import ClaimQueue, Item
 from kvorum.node.watches.watch import Watch
 

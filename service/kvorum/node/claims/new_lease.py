@@ -14,9 +14,8 @@ from kvorum.errors import (
     NoLeader,
     OutcomeUnknown,
 )
-from kvorum.mvcc.command import Compare, DeleteOp, Field, PutOp, Relation
-from kvorum.mvcc.key_range import single_key
-from kvorum.mvcc.outcome import Outcome, Repeated, Status
+from kvorum.mvcc.commands import Compare, DeleteOp, Field, PutOp, Relation
+from kvorum.mvcc.types import Outcome, Repeated, Status, single_key
 from kvorum.node.claims.queue import ClaimStore
 
 _PAUSE_S = 1.0

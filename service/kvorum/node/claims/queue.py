@@ -9,10 +9,8 @@ from typing import NamedTuple, Protocol
 from msgspec import Struct
 
 from kvorum.errors import Compacted, Overloaded, WatchEnded
-from kvorum.mvcc.command import Compare, WriteOp
-from kvorum.mvcc.key_range import KeyRange, single_key
-from kvorum.mvcc.outcome import Outcome
-from kvorum.mvcc.record import Event, Record
+from kvorum.mvcc.commands import Compare, WriteOp
+from kvorum.mvcc.types import Event, KeyRange, Outcome, Record, single_key
 from kvorum.node.reads.read_results import KeyCount, KeyRead
 from kvorum.node.watches.watch import Watch
 

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 from kvorum.errors import Compacted, Overloaded, WatchEnded
-from kvorum.mvcc.key_range import KeyRange, RangePage, single_key
+from kvorum.mvcc.types import KeyRange, RangePage, single_key
 from kvorum.node.claims.queue import ClaimQueue, ClaimStore, Counts, Item, is_claim
 from kvorum.node.watches.watch import Watch
 

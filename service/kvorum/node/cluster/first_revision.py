@@ -7,7 +7,7 @@ makes revision 2, as in etcd, whoever it comes from.
 from asyncio import Event
 from typing import Final
 
-from kvorum.mvcc.command import Begin
+from kvorum.mvcc.commands import Begin
 from kvorum.mvcc.format_level import BEGIN_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.cluster.own_writes import OwnWrites

@@ -2,7 +2,7 @@
 
 from msgspec import Struct
 
-from kvorum.mvcc.command import Command, decode_batch
+from kvorum.mvcc.commands import Command, decode_batch
 from kvorum.raft.log import RaftLog
 from kvorum.raft.membership import Membership, decode_membership
 from kvorum.raft.types import Entry, EntryKind, Index

@@ -6,8 +6,8 @@ from collections.abc import Callable
 from itertools import count
 
 from kvorum.errors import KvorumError
-from kvorum.mvcc.command import Command, encode_command
-from kvorum.mvcc.outcome import Outcome
+from kvorum.mvcc.commands import Command, encode_command
+from kvorum.mvcc.types import Outcome
 from kvorum.node.options import NodeOptions
 from kvorum.node.writes.proposals import Proposals
 

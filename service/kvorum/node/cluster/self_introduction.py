@@ -10,7 +10,7 @@ and acknowledgements it cannot remember (§3.8).
 
 from collections.abc import Iterable, Sequence
 
-from kvorum.mvcc.command import Advertise, Command, Introduce, decode_batch
+from kvorum.mvcc.commands import Advertise, Command, Introduce, decode_batch
 from kvorum.mvcc.format_level import CLIENT_ADDRESSES_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.cluster.own_writes import OwnWrites

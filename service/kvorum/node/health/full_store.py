@@ -6,7 +6,7 @@ The state machine decides that and logs nothing: it applies old entries anew at 
 import logging
 from typing import Final
 
-from kvorum.mvcc.apply.quota import RELIEF_PERCENT
+from kvorum.mvcc.apply import RELIEF_PERCENT
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.health.known_leader import KnownLeader
 from kvorum.node.options import NodeOptions

@@ -14,7 +14,7 @@ from functools import partial
 
 import msgspec
 
-from kvorum.mvcc.command import decode_batch, encode_batch, stamped
+from kvorum.mvcc.commands import decode_batch, encode_batch, stamped
 from kvorum.mvcc.format_level import decode_level
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.apply.applier import Applier, apply_for_a_turn

@@ -5,8 +5,8 @@ from typing import Protocol
 
 from msgspec import Struct
 
+from kvorum.mvcc.commands import Mode
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.user_changes import Mode
 from kvorum.node.health.fence import Fence
 from kvorum.node.health.stall_detector import StallDetector
 from kvorum.node.health.state_comparison import StateComparison

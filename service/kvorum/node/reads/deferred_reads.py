@@ -6,8 +6,8 @@ from typing import Generic, TypeVar
 
 from kvorum.compiling import mypyc_attr
 from kvorum.errors import Forbidden, InvalidRequest, TooLarge
-from kvorum.mvcc.outcome import INTERNAL_KEY_MESSAGE
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.types import INTERNAL_KEY_MESSAGE
 from kvorum.node.health.fence import Fence
 from kvorum.node.health.known_leader import KnownLeader
 from kvorum.node.options import NodeOptions

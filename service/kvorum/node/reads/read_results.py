@@ -4,10 +4,7 @@ from collections.abc import Sequence
 
 from msgspec import Struct
 
-from kvorum.mvcc.key_range import RangePage
-from kvorum.mvcc.record import Record
-from kvorum.mvcc.store.change import Change
-from kvorum.mvcc.store.levels import Level
+from kvorum.mvcc.types import Change, Level, RangePage, Record
 
 
 class Staleness(Struct, frozen=True, gc=False):

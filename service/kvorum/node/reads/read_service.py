@@ -9,12 +9,11 @@ from msgspec.structs import replace
 
 from kvorum.compiling import mypyc_attr
 from kvorum.errors import InvalidRequest, LeaseNotFound, NoLeader
-from kvorum.mvcc.key_range import EVERYTHING, KeyRange, RangePage, prefix_range
-from kvorum.mvcc.leases.all_leases import Lease
-from kvorum.mvcc.outcome import Outcome
+from kvorum.mvcc.commands import Access
+from kvorum.mvcc.leases import Lease
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.store.reads import PASSED_OVER_MAX, StoreReads
-from kvorum.mvcc.user_changes import Access
+from kvorum.mvcc.store import PASSED_OVER_MAX, StoreReads
+from kvorum.mvcc.types import EVERYTHING, KeyRange, Outcome, RangePage, prefix_range
 from kvorum.node.apply.log_time import LogTime
 from kvorum.node.health.fence import Fence
 from kvorum.node.health.known_leader import KnownLeader
@@ -252,7 +251,7 @@ class ReadService(DeferredReads):
     ) -> "Future[LevelRead]":
         """Keys and folders below ``prefix``, from ``start`` on, as they are now.
 
-        See :meth:`kvorum.mvcc.store.reads.StoreReads.level`.
+        See :meth:`kvorum.mvcc.store.StoreReads.level`.
         """
         keys = prefix_range(prefix)
         self._rights.check_keys(_READ, keys)

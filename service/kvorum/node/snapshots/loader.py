@@ -3,7 +3,7 @@
 from collections.abc import AsyncIterator
 
 from kvorum.errors import SnapshotDamaged
-from kvorum.mvcc.restore_state import Restore
+from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.raft.snapshot import Snapshot
 

@@ -5,9 +5,9 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
-from kvorum.mvcc.command import Stamp
-from kvorum.mvcc.outcome import Outcome
+from kvorum.mvcc.commands import Stamp
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.types import Outcome
 from kvorum.node.apply.applier import Applier
 from kvorum.node.ports import LogStore
 from kvorum.node.reads.linearizable import LinearizableReads, Read

@@ -7,11 +7,8 @@ from typing import Final
 from msgspec import Struct
 
 from kvorum.errors import Conflict, TooLarge, UserChangeRefused
-from kvorum.mvcc.format_level import USERS_LEVEL
-from kvorum.mvcc.key_range import KeyRange, single_key
-from kvorum.mvcc.outcome import Outcome, Status
-from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.user_changes import (
+from kvorum.mvcc.auth import ROOT, Refusal, Token, UsersTable
+from kvorum.mvcc.commands import (
     AddRole,
     AddToken,
     AddUser,
@@ -28,9 +25,9 @@ from kvorum.mvcc.user_changes import (
     SetPassword,
     SetUp,
 )
-from kvorum.mvcc.users.refusals import Refusal
-from kvorum.mvcc.users.rows import ROOT, Token
-from kvorum.mvcc.users.table import UsersTable
+from kvorum.mvcc.format_level import USERS_LEVEL
+from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.types import KeyRange, Outcome, Status, single_key
 from kvorum.node.health.first_users import is_new
 from kvorum.node.rights import Rights
 from kvorum.node.users.all_keys import FORMS, as_held
@@ -148,7 +145,7 @@ class Users:
         self._rights.check_change(change)
 
     async def change(self, change: Change, request_id: str = "") -> None:
-        """Any of :mod:`kvorum.mvcc.user_changes` that needs neither a hash nor a secret."""
+        """Any of :mod:`kvorum.mvcc.commands` that needs neither a hash nor a secret."""
         _check_names(change)
         if isinstance(change, GrantPermission):
             _check_keys(change.permission.keys, self._parts.key_bytes_max)

@@ -9,9 +9,9 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from kvorum.mvcc.key_range import EVERYTHING, KeyRange
-from kvorum.mvcc.user_changes import Change, GrantPermission, Permission, RevokePermission
-from kvorum.mvcc.users.rows import Role
+from kvorum.mvcc.auth import Role
+from kvorum.mvcc.commands import Change, GrantPermission, Permission, RevokePermission
+from kvorum.mvcc.types import EVERYTHING, KeyRange
 
 FORMS: Final = (EVERYTHING, KeyRange(b"\0", None))
 

@@ -4,9 +4,8 @@ import logging
 from collections.abc import Callable
 from typing import Final
 
+from kvorum.mvcc.auth import LOGINS_MAX, User
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.users.rows import User
-from kvorum.mvcc.users.tokens import LOGINS_MAX
 
 _IN_USE_MS: Final = 600_000
 """Since the last use, of which the log hears once in a while."""

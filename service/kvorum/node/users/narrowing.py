@@ -5,8 +5,8 @@ from contextlib import suppress
 from typing import Final
 
 from kvorum.errors import InvalidRequest, UsersCountNow
+from kvorum.mvcc.commands import Access
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.user_changes import Access
 from kvorum.node.asked import ADDRESS
 from kvorum.node.options import NodeOptions
 from kvorum.node.rights import Rights

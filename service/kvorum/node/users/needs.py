@@ -3,7 +3,8 @@
 from collections.abc import Iterable, Iterator
 from typing import Final
 
-from kvorum.mvcc.command import (
+from kvorum.mvcc.commands import (
+    Access,
     Compare,
     CompareAndSet,
     Delete,
@@ -13,10 +14,8 @@ from kvorum.mvcc.command import (
     Txn,
     WriteOp,
 )
-from kvorum.mvcc.key_range import KeyRange, single_key
-from kvorum.mvcc.record import Record
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.user_changes import Access
+from kvorum.mvcc.types import KeyRange, Record, single_key
 from kvorum.node.rights import Need
 
 _READ: Final = Access.READ  # fetching a member of an enum costs more than a name

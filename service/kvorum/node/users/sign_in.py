@@ -10,8 +10,8 @@ from typing import Final, NamedTuple, TypeVar
 from msgspec import Struct
 
 from kvorum.errors import Unauthenticated
+from kvorum.mvcc.auth import User
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.users.rows import User
 from kvorum.node.ports import Clock
 from kvorum.node.users.failed_logins import FailedLogins, block_of
 from kvorum.node.users.identity import Identity

@@ -3,11 +3,10 @@
 from typing import Final, NoReturn
 
 from kvorum.errors import Unauthenticated, UsersCountNow
-from kvorum.mvcc.command import ChangeUsers, Command
-from kvorum.mvcc.key_range import KeyRange
-from kvorum.mvcc.leases.lease import Lease
+from kvorum.mvcc.commands import Access, Change, ChangeUsers, Command, Mode
+from kvorum.mvcc.leases import Lease
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.user_changes import Access, Change, Mode
+from kvorum.mvcc.types import KeyRange
 from kvorum.node.asked import Asked
 from kvorum.node.rights import Rights
 

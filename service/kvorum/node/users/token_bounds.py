@@ -5,8 +5,8 @@ Its end is worked out before the command is proposed, so the log has no rule for
 
 from msgspec.structs import replace
 
-from kvorum.mvcc.user_changes import AddToken, Change, RotateToken
-from kvorum.mvcc.users.tokens import Tokens
+from kvorum.mvcc.auth import Tokens
+from kvorum.mvcc.commands import AddToken, Change, RotateToken
 from kvorum.node.apply.empty_batches import TOKENS_CHECKPOINT_MS
 
 

@@ -8,10 +8,9 @@ from asyncio import Future
 from typing import Final
 
 from kvorum.errors import Rejected
-from kvorum.mvcc.command import ChangeUsers, encode_command
-from kvorum.mvcc.outcome import Outcome
+from kvorum.mvcc.commands import ChangeUsers, UseTokens, encode_command
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.user_changes import UseTokens
+from kvorum.mvcc.types import Outcome
 from kvorum.node.options import NodeOptions
 from kvorum.node.ports import Clock
 from kvorum.node.users.user_rights import UserRights

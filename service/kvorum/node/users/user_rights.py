@@ -5,7 +5,11 @@ from math import inf
 from typing import Final, NoReturn
 
 from kvorum.errors import Forbidden, PermissionDenied, Rejected, Unauthenticated
-from kvorum.mvcc.command import (
+from kvorum.mvcc.auth import BACKUP, OPERATOR, ROOT, Counters, Token, User, UsersTable
+from kvorum.mvcc.commands import (
+    Access,
+    AddToken,
+    Change,
     ChangeUsers,
     Command,
     Compact,
@@ -14,25 +18,18 @@ from kvorum.mvcc.command import (
     LeaseGrant,
     LeaseKeepAlive,
     LeaseRevoke,
-    Put,
-    SetAlarm,
-    Txn,
-)
-from kvorum.mvcc.key_range import KeyRange, prefix_range, single_key
-from kvorum.mvcc.leases.lease import Lease
-from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.user_changes import (
-    Access,
-    AddToken,
-    Change,
     Mode,
     Permission,
+    Put,
     RevokeTokens,
     RotateToken,
+    SetAlarm,
     SetPassword,
+    Txn,
 )
-from kvorum.mvcc.users.rows import BACKUP, OPERATOR, ROOT, Counters, Token, User
-from kvorum.mvcc.users.table import UsersTable
+from kvorum.mvcc.leases import Lease
+from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.types import KeyRange, prefix_range, single_key
 from kvorum.node.asked import Asked
 from kvorum.node.rights import Need, Rights
 from kvorum.node.users.identity import Identity

@@ -6,8 +6,8 @@ from typing import Final, TypeVar
 
 from msgspec import Struct
 
-from kvorum.mvcc.user_changes import Mode, Permission
-from kvorum.mvcc.users.rows import FIXED_ROLES, ROOT, Role, Token, User
+from kvorum.mvcc.auth import FIXED_ROLES, ROOT, Role, Token, User
+from kvorum.mvcc.commands import Mode, Permission
 from kvorum.node.users.all_keys import shown
 
 ROLES_PER_TURN: Final = 10

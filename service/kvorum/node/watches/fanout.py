@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator, Sequence
 
 from msgspec import Struct
 
-from kvorum.mvcc.record import Event
+from kvorum.mvcc.types import Event
 from kvorum.node.watches.feed import CHANGE_OVERHEAD_BYTES, Change, Feed, event_bytes
 from kvorum.node.watches.feed_index import FeedIndex
 from kvorum.node.watches.past_changes import History

@@ -9,8 +9,7 @@ from typing import Generic, TypeVar
 
 from msgspec import Struct
 
-from kvorum.mvcc.key_range import KeyRange
-from kvorum.mvcc.record import Event
+from kvorum.mvcc.types import Event, KeyRange
 
 
 class Change(Struct, frozen=True, gc=False):

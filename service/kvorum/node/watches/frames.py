@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterable, Iterator
 
-from kvorum.mvcc.record import Event
+from kvorum.mvcc.types import Event
 from kvorum.node.watches.feed import Change, Changes, event_bytes
 
 _FRAMES_BYTES_MAX = 8 << 20

@@ -11,8 +11,8 @@ import asyncio
 from collections import deque
 
 from kvorum.errors import Compacted, InvalidRequest, Overloaded, Stopped
-from kvorum.mvcc.key_range import KeyRange
-from kvorum.mvcc.user_changes import Access
+from kvorum.mvcc.commands import Access
+from kvorum.mvcc.types import KeyRange
 from kvorum.node.rights import NODE, Rights
 from kvorum.node.watches.fanout import Fanout
 from kvorum.node.watches.feed import Link, Portion, Selector

@@ -8,7 +8,7 @@ are counted, by watches, from the first to the last one of them.
 from typing import Literal, TypeVar
 
 from kvorum.errors import Overloaded
-from kvorum.mvcc.key_range import prefix_range, single_key
+from kvorum.mvcc.types import prefix_range, single_key
 from kvorum.node.watches.feed import Selector
 
 LENGTHS_MAX = 128

@@ -10,8 +10,7 @@ from collections.abc import Sequence
 from operator import attrgetter
 from typing import Protocol
 
-from kvorum.mvcc.key_range import KeyRange
-from kvorum.mvcc.record import Event
+from kvorum.mvcc.types import Event, KeyRange
 from kvorum.node.watches.feed import Change, Changes, Selector, event_bytes
 
 SLICE_EVENTS = 256

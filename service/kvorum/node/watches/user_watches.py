@@ -3,8 +3,8 @@
 from collections import Counter
 
 from kvorum.errors import UserLimited
+from kvorum.mvcc.commands import Mode
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.user_changes import Mode
 from kvorum.node.rights import Rights
 from kvorum.telemetry.metrics.requests import UserMetrics
 

@@ -14,8 +14,8 @@ from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 
 from kvorum.compiling import mypyc_attr
-from kvorum.mvcc.command import Stamp, encode_batch
-from kvorum.mvcc.outcome import Outcome
+from kvorum.mvcc.commands import Stamp, encode_batch
+from kvorum.mvcc.types import Outcome
 from kvorum.node.health.known_leader import KnownLeader
 from kvorum.node.options import NodeOptions
 from kvorum.node.ports import Clock

@@ -12,10 +12,9 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.errors import Compacted
-from kvorum.mvcc.command import DeleteOp, PutOp
-from kvorum.mvcc.key_range import KeyRange, RangePage
-from kvorum.mvcc.outcome import Outcome, Status
+from kvorum.mvcc.commands import DeleteOp, PutOp
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.types import KeyRange, Outcome, RangePage, Status
 
 
 class Get(Struct, frozen=True, gc=False):

@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterable
 from msgspec.structs import replace
 
 from kvorum.errors import KvorumError, NoLeader, OutcomeUnknown, Overloaded, Rejected, Stopped
-from kvorum.mvcc.command import decode_command
-from kvorum.mvcc.outcome import Outcome, Status
+from kvorum.mvcc.commands import decode_command
+from kvorum.mvcc.types import Outcome, Status
 from kvorum.node.health.known_leader import KnownLeader
 from kvorum.node.options import NodeOptions
 from kvorum.node.ports import Clock

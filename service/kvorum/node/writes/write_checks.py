@@ -6,7 +6,7 @@ from itertools import pairwise
 from typing import Final
 
 from kvorum.errors import Forbidden, InvalidRequest, TooLarge
-from kvorum.mvcc.command import Compare, DeleteOp, PutOp, Txn, WriteOp
+from kvorum.mvcc.commands import Compare, DeleteOp, PutOp, Txn, WriteOp
 from kvorum.node.options import COMMAND_BYTES_MAX, TXN_OPS_MAX, NodeOptions
 from kvorum.node.writes.txn_results import Get, TxnOp
 

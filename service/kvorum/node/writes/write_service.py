@@ -7,8 +7,9 @@ from msgspec.structs import replace
 
 from kvorum.compiling import mypyc_attr
 from kvorum.errors import Conflict, InvalidRequest
-from kvorum.mvcc.command import (
+from kvorum.mvcc.commands import (
     REPEATABLE,
+    Change,
     ChangeUsers,
     Command,
     Compact,
@@ -25,11 +26,8 @@ from kvorum.mvcc.command import (
     encode_command,
 )
 from kvorum.mvcc.format_level import ALARMS_LEVEL
-from kvorum.mvcc.key_range import KeyRange
-from kvorum.mvcc.outcome import Outcome, Repeated
-from kvorum.mvcc.record import Record
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.user_changes import Change
+from kvorum.mvcc.types import KeyRange, Outcome, Record, Repeated
 from kvorum.node.health.fence import Fence
 from kvorum.node.options import NodeOptions
 from kvorum.node.request_cost import weight_of

@@ -9,8 +9,8 @@ from typing import Any
 from msgspec import UNSET, Raw, Struct
 
 from kvorum.errors import Conflict, Full, InvalidRequest
-from kvorum.mvcc.key_range import prefix_range
-from kvorum.mvcc.user_changes import Access
+from kvorum.mvcc.commands import Access
+from kvorum.mvcc.types import prefix_range
 from kvorum.node.claims.claims import Claims
 from kvorum.node.claims.queue import Claim
 from kvorum.node.service import KvService

@@ -8,7 +8,8 @@ from typing import Any, assert_never
 import msgspec
 from msgspec import Raw
 
-from kvorum.mvcc.command import (
+from kvorum.mvcc.auth import described
+from kvorum.mvcc.commands import (
     Advertise,
     Begin,
     ChangeUsers,
@@ -28,7 +29,6 @@ from kvorum.mvcc.command import (
     Txn,
     WriteOp,
 )
-from kvorum.mvcc.users.description import described
 from kvorum.rest.cluster.schemas import LogCommand
 from kvorum.rest.keys.shown_value import as_json, in_base64, key_text
 from kvorum.rest.leases.lease_api import seconds

@@ -5,8 +5,8 @@ from collections.abc import AsyncGenerator
 from msgspec import UNSET
 
 from kvorum.errors import Compacted, InvalidRequest
-from kvorum.mvcc.outcome import Status
-from kvorum.mvcc.users.rows import OPERATOR
+from kvorum.mvcc.auth import OPERATOR
+from kvorum.mvcc.types import Status
 from kvorum.node.asked import Asked
 from kvorum.node.service import KvService
 from kvorum.node.snapshots.backup import Backup

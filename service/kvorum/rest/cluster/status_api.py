@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from msgspec import UNSET, UnsetType, convert
 
-from kvorum.mvcc.command import Command
+from kvorum.mvcc.commands import Command
 from kvorum.node.cluster.log_pages import LogEntry, LogPage
 from kvorum.node.cluster.status import ClusterInfo
 from kvorum.rest.cluster.log_commands import log_command

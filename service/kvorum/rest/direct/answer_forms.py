@@ -9,7 +9,7 @@ from http import HTTPStatus
 
 import msgspec
 
-from kvorum.mvcc.outcome import SUCCESS_MESSAGE, Outcome
+from kvorum.mvcc.types import SUCCESS_MESSAGE, Outcome
 from kvorum.node.cluster.status import Leadership
 from kvorum.node.reads.read_results import ReadResult, Staleness
 from kvorum.rest.http.answer import JSON_TYPE, UNCACHED, Answer, Headers, header_list

@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from kvorum.mvcc.outcome import Outcome, Status
+from kvorum.mvcc.types import Outcome, Status
 from kvorum.node.reads.read_results import ReadResult
 from kvorum.node.service import KvService
 from kvorum.rest.direct.answer_forms import AnswerForms

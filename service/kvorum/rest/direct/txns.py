@@ -1,7 +1,7 @@
 """Transactions whose operations concern one key each, and batches."""
 
-from kvorum.mvcc.command import WriteOp
-from kvorum.mvcc.outcome import Outcome, Status
+from kvorum.mvcc.commands import WriteOp
+from kvorum.mvcc.types import Outcome, Status
 from kvorum.node.service import KvService
 from kvorum.node.writes.txn_results import is_light
 from kvorum.rest.direct.pending_request import DirectRequest

@@ -5,7 +5,7 @@ from typing import Final
 import msgspec
 from msgspec import Struct
 
-from kvorum.mvcc.outcome import Outcome, Repeated
+from kvorum.mvcc.types import Outcome, Repeated
 from kvorum.rest.http.asgi import HTTPResponseBodyEvent, HTTPResponseStartEvent, Send
 
 Headers = tuple[tuple[bytes, bytes], ...]

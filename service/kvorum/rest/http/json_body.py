@@ -18,7 +18,7 @@ import msgspec
 from msgspec import Raw
 
 from kvorum.errors import InvalidRequest, TooLarge
-from kvorum.mvcc.json_equality import NESTING_MAX, check_nesting
+from kvorum.mvcc.json_compare import NESTING_MAX, check_nesting
 from kvorum.rest.http.request_errors import MalformedJson, Position
 
 ENVELOPE_BYTES_MAX = 4096  # names, braces and white space around the values

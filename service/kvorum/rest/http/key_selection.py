@@ -3,7 +3,7 @@
 from msgspec import UNSET, Struct, UnsetType
 
 from kvorum.errors import InvalidRequest, TooLarge
-from kvorum.mvcc.key_range import KeyRange, prefix_range, single_key
+from kvorum.mvcc.types import KeyRange, prefix_range, single_key
 
 CHOICES = "key, prefix, or start and end"
 _EVERYTHING = KeyRange(b"", None)
@@ -30,7 +30,7 @@ class Selection(Struct, frozen=True, gc=False):
 
     @property
     def end(self) -> bytes | None:
-        """As in :class:`kvorum.mvcc.command.DeleteOp`: None for one key, b"" without bound."""
+        """As in :class:`kvorum.mvcc.commands.DeleteOp`: None for one key, b"" without bound."""
         return None if self.is_single else self.range.end or b""
 
 

@@ -29,7 +29,7 @@ from kvorum.errors import (
     UserChangeRefused,
     UsersCountNow,
 )
-from kvorum.mvcc.outcome import Outcome, Status
+from kvorum.mvcc.types import Outcome, Status
 from kvorum.node.cluster.status import Leadership
 from kvorum.rest.http.answer import PROBLEM_TYPE, Answer, Headers, replay_headers
 from kvorum.rest.http.common_schemas import Problem

@@ -8,7 +8,7 @@ write it. Parameters that are left when all known ones were taken are refused:
 from urllib.parse import unquote_to_bytes
 
 from kvorum.errors import InvalidRequest
-from kvorum.mvcc.key_range import KeyRange
+from kvorum.mvcc.types import KeyRange
 from kvorum.rest.http.key_selection import CHOICES, Selection, select
 from kvorum.rest.http.paths import broken_escape
 

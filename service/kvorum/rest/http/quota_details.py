@@ -1,8 +1,8 @@
 """What a refusal for the quota says: how much is used, and whether there is room for less."""
 
 from kvorum.errors import Full
-from kvorum.mvcc.apply.quota import RELIEF_PERCENT
-from kvorum.mvcc.outcome import FULL_MESSAGE, Outcome, Status
+from kvorum.mvcc.apply import RELIEF_PERCENT
+from kvorum.mvcc.types import FULL_MESSAGE, Outcome, Status
 from kvorum.node.cluster.status import StoreInfo
 from kvorum.node.health.full_store import ALARM_RAISED, LEADERS_IS_SMALLER, is_leaders_smaller
 

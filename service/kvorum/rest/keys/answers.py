@@ -6,14 +6,14 @@ from urllib.parse import unquote_to_bytes
 import msgspec
 from msgspec import UNSET, Raw, UnsetType
 
-from kvorum.mvcc.outcome import (
+from kvorum.mvcc.types import (
     MISMATCH_MESSAGE,
     READ_MISSING_MESSAGE,
     SUCCESS_MESSAGE,
     Outcome,
+    Record,
     missing_key_message,
 )
-from kvorum.mvcc.record import Record
 from kvorum.node.cluster.status import Leadership
 from kvorum.node.reads.read_results import ReadResult, Staleness
 from kvorum.rest.http.answer import JSON_TYPE, Answer, Headers, replay_headers

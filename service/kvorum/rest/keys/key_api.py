@@ -15,11 +15,8 @@ from msgspec import UNSET, UnsetType
 from msgspec.structs import replace
 
 from kvorum.errors import Compacted
-from kvorum.mvcc.command import Compare, DeleteOp, Field, PutOp, Relation
-from kvorum.mvcc.key_range import single_key
-from kvorum.mvcc.outcome import Outcome, Status
-from kvorum.mvcc.record import Record
-from kvorum.mvcc.user_changes import Access
+from kvorum.mvcc.commands import Access, Compare, DeleteOp, Field, PutOp, Relation
+from kvorum.mvcc.types import Outcome, Record, Status, single_key
 from kvorum.node.reads.read_results import ReadResult
 from kvorum.rest.http.answer import JSON_TYPE, Answer
 from kvorum.rest.http.asgi import Method

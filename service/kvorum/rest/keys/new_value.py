@@ -47,7 +47,7 @@ class _PlainFields(Struct, frozen=True, gc=False, forbid_unknown_fields=True):
 
 
 class NewValue(Struct, frozen=True, gc=False):
-    """A value and what goes with it, as in :class:`kvorum.mvcc.command.Put`."""
+    """A value and what goes with it, as in :class:`kvorum.mvcc.commands.Put`."""
 
     value: bytes
     content_type: str = ""

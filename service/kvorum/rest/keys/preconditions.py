@@ -8,8 +8,8 @@ import re
 from collections.abc import Iterable
 
 from kvorum.errors import InvalidRequest
-from kvorum.mvcc.command import Compare, Field, Relation
-from kvorum.mvcc.record import Record
+from kvorum.mvcc.commands import Compare, Field, Relation
+from kvorum.mvcc.types import Record
 from kvorum.rest.http.headers import RequestHead
 from kvorum.rest.http.query import REVISION_MAX
 

@@ -7,7 +7,7 @@ be to keep a key for ever.
 from msgspec import UNSET, Struct
 
 from kvorum.errors import InvalidRequest
-from kvorum.mvcc.command import Compare
+from kvorum.mvcc.commands import Compare
 from kvorum.rest.http.headers import RequestHead
 from kvorum.rest.http.json_body import Shape, checked_json, decoded
 from kvorum.rest.http.query import Query

@@ -8,7 +8,7 @@ from typing import Required, TypedDict, cast
 import msgspec
 from msgspec import Raw
 
-from kvorum.mvcc.record import Record
+from kvorum.mvcc.types import Record
 from kvorum.rest.keys.schemas import KeyValue
 
 CHARACTER_BYTES_MAX = 4

@@ -2,7 +2,7 @@
 
 from msgspec import UNSET
 
-from kvorum.mvcc.outcome import Status
+from kvorum.mvcc.types import Status
 from kvorum.node.claims.new_lease import lease_of_request
 from kvorum.node.reads.read_results import LeaseView
 from kvorum.rest.http.answer import Answer, json_answer, replay_headers

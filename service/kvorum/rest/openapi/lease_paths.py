@@ -3,7 +3,7 @@
 from msgspec.structs import replace
 
 from kvorum.errors import Full
-from kvorum.mvcc.outcome import LEASES_FULL_MESSAGE
+from kvorum.mvcc.types import LEASES_FULL_MESSAGE
 from kvorum.rest.http.problems import KINDS
 from kvorum.rest.leases.schemas import (
     GrantAnswer,

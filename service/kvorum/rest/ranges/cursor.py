@@ -11,7 +11,7 @@ import msgspec
 from msgspec import Struct
 
 from kvorum.errors import InvalidRequest
-from kvorum.mvcc.key_range import KeyRange
+from kvorum.mvcc.types import KeyRange
 
 _FORMAT = 1
 _LEVEL_FORMAT = 2

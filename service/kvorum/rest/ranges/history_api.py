@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from kvorum.errors import InvalidRequest, TooLarge
-from kvorum.mvcc.store.change import Change
+from kvorum.mvcc.types import Change
 from kvorum.node.reads.read_results import KeyHistory
 from kvorum.node.reads.read_service import RANGE_BYTES_MAX
 from kvorum.rest.http.answer import Answer, json_answer

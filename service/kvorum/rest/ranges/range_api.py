@@ -7,10 +7,8 @@ import msgspec
 from msgspec import UNSET, UnsetType
 
 from kvorum.errors import PermissionDenied, Rejected
-from kvorum.mvcc.command import DELETE_KEYS_MAX, DeleteOp
-from kvorum.mvcc.key_range import KeyRange
-from kvorum.mvcc.outcome import Outcome, Status
-from kvorum.mvcc.record import Record
+from kvorum.mvcc.commands import DELETE_KEYS_MAX, DeleteOp
+from kvorum.mvcc.types import KeyRange, Outcome, Record, Status
 from kvorum.node.cluster.status import Leadership
 from kvorum.node.reads.read_results import KeyCount, KeyRead, LevelRead
 from kvorum.rest.http.answer import Answer, replay_headers

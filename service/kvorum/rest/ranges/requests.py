@@ -4,7 +4,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.errors import InvalidRequest
-from kvorum.mvcc.key_range import KeyRange, prefix_range
+from kvorum.mvcc.types import KeyRange, prefix_range
 from kvorum.node.options import RANGE_KEYS_MAX
 from kvorum.rest.http.key_selection import EVERYTHING, Selection
 from kvorum.rest.http.query import REVISION_MAX, Query

@@ -6,8 +6,7 @@ from typing import Final
 import msgspec
 from msgspec import UNSET
 
-from kvorum.mvcc.key_range import RangePage
-from kvorum.mvcc.outcome import Outcome, Status
+from kvorum.mvcc.types import Outcome, RangePage, Status
 from kvorum.node.cluster.status import Leadership, StoreInfo
 from kvorum.node.writes.txn_results import Deleted
 from kvorum.node.writes.txn_results import TxnOpResult as OpResult

@@ -8,8 +8,8 @@ import msgspec
 from msgspec import UNSET, UnsetType
 
 from kvorum.errors import InvalidRequest, TooLarge
-from kvorum.mvcc.command import DELETE_KEYS_MAX, Compare, DeleteOp, Field, PutOp, Relation, WriteOp
-from kvorum.mvcc.json_equality import check_nesting
+from kvorum.mvcc.commands import DELETE_KEYS_MAX, Compare, DeleteOp, Field, PutOp, Relation, WriteOp
+from kvorum.mvcc.json_compare import check_nesting
 from kvorum.node.options import RANGE_KEYS_MAX, TXN_OPS_MAX
 from kvorum.node.writes.txn_results import Get, TxnOp
 from kvorum.node.writes.write_checks import overlap

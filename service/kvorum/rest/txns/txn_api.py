@@ -1,6 +1,6 @@
 """``/txn`` and ``/batch``: several keys at one revision."""
 
-from kvorum.mvcc.outcome import Outcome, Status
+from kvorum.mvcc.types import Outcome, Status
 from kvorum.rest.http.answer import Answer
 from kvorum.rest.http.request_handler import Exchange, Routes
 from kvorum.rest.http.route_labels import BATCH_ROUTE, TXN_ROUTE

@@ -2,7 +2,7 @@
 
 from msgspec import Struct
 
-from kvorum.mvcc.command import Compare
+from kvorum.mvcc.commands import Compare
 from kvorum.node.writes.txn_results import TxnOp
 
 

@@ -2,8 +2,8 @@
 
 from typing import Final, Literal
 
-from kvorum.mvcc.key_range import KeyRange, prefix_range, single_key
-from kvorum.mvcc.user_changes import Access, Permission
+from kvorum.mvcc.commands import Access, Permission
+from kvorum.mvcc.types import KeyRange, prefix_range, single_key
 from kvorum.rest.keys.shown_value import key_text
 from kvorum.rest.users.schemas import PermissionItem
 

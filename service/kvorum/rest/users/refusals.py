@@ -1,6 +1,6 @@
 """Refused changes of users in more words than the log has.
 
-Its words are etcd's, and never change: see :mod:`kvorum.mvcc.users.refusals`.
+Its words are etcd's, and never change: see :mod:`kvorum.mvcc.auth`.
 """
 
 from collections.abc import Iterator
@@ -8,9 +8,8 @@ from contextlib import contextmanager
 from typing import Final
 
 from kvorum.errors import UserChangeRefused
-from kvorum.mvcc.user_changes import Change, DeleteRole, DeleteUser, RevokeRole
-from kvorum.mvcc.users.refusals import Refusal
-from kvorum.mvcc.users.rows import ROOT
+from kvorum.mvcc.auth import ROOT, Refusal
+from kvorum.mvcc.commands import Change, DeleteRole, DeleteUser, RevokeRole
 
 _ROOT_STAYS: Final = "while users count, the user root has to stay, and to keep the role root"
 _FIXED: Final = "roles whose names begin with kvorum: come with it, and cannot be changed"

@@ -5,9 +5,9 @@ from typing import Final
 from msgspec import UNSET, UnsetType
 
 from kvorum.errors import InvalidRequest, Unauthenticated
-from kvorum.mvcc.key_range import EVERYTHING
-from kvorum.mvcc.user_changes import Access, Mode, Permission, SetMode
-from kvorum.mvcc.users.rows import ROOT
+from kvorum.mvcc.auth import ROOT
+from kvorum.mvcc.commands import Access, Mode, Permission, SetMode
+from kvorum.mvcc.types import EVERYTHING
 from kvorum.node.service import KvService
 from kvorum.node.users.visitors import Seen
 from kvorum.rest.http.answer import Answer, json_answer

@@ -2,7 +2,7 @@
 
 from msgspec import UNSET
 
-from kvorum.mvcc.user_changes import (
+from kvorum.mvcc.commands import (
     AddRole,
     Change,
     DeleteRole,

@@ -6,7 +6,7 @@ from functools import partial
 import msgspec
 from msgspec import UNSET, Struct, UnsetType
 
-from kvorum.mvcc.record import Event
+from kvorum.mvcc.types import Event
 from kvorum.node.watches.feed import Change, Changes
 from kvorum.node.watches.frames import Frames, are_kept, joined
 from kvorum.rest.http import event_stream as sse

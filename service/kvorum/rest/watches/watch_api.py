@@ -10,7 +10,7 @@ import msgspec
 from msgspec import Struct
 
 from kvorum.errors import FutureRevision, InvalidRequest, WatchEnded
-from kvorum.mvcc.key_range import KeyRange
+from kvorum.mvcc.types import KeyRange
 from kvorum.node.service import KvService
 from kvorum.node.watches.beginning import reach_present
 from kvorum.node.watches.feed import Changes

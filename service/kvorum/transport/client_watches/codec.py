@@ -4,8 +4,7 @@ from collections.abc import Iterable, Iterator
 
 from msgspec import Struct
 
-from kvorum.mvcc.key_range import KeyRange, prefix_range, single_key
-from kvorum.mvcc.record import Event, Record
+from kvorum.mvcc.types import Event, KeyRange, Record, prefix_range, single_key
 from kvorum.node.watches.feed import Change, event_bytes
 from kvorum.node.watches.frames import Frames
 from kvorum.transport.messages.parsing import NUMBER_MAX, malformed, parse

@@ -20,7 +20,7 @@ from kvorum.errors import (
     WatchEnded,
 )
 from kvorum.http2.calls import CallFailed, Metadata, Status, StreamCall, host_of
-from kvorum.mvcc.key_range import KeyRange
+from kvorum.mvcc.types import KeyRange
 from kvorum.node.users.sign_in import Caller
 from kvorum.node.watches.watch import Watch
 from kvorum.transport.client_watches.codec import (

@@ -7,8 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.tls.certificates import Certificates
-from kvorum.tls.files import Files
+from kvorum.tls.certificates import Certificates, Files
 from tests.support.command_line import CommandLine, Ran
 
 kvorum = CommandLine("http://localhost:8081")

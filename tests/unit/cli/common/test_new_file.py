@@ -15,7 +15,7 @@ from kvorum.cli.new_file import (
     unfinished_name,
     written,
 )
-from kvorum.storage.files.file_system import OsFileSystem
+from kvorum.storage.fs import OsFileSystem
 from kvorum.testing.memory_fs import MemoryFileSystem
 
 PLACE = Path("/place")

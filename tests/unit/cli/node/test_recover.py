@@ -9,9 +9,9 @@ import pytest
 
 from kvorum.cli.console import Console
 from kvorum.cli.recovery import recover
-from kvorum.storage.directory.data_directory import DataDirectory
-from kvorum.storage.directory.identity import Identity, read_identity
-from kvorum.storage.files.file_system import write_file
+from kvorum.storage.datadir import DataDirectory
+from kvorum.storage.fs import write_file
+from kvorum.storage.layout import Identity, read_identity
 from kvorum.testing.memory_fs import MemoryFileSystem
 from tests.support.command_line import Terminal
 

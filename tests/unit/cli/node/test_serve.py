@@ -12,9 +12,8 @@ import pytest
 from kvorum.cli.node_setup import name_of_host, serve
 from kvorum.errors import ConfigurationError, StartError
 from kvorum.settings import Settings
-from kvorum.storage.directory.identity import Identity, write_identity
-from kvorum.storage.directory.layout import IDENTITY
-from kvorum.storage.files.file_system import OsFileSystem
+from kvorum.storage.fs import OsFileSystem
+from kvorum.storage.layout import IDENTITY, Identity, write_identity
 from tests.support.command_line import Terminal
 
 ENV_FILE = Path(__file__).parents[4] / "1.env"

@@ -13,7 +13,7 @@ from msgspec import Struct
 
 from kvorum.cli.console import Console
 from kvorum.cli.wal_dump import command_fields, command_line, dump, entry_fields, entry_lines
-from kvorum.mvcc.command import (
+from kvorum.mvcc.commands import (
     Compare,
     CompareAndSet,
     Delete,
@@ -30,8 +30,8 @@ from kvorum.mvcc.command import (
 )
 from kvorum.raft.membership import Membership, encode_membership
 from kvorum.raft.types import Entry, EntryKind, Index, NodeId, Term
-from kvorum.storage.directory.recover_cluster import rescue
-from kvorum.storage.files.file_system import write_file
+from kvorum.storage.fs import write_file
+from kvorum.storage.recover_cluster import rescue
 from kvorum.testing.memory_fs import MemoryFileSystem
 from tests.unit.storage.logs import flipped, state
 from tests.unit.storage.snaps import DATA, snaps

@@ -12,18 +12,17 @@ from kvorum.cli.arguments import parse
 from kvorum.cli.new_file import UNFINISHED
 from kvorum.cli.snapshot import save
 from kvorum.errors import SnapshotDamaged
+from kvorum.mvcc.commands import Mode, SetMode
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.user_changes import Mode, SetMode
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import NodeId
-from kvorum.storage.files.file_system import OsFileSystem
-from kvorum.storage.snapshots.file import SnapshotWriter
-from kvorum.storage.snapshots.format import Head
+from kvorum.storage.fs import OsFileSystem
+from kvorum.storage.snapshot_file import Head, SnapshotWriter
 from tests.support.command_line import CommandLine, Ran
 from tests.support.dead_endpoint import dead_endpoint
 from tests.unit.app.test_restore_backup import a_machine
 from tests.unit.cli.backup.fake_node import FakeNode, serving
-from tests.unit.mvcc.users.users_bench import UsersBench
+from tests.unit.mvcc.users_bench import UsersBench
 from tests.unit.storage.logs import flipped
 from tests.unit.storage.snaps import at
 

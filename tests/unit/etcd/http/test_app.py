@@ -14,7 +14,7 @@ from kvorum.etcd.http.metrics import NAMES, TwiceNamed
 from kvorum.etcd.http.routes import ROUTES
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed, Handlers, Status, StreamCall
-from kvorum.mvcc.command import Put
+from kvorum.mvcc.commands import Put
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
 from tests.support.virtual_time import in_virtual_time
 from tests.support.wait import soon

@@ -2,7 +2,7 @@
 
 import pytest
 
-from kvorum.mvcc.command import encode_batch
+from kvorum.mvcc.commands import encode_batch
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.apply.applier import Applier
 from kvorum.node.apply.log_time import LogTime

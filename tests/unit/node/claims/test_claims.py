@@ -8,7 +8,7 @@ from typing import TypeVar
 import pytest
 
 from kvorum.errors import Conflict, Overloaded
-from kvorum.mvcc.command import (
+from kvorum.mvcc.commands import (
     Command,
     Compare,
     Delete,
@@ -21,9 +21,8 @@ from kvorum.mvcc.command import (
     encode_batch,
     encode_command,
 )
-from kvorum.mvcc.key_range import KeyRange
-from kvorum.mvcc.outcome import Outcome
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.types import KeyRange, Outcome
 from kvorum.node.claims import queues
 from kvorum.node.claims.claims import Claims
 from kvorum.node.claims.queues import PAGE_KEYS, ClaimQueues
@@ -140,7 +139,7 @@ async def test_many_keys_that_are_no_claims_leave_turns_to_others() -> None:
 async def test_names_that_came_meanwhile_do_not_end_a_listing(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr("kvorum.mvcc.store.reads.PASSED_OVER_MAX", 1)
+    monkeypatch.setattr("kvorum.mvcc.store.PASSED_OVER_MAX", 1)
     keys = Keys(*(PREFIX + b"n%03d/l" % number for number in range(100)))
     listing = asyncio.create_task(claims_of(keys).names(limit=200))
     await asyncio.sleep(0)

@@ -5,8 +5,8 @@ import asyncio
 import pytest
 
 from kvorum.errors import Compacted, Overloaded, WatchEnded
-from kvorum.mvcc.command import LeaseGrant
-from kvorum.mvcc.key_range import KeyRange
+from kvorum.mvcc.commands import LeaseGrant
+from kvorum.mvcc.types import KeyRange
 from kvorum.node.claims.leader_watch import LeaderWatch
 from kvorum.node.claims.queue import Claim
 from kvorum.node.watches.watch import Watch

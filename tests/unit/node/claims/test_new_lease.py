@@ -13,7 +13,7 @@ from kvorum.errors import (
     PermissionDenied,
     Stopped,
 )
-from kvorum.mvcc.command import LeaseGrant, Put, SetAlarm
+from kvorum.mvcc.commands import LeaseGrant, Put, SetAlarm
 from kvorum.node.claims import queues
 from kvorum.node.claims.new_lease import revoke
 from kvorum.node.claims.queue import Claim

@@ -10,8 +10,8 @@ import pytest
 from kvorum.etcd.lease_numbers import lease_id
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed, Status
-from kvorum.mvcc.command import Begin, Command, Delete, LeaseGrant, LeaseRevoke, Put
-from kvorum.mvcc.key_range import prefix_range
+from kvorum.mvcc.commands import Begin, Command, Delete, LeaseGrant, LeaseRevoke, Put
+from kvorum.mvcc.types import prefix_range
 from kvorum.node.claims import queues
 from kvorum.node.claims.queues import ClaimQueues
 from tests.unit.etcd.fake_calls import ask

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 import pytest
 from prometheus_client import CollectorRegistry
 
-from kvorum.mvcc.command import encode_batch
+from kvorum.mvcc.commands import encode_batch
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.cluster import log_pages
 from kvorum.node.cluster.log_pages import LogEntry, LogPage, log_page

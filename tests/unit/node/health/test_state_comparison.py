@@ -6,7 +6,7 @@ from asyncio import Future
 import pytest
 from prometheus_client import CollectorRegistry
 
-from kvorum.mvcc.command import Put, Stamp, encode_batch, encode_command
+from kvorum.mvcc.commands import Put, Stamp, encode_batch, encode_command
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.health.fence import Fence
 from kvorum.node.health.state_comparison import CHECKS_KEPT_MAX, StateComparison

@@ -7,7 +7,7 @@ from typing import Self, TypeVar
 
 from prometheus_client import CollectorRegistry
 
-from kvorum.mvcc.outcome import Outcome
+from kvorum.mvcc.types import Outcome
 from kvorum.node.member import Member, Ports
 from kvorum.node.options import NodeOptions
 from kvorum.node.start_state import Origin

@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from kvorum.errors import NoLeader, OutcomeUnknown
-from kvorum.mvcc.command import UNSTAMPED, Stamp, decode_batch, encode_batch
+from kvorum.mvcc.commands import UNSTAMPED, Stamp, decode_batch, encode_batch
 from kvorum.mvcc.format_level import NEWEST_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.apply.applier import APPLY_TURN_S

@@ -1,6 +1,6 @@
 """Reads that can still be told: bounded in number and bytes."""
 
-from kvorum.mvcc.store.store import Record
+from kvorum.mvcc.store import Record
 from kvorum.node.reads.answered_reads import AnsweredReads
 from kvorum.node.reads.read_results import ReadResult
 

@@ -7,9 +7,9 @@ from typing import Any
 import pytest
 
 from kvorum.errors import Compacted, FutureRevision, Overloaded
-from kvorum.mvcc.command import Command, Compact, Delete, Put, Stamp, encode_batch, encode_command
-from kvorum.mvcc.key_range import EVERYTHING
-from kvorum.mvcc.store import reads
+from kvorum.mvcc import store
+from kvorum.mvcc.commands import Command, Compact, Delete, Put, Stamp, encode_batch, encode_command
+from kvorum.mvcc.types import EVERYTHING
 from kvorum.node.reads import long_counts
 from kvorum.node.reads.read_results import KeyCount
 from tests.unit.node.fakes import entry
@@ -22,7 +22,7 @@ STEPS = 20
 @pytest.fixture
 async def bench(monkeypatch: pytest.MonkeyPatch) -> ServiceBench:
     """Three keys at revision 3, and a long time after it."""
-    monkeypatch.setattr(reads, "COUNTED_AT_ONCE", 10)
+    monkeypatch.setattr(store, "COUNTED_AT_ONCE", 10)
     made = ServiceBench()
     apply(made, *(Put(key, key.encode(), b"1") for key in "abc"))
     apply(made, Delete("gone", b"a"))

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from prometheus_client import CollectorRegistry
 
-from kvorum.mvcc.command import Put, Stamp, encode_batch, encode_command
+from kvorum.mvcc.commands import Put, Stamp, encode_batch, encode_command
 from kvorum.mvcc.format_level import NEWEST_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.member import core_options
@@ -21,7 +21,7 @@ from kvorum.raft.membership import Membership
 from kvorum.raft.messages import AppendEntries, InstallSnapshot, InstallSnapshotResponse
 from kvorum.raft.snapshot import Snapshot
 from kvorum.raft.types import EntryId, HardState, Index, Term
-from kvorum.storage.open_storage import Storage, open_storage
+from kvorum.storage.datadir import Storage, open_storage
 from kvorum.telemetry.metrics.store import StateMetrics
 from kvorum.testing.memory_fs import MemoryFileSystem, no_fault
 from tests.support.memory_snapshots import done

@@ -2,10 +2,9 @@
 
 import pytest
 
+from kvorum.mvcc.auth import LOGINS_MAX, change_users
+from kvorum.mvcc.commands import AddToken, AddUser
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.user_changes import AddToken, AddUser
-from kvorum.mvcc.users.execution import change_users
-from kvorum.mvcc.users.tokens import LOGINS_MAX
 from kvorum.node.users.crowding import Crowding
 
 HOUR_MS = 3_600_000

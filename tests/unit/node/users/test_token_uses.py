@@ -3,10 +3,9 @@
 from types import SimpleNamespace
 from typing import cast
 
-from kvorum.mvcc.command import ChangeUsers, decode_batch
+from kvorum.mvcc.auth import change_users
+from kvorum.mvcc.commands import AddToken, AddUser, ChangeUsers, UseTokens, decode_batch
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.user_changes import AddToken, AddUser, UseTokens
-from kvorum.mvcc.users.execution import change_users
 from kvorum.node.users.identity import Identity
 from kvorum.node.users.token_uses import INTERVAL_S, PAUSE_S, TOLD_MAX, TokenUses
 from kvorum.node.users.user_rights import UserRights

@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from kvorum.errors import Compacted, InvalidRequest, Overloaded, Rejected, WatchEnded
-from kvorum.mvcc.key_range import KeyRange, prefix_range, single_key
+from kvorum.mvcc.types import KeyRange, prefix_range, single_key
 from kvorum.node.watches.feed import TAKE_CHANGES_MAX
 from kvorum.node.watches.hub import WAKES_PER_TURN
 from kvorum.node.watches.watch import Watch

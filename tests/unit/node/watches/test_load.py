@@ -7,8 +7,7 @@ from random import Random
 import pytest
 
 from kvorum.errors import Overloaded, WatchEnded
-from kvorum.mvcc.key_range import KeyRange, prefix_range, single_key
-from kvorum.mvcc.record import Event
+from kvorum.mvcc.types import Event, KeyRange, prefix_range, single_key
 from kvorum.node.watches import fanout as watch_fanout
 from kvorum.node.watches import feed_index as watch_ranges
 from kvorum.node.watches import hub as watch_hub

@@ -5,7 +5,7 @@ from random import Random
 import pytest
 
 from kvorum.errors import Compacted
-from kvorum.mvcc.key_range import prefix_range, single_key
+from kvorum.mvcc.types import prefix_range, single_key
 from kvorum.node.watches.feed import Change, Selector
 from kvorum.node.watches.past_changes import SLICE_EVENTS, SLICES_MAX, PastChanges
 from tests.support.fake_history import FakeHistory

@@ -6,7 +6,7 @@ from collections.abc import Callable
 import pytest
 
 from kvorum.errors import WatchEnded
-from kvorum.mvcc.key_range import KeyRange, prefix_range, single_key
+from kvorum.mvcc.types import KeyRange, prefix_range, single_key
 from kvorum.node.watches.feed import TAKE_CHANGES_MAX
 from kvorum.node.watches.watch import Watch
 from tests.support.fake_history import HubKit

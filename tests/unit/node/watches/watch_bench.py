@@ -9,7 +9,7 @@ import tracemalloc
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
-from kvorum.mvcc.key_range import KeyRange, prefix_range, single_key
+from kvorum.mvcc.types import KeyRange, prefix_range, single_key
 from kvorum.node.watches.watch import Watch
 from tests.support.fake_history import HubKit
 

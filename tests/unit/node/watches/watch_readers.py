@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from kvorum.errors import WatchEnded
-from kvorum.mvcc.key_range import prefix_range
+from kvorum.mvcc.types import prefix_range
 from kvorum.node.watches.feed import Change
 from kvorum.node.watches.watch import Watch
 

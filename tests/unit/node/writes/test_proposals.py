@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from kvorum.errors import NoLeader, Overloaded, Unauthenticated
-from kvorum.mvcc.command import Command, decode_batch
+from kvorum.mvcc.commands import Command, decode_batch
 from kvorum.node.rights import Rights
 from kvorum.node.writes.proposals import (
     BATCH_BYTES_MAX,

@@ -7,8 +7,8 @@ from itertools import pairwise
 import pytest
 
 from kvorum.errors import NoLeader, OutcomeUnknown, Overloaded, Rejected
-from kvorum.mvcc.command import decode_batch
-from kvorum.mvcc.outcome import Outcome
+from kvorum.mvcc.commands import decode_batch
+from kvorum.mvcc.types import Outcome
 from kvorum.node.writes import waiting_clients
 from kvorum.raft.ready import Receipt
 from kvorum.raft.types import Index, Ticket

@@ -5,7 +5,8 @@ from collections.abc import Sequence
 
 import pytest
 
-from kvorum.mvcc.command import (
+from kvorum.mvcc import store
+from kvorum.mvcc.commands import (
     Command,
     Compact,
     Delete,
@@ -17,11 +18,9 @@ from kvorum.mvcc.command import (
     encode_batch,
     encode_command,
 )
-from kvorum.mvcc.key_range import KeyRange, RangePage, prefix_range, single_key
-from kvorum.mvcc.outcome import Outcome, Status
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.store import reads
-from kvorum.mvcc.store.reads import PASSED_OVER_MAX as LOOKED_AT_MAX
+from kvorum.mvcc.store import PASSED_OVER_MAX as LOOKED_AT_MAX
+from kvorum.mvcc.types import KeyRange, Outcome, RangePage, Status, prefix_range, single_key
 from kvorum.node.options import TXN_OPS_MAX
 from kvorum.node.writes.txn_results import (
     ITEMS_PER_TURN,
@@ -96,7 +95,7 @@ async def test_an_answer_asked_for_again_after_many_revisions_is_the_first_one()
 async def test_keys_that_were_deleted_long_ago_are_counted_in_steps(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(reads, "COUNTED_AT_ONCE", 10)
+    monkeypatch.setattr(store, "COUNTED_AT_ONCE", 10)
     bench = ServiceBench()
     fill(bench, "k", 10)
     ops = (DeleteOp(b"k", b"k00006"), DeleteOp(b"k00006", b"l", 3))

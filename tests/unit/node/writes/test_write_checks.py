@@ -3,7 +3,7 @@
 import pytest
 
 from kvorum.errors import TooLarge
-from kvorum.mvcc.command import UNSTAMPED, encode_batch
+from kvorum.mvcc.commands import UNSTAMPED, encode_batch
 from kvorum.node.options import COMMAND_BYTES_MAX
 from kvorum.node.writes.write_checks import WriteChecks
 from kvorum.raft.messages import AppendEntries

@@ -6,7 +6,7 @@ import pytest
 from litestar.types import ASGIApp
 
 from kvorum.errors import NoLeader, OutcomeUnknown
-from kvorum.mvcc.command import Compact, LeaseGrant, LeaseRevoke, Put
+from kvorum.mvcc.commands import Compact, LeaseGrant, LeaseRevoke, Put
 from tests.support.virtual_time import in_virtual_time
 from tests.unit.rest.asgi import JSON, Reply, call
 from tests.unit.rest.conftest import app_of

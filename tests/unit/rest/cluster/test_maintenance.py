@@ -6,7 +6,7 @@ import pytest
 from litestar.types import ASGIApp
 
 from kvorum.errors import NoLeader
-from kvorum.mvcc.command import (
+from kvorum.mvcc.commands import (
     Compact,
     Compare,
     DeleteOp,
@@ -19,7 +19,7 @@ from kvorum.mvcc.command import (
     Relation,
     Txn,
 )
-from kvorum.mvcc.store.charge import KEY_BYTES
+from kvorum.mvcc.store import KEY_BYTES
 from kvorum.node.snapshots.backup import Backup
 from tests.unit.rest.asgi import JSON, Reply, call
 from tests.unit.rest.fake_service import FakeService

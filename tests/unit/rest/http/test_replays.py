@@ -3,7 +3,7 @@
 import pytest
 from litestar.types import ASGIApp
 
-from kvorum.mvcc.command import Put
+from kvorum.mvcc.commands import Put
 from kvorum.rest.openapi.document import openapi_document
 from tests.unit.rest.asgi import JSON, Reply, call
 from tests.unit.rest.fake_service import FakeService

@@ -8,7 +8,7 @@ import pytest
 from httpx_sse import EventSource
 from litestar.types import Message, ReceiveMessage
 
-from kvorum.mvcc.record import Event, Record
+from kvorum.mvcc.types import Event, Record
 from kvorum.node.watches.feed import Change
 from kvorum.node.watches.frames import Frames
 from kvorum.rest.http import event_stream as sse

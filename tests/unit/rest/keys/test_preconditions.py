@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from litestar.types import ASGIApp
 
 from kvorum.errors import InvalidRequest
-from kvorum.mvcc.command import Compact, Compare, Field, LeaseGrant, Relation
+from kvorum.mvcc.commands import Compact, Compare, Field, LeaseGrant, Relation
 from kvorum.rest.http.headers import RequestHead
 from kvorum.rest.keys.preconditions import entity_tag, is_known, preconditions
 from tests.unit.rest.asgi import JSON, Reply, call

@@ -7,9 +7,9 @@ import pytest
 from litestar.types import ASGIApp
 from msgspec.structs import replace
 
-from kvorum.mvcc.command import Compact, LeaseGrant
-from kvorum.mvcc.outcome import FULL_MESSAGE, Outcome, Status
-from kvorum.mvcc.store.charge import KEY_BYTES
+from kvorum.mvcc.commands import Compact, LeaseGrant
+from kvorum.mvcc.store import KEY_BYTES
+from kvorum.mvcc.types import FULL_MESSAGE, Outcome, Status
 from kvorum.node.cluster.status import StoreInfo
 from kvorum.rest.http.quota_details import full_detail
 from tests.unit.rest.asgi import JSON, Reply, call

@@ -6,8 +6,8 @@ import pytest
 from litestar.types import ASGIApp
 
 from kvorum.errors import NoLeader, OutcomeUnknown
-from kvorum.mvcc.command import Compare, Field, Put, Relation, Txn
-from kvorum.mvcc.outcome import Status
+from kvorum.mvcc.commands import Compare, Field, Put, Relation, Txn
+from kvorum.mvcc.types import Status
 from tests.unit.rest.asgi import JSON, Reply, call
 from tests.unit.rest.fake_service import FakeService
 

@@ -3,7 +3,7 @@
 import pytest
 from litestar.types import ASGIApp
 
-from kvorum.mvcc.command import Compact, Delete, Put
+from kvorum.mvcc.commands import Compact, Delete, Put
 from tests.unit.rest.asgi import Reply, call
 from tests.unit.rest.fake_service import FakeService
 

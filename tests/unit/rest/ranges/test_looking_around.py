@@ -128,7 +128,7 @@ async def test_names_are_searched_behind_the_prefix(app: ASGIApp) -> None:
 async def test_a_search_looks_at_so_many_keys(
     app: ASGIApp, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("kvorum.mvcc.store.reads.PASSED_OVER_MAX", 3)
+    monkeypatch.setattr("kvorum.mvcc.store.PASSED_OVER_MAX", 3)
     await fill(app, *(f"k{number}" for number in range(9)), "x")
     found = [page async for page in pages(app, b"?contains=x")]
     assert [len(page["items"]) for page in found] == [0, 0, 1]

@@ -11,9 +11,8 @@ from hypothesis import strategies as st
 from litestar.types import ASGIApp
 
 from kvorum.errors import InvalidRequest, NoLeader, OutcomeUnknown, Rejected
-from kvorum.mvcc.command import Command, Compact, DeleteOp, LeaseGrant, Put
-from kvorum.mvcc.key_range import KeyRange
-from kvorum.mvcc.outcome import Outcome
+from kvorum.mvcc.commands import Command, Compact, DeleteOp, LeaseGrant, Put
+from kvorum.mvcc.types import KeyRange, Outcome
 from kvorum.rest.openapi.document import openapi_document
 from kvorum.rest.ranges.cursor import (
     Cursor,

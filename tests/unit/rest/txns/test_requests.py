@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kvorum.errors import InvalidRequest, TooLarge
-from kvorum.mvcc.command import Compare, Field, Relation
+from kvorum.mvcc.commands import Compare, Field, Relation
 from kvorum.rest.txns.requests import parse_batch, parse_txn
 from tests.unit.rest.conftest import OPTIONS
 

@@ -7,8 +7,8 @@ import pytest
 from litestar.types import ASGIApp
 
 from kvorum.errors import NoLeader, OutcomeUnknown
-from kvorum.mvcc.command import Compact, LeaseGrant
-from kvorum.mvcc.store.charge import KEY_BYTES
+from kvorum.mvcc.commands import Compact, LeaseGrant
+from kvorum.mvcc.store import KEY_BYTES
 from kvorum.rest.openapi.document import openapi_document
 from tests.unit.rest.asgi import JSON, Reply, call
 from tests.unit.rest.fake_service import FakeService

@@ -7,7 +7,7 @@ from typing import cast
 import pytest
 
 from kvorum.errors import WatchEnded
-from kvorum.mvcc.record import Event, Record
+from kvorum.mvcc.types import Event, Record
 from kvorum.node.watches.feed import Change, Changes
 from kvorum.node.watches.watch import Watch
 from kvorum.rest.watches.frames import Form, FramesOfForms, change_frame, long_parts

@@ -7,7 +7,7 @@ from litestar.types import ASGIApp, Message, Receive, Scope, Send
 from prometheus_client import CollectorRegistry
 
 from kvorum.errors import NoLeader
-from kvorum.mvcc.command import Compact, Delete, DeleteOp, LeaseGrant, Put, PutOp, Txn
+from kvorum.mvcc.commands import Compact, Delete, DeleteOp, LeaseGrant, Put, PutOp, Txn
 from kvorum.rest.app import create_app
 from kvorum.rest.watches.watch_api import WatchApi, parse_watch
 from tests.support.quiet_watch import QuietWatch, Value

@@ -2,7 +2,7 @@
 
 import pytest
 
-from kvorum.mvcc.record import Event, Record
+from kvorum.mvcc.types import Event, Record
 from kvorum.node.watches.feed import Change
 from kvorum.transport.client_watches.codec import PART_BYTES, ChangeEncoder, encode_change
 from kvorum.transport.pb import kvorum_pb2 as pb

@@ -1,0 +1,701 @@
+"""What each command does to the state."""
+
+from collections.abc import Iterable, Sequence
+from operator import eq, gt, lt, ne
+from typing import Final, assert_never
+
+from kvorum.mvcc.auth import Refused, UsersTable, change_users
+from kvorum.mvcc.commands import (
+    DELETE_KEYS_MAX,
+    UNSTAMPED,
+    Advertise,
+    Begin,
+    ChangeUsers,
+    Command,
+    Compact,
+    Compare,
+    CompareAndSet,
+    Delete,
+    DeleteOp,
+    Field,
+    Introduce,
+    LeaseGrant,
+    LeaseKeepAlive,
+    LeaseRevoke,
+    Put,
+    PutOp,
+    Relation,
+    SetAlarm,
+    Stamp,
+    Txn,
+    WriteOp,
+)
+from kvorum.mvcc.json_compare import differ_at_sight, json_equal, json_less
+from kvorum.mvcc.leases import Lease, Leases
+from kvorum.mvcc.members import Introduction, Introductions
+from kvorum.mvcc.outcome_table import OutcomeTable
+from kvorum.mvcc.store import KEY_BYTES, Store, charge, charge_of, charge_of_put
+from kvorum.mvcc.types import (
+    EXPIRED_MESSAGE,
+    FULL_MESSAGE,
+    LEASE_RESERVED_MESSAGE,
+    LEASE_TAKEN_MESSAGE,
+    LEASES_FULL_MESSAGE,
+    MEMBER_TAKEN_MESSAGE,
+    MISMATCH_MESSAGE,
+    OTHERWISE_MESSAGE,
+    SUCCESS_MESSAGE,
+    TOO_MANY_COMPARED_MESSAGE,
+    TOO_MANY_DELETED_MESSAGE,
+    KeyRange,
+    Outcome,
+    Record,
+    Status,
+    compacted_message,
+    future_message,
+    is_own,
+    missing_key_message,
+    missing_lease_message,
+    own_lease_id,
+)
+
+# --- compare:
+# Whether the comparisons of a transaction hold.
+
+COMPARED_KEYS_MAX: Final = 10_000
+"""Keys of ranges that one transaction may compare: it must not hold up everybody else."""
+COMPARED_BYTES_MAX: Final = 4 << 20
+"""JSON that it may have parsed; what is equal to the byte, or differs at sight, does not count."""
+
+_UNBOUNDED: Final = 1 << 62
+_RELATIONS: Final = (eq, ne, lt, gt)
+"""By their numbers."""
+# Looked up once: fetching a member of an enum costs more than a name.
+_VALUE: Final = Field.VALUE
+_LEASE: Final = Field.LEASE
+_VERSION: Final = Field.VERSION
+_CREATE_REVISION: Final = Field.CREATE_REVISION
+
+
+def all_hold(store: Store, compares: Iterable[Compare]) -> bool | None:
+    """In their order, up to one that does not; None: too much would have to be looked at."""
+    return _Comparing(store).all_hold(compares)
+
+
+class _TooMuch(Exception):
+    pass
+
+
+class _Comparing:
+    """Keeps count of what one transaction has compared."""
+
+    __slots__ = ("_bytes_left", "_keys_left", "_store")
+
+    def __init__(self, store: Store) -> None:
+        self._store = store
+        self._keys_left = COMPARED_KEYS_MAX
+        self._bytes_left = COMPARED_BYTES_MAX
+
+    def all_hold(self, compares: Iterable[Compare]) -> bool | None:
+        try:
+            for compare in compares:
+                if not self._holds(compare):
+                    return False
+        except _TooMuch:
+            return None
+        return True
+
+    def _holds(self, compare: Compare) -> bool:
+        if compare.end is None:
+            return self._holds_of(compare, self._store.get(compare.key))
+        keys = KeyRange(compare.key, compare.end or None)
+        page = self._store.range(keys, limit=self._keys_left, bytes_max=_UNBOUNDED)
+        if not all(self._holds_of(compare, record) for _, record in page.items):
+            return False
+        if page.more:
+            raise _TooMuch
+        self._keys_left -= len(page.items)
+        return True
+
+    def _holds_of(self, compare: Compare, record: Record | None) -> bool:
+        relation, operand = compare.relation, compare.operand
+        if compare.field is _VALUE:
+            if record is None or not isinstance(operand, bytes):
+                return relation is Relation.NOT_EQUAL
+            if not record.content_type:
+                return self._json_holds(relation, record.value, operand)
+            actual: bytes | int = record.value
+        else:
+            actual = _attribute(compare.field, record)
+        if isinstance(actual, bytes) is not isinstance(operand, bytes):
+            return relation is Relation.NOT_EQUAL
+        return bool(_RELATIONS[relation](actual, operand))
+
+    def _json_holds(self, relation: Relation, value: bytes, operand: bytes) -> bool:
+        has_order = relation is Relation.LESS or relation is Relation.GREATER
+        if value != operand and (has_order or not differ_at_sight(value, operand)):
+            self._bytes_left -= len(value) + len(operand)
+            if self._bytes_left < 0:
+                raise _TooMuch
+        match relation:
+            case Relation.EQUAL:
+                return json_equal(value, operand)
+            case Relation.NOT_EQUAL:
+                return not json_equal(value, operand)
+            case Relation.LESS:
+                return json_less(value, operand)
+            case Relation.GREATER:
+                return json_less(operand, value)
+
+
+def _attribute(field: Field, record: Record | None) -> bytes | int:
+    if field is _LEASE:
+        return b"" if record is None else record.lease.encode()
+    if record is None:
+        return 0
+    if field is _VERSION:
+        return record.version
+    return record.create_revision if field is _CREATE_REVISION else record.mod_revision
+
+
+# --- quota:
+# How large the store may grow, and the alarm when it would grow beyond.
+#
+# The bound comes with every batch. Once a write had to be refused, the store counts as full, and
+# nothing may grow until there is some room again: otherwise, at the brink, some writers would
+# succeed by chance and others not.
+
+NO_BOUND: Final = 1 << 64
+RELIEF_PERCENT: Final = 90
+"""Of the quota: at this size, or below, the store is not full any more."""
+
+
+class Quota:
+    """``is_full`` and ``alarms`` are of the state; the bound is that of the batch being applied.
+
+    ``alarms``: the members for which somebody said that the store is full.
+
+    ``limit_bytes``: a write after which the store is not larger than this needs no question.
+    """
+
+    __slots__ = ("_quota_bytes", "alarms", "is_full", "limit_bytes")
+
+    def __init__(self, *, is_full: bool = False, alarms: Iterable[int] = ()) -> None:
+        self.is_full = is_full
+        self.alarms = frozenset(alarms)
+        self._quota_bytes = 0
+        self.limit_bytes = NO_BOUND
+
+    def begin(self, stamp: Stamp) -> None:
+        """A batch under this stamp; one without a stamp knows no bound."""
+        self._quota_bytes = stamp.quota_bytes
+        if self.is_full and not stamp.quota_bytes and stamp != UNSTAMPED:
+            self.is_full = False
+        self._set_limit()
+
+    def refuses(self, size_bytes: int, growth_bytes: int) -> bool:
+        """Whether a put may not be done; if it is for its size, the store is full from now on."""
+        if self.alarms:
+            return True
+        if growth_bytes <= 0 or not self._quota_bytes:
+            return False
+        self.settle(size_bytes)
+        if not self.is_full and size_bytes + growth_bytes > self._quota_bytes:
+            self.is_full = True
+            self._set_limit()
+        return self.is_full
+
+    def settle(self, size_bytes: int) -> None:
+        """The store has this size now: is there room again?"""
+        if (
+            self.is_full
+            and self._quota_bytes
+            and size_bytes * 100 <= self._quota_bytes * RELIEF_PERCENT
+        ):
+            self.is_full = False
+            self._set_limit()
+
+    def set_alarm(self, member: int, *, is_on: bool) -> bool:
+        """Whether that changed anything."""
+        before = self.alarms
+        self.alarms = before | {member} if is_on else before - {member}
+        self._set_limit()
+        return self.alarms != before
+
+    def _set_limit(self) -> None:
+        if self.alarms:
+            self.limit_bytes = -1
+        elif not self._quota_bytes:
+            self.limit_bytes = NO_BOUND
+        else:
+            self.limit_bytes = -1 if self.is_full else self._quota_bytes
+
+
+# --- writes:
+# Changes of keys at a revision, and the leases' lists of keys in step with them.
+
+
+class Writes:
+    """What writes of keys mean for leases.
+
+    After those of one revision comes :meth:`tidy`: a lease of a key's own that lost its last
+    key meanwhile may have got another one at the same revision.
+    """
+
+    __slots__ = ("_emptied", "_leases", "_store")
+
+    def __init__(self, store: Store, leases: Leases) -> None:
+        self._store = store
+        self._leases = leases
+        self._emptied: list[Lease] = []
+
+    def put(
+        self, revision: int, key: bytes, value: bytes, lease: Lease | None, content_type: str
+    ) -> None:
+        lease_id = "" if lease is None else lease.id  # one string for all its records
+        old = self._store.put_at(revision, key, value, lease_id, content_type)
+        former_id = "" if old is None else old.lease
+        if former_id == lease_id:
+            return
+        if lease is not None:
+            lease.attach(key)
+        if former_id:
+            self._detach(former_id, key)
+
+    def put_together(self, puts: Sequence[PutOp]) -> None:
+        """All at the next revision and without leases; no key comes twice."""
+        for key, lease_id in self._store.put_all(puts, together=True):
+            self._detach(lease_id, key)
+        self.tidy()
+
+    def delete(self, revision: int, key: bytes) -> None:
+        """A key that exists."""
+        old = self._store.delete_at(revision, key)
+        assert old is not None, "only keys that exist are deleted at a revision"
+        if old.lease:
+            self._detach(old.lease, key)
+
+    def release(self, lease_id: str, key: bytes) -> None:
+        """The key was in this lease, and is not any more, by the only write of a revision."""
+        self._detach(lease_id, key)
+        self.tidy()
+
+    def tidy(self) -> None:
+        """Forget the leases that vanish with their last key."""
+        while self._emptied:
+            lease = self._emptied.pop()
+            if not lease.key_count and self._leases.find(lease.id) is lease:
+                self._leases.remove(lease)
+
+    def end(self, lease: Lease, keys_max: int) -> int:
+        """Delete a lease's first keys, at one revision, and forget it if it has no more.
+
+        Returns how many they were.
+        """
+        keys = lease.keys(keys_max)
+        if keys:
+            revision = self._store.next_revision()
+            for key in keys:
+                self.delete(revision, key)
+        if not lease.key_count:
+            self._emptied.append(lease)
+        self.tidy()
+        return len(keys)
+
+    def _detach(self, lease_id: str, key: bytes) -> None:
+        lease = self._leases.detach(lease_id, key)
+        if not lease.key_count and is_own(lease_id):
+            self._emptied.append(lease)
+
+
+# --- plain_puts:
+# Puts without leases, many at a time: most of what a busy store is told.
+#
+# What each of them does is what :mod:`kvorum.mvcc.apply` says; the parts of the state take
+# a whole run of them at once, which costs less than half.
+
+PUTS_MIN: Final = 8
+"""Fewer are done sooner one by one."""
+
+
+class PlainPuts:
+    """On the parts of a state."""
+
+    __slots__ = ("_outcomes", "_quota", "_store", "_writes")
+
+    def __init__(self, store: Store, quota: Quota, outcomes: OutcomeTable, writes: Writes) -> None:
+        self._store = store
+        self._quota = quota
+        self._outcomes = outcomes
+        self._writes = writes
+
+    def carry_out(self, puts: Sequence[Put], index: int) -> list[Outcome] | None:
+        """What they come to in entry ``index``.
+
+        None, and nothing is done, if one of them may be in a lease, be refused or have been
+        executed already.
+        """
+        store, forgotten_index = self._store, self._outcomes.forgotten_index
+        size_bytes = store.size_bytes
+        for put in puts:
+            if put.lease or put.ttl_ms or put.after_index < forgotten_index:
+                return None
+            size_bytes += KEY_BYTES + len(put.key) + len(put.value) + len(put.content_type)
+        request_ids = [put.request_id for put in puts]
+        if size_bytes > self._quota.limit_bytes or not self._outcomes.are_new(request_ids):
+            return None
+        first_revision = store.revision + 1
+        for key, lease in store.put_all(puts):
+            self._writes.release(lease, key)
+        return self._outcomes.add_puts(request_ids, first_revision, index)
+
+
+# --- transaction:
+# The writes of one branch of a transaction: all of them at one revision, or none.
+
+_RANGE_BYTES_MAX: Final = 1 << 62  # a range to delete is bounded by its keys
+
+
+class Refusal(Exception):
+    """Why a command changes nothing."""
+
+    def __init__(self, status: Status, message: str) -> None:
+        super().__init__(message)
+        self.status = status
+        self.message = message
+
+
+class Branch:
+    """What a branch will do to each key, looked up in the state before it.
+
+    Raises :class:`Refusal`: LEASE_NOT_FOUND and TOO_MANY for the first operation that gives
+    reason to, else FULL for all of them together.
+    """
+
+    __slots__ = ("_changes", "_deletions_left", "_has_leases", "_store")
+
+    def __init__(
+        self, store: Store, leases: Leases, quota: Quota, ops: Iterable[WriteOp], now_ms: int
+    ) -> None:
+        self._store = store
+        self._changes: dict[bytes, PutOp | None] = {}  # None: delete; in the order of operations
+        self._has_leases = False  # in which keys are to be put
+        self._deletions_left = DELETE_KEYS_MAX
+        charged_bytes = 0  # by all puts, whatever they replace
+        for op in ops:
+            if isinstance(op, DeleteOp):
+                self._delete(op)
+                continue
+            if op.lease or op.ttl_ms:
+                if op.lease and leases.get(op.lease, now_ms) is None:
+                    raise Refusal(Status.LEASE_NOT_FOUND, missing_lease_message(op.lease))
+                self._has_leases = True
+            self._change(op.key, op)
+            charged_bytes += charge_of_put(op)
+        size_bytes = store.size_bytes
+        if (
+            charged_bytes
+            and size_bytes + charged_bytes > quota.limit_bytes
+            and quota.refuses(size_bytes, self._growth_bytes())
+        ):
+            raise Refusal(Status.FULL, FULL_MESSAGE)
+
+    def carry_out(self, writes: Writes, leases: Leases, now_ms: int) -> int:
+        """Returns how many keys changed; none: there is no new revision either."""
+        if not self._changes:
+            return 0
+        if len(self._changes) >= PUTS_MIN and not self._has_leases:
+            puts = [put for put in self._changes.values() if put is not None]
+            if len(puts) == len(self._changes):
+                writes.put_together(puts)
+                return len(puts)
+        revision = self._store.next_revision()
+        own = 0
+        for key, put in self._changes.items():
+            if put is None:
+                writes.delete(revision, key)
+            elif put.lease or put.ttl_ms:
+                lease = leases.get(put.lease, now_ms) if put.lease else None
+                if put.ttl_ms and lease is None:
+                    lease = leases.grant(own_lease_id(revision, own), put.ttl_ms, now_ms)
+                    own += 1
+                writes.put(revision, key, put.value, lease, put.content_type)
+            else:
+                writes.put(revision, key, put.value, None, put.content_type)
+        writes.tidy()
+        return len(self._changes)
+
+    def _delete(self, op: DeleteOp) -> None:
+        if op.end is None:
+            keys = [op.key] if self._store.get(op.key) is not None else []
+        else:
+            limit = min(op.limit or DELETE_KEYS_MAX, DELETE_KEYS_MAX)
+            page = self._store.range(
+                KeyRange(op.key, op.end or None), limit=limit, bytes_max=_RANGE_BYTES_MAX
+            )
+            if page.more and limit != op.limit:
+                raise Refusal(Status.TOO_MANY, TOO_MANY_DELETED_MESSAGE)
+            keys = [key for key, _ in page.items]
+        self._deletions_left -= len(keys)
+        if self._deletions_left < 0:
+            raise Refusal(Status.TOO_MANY, TOO_MANY_DELETED_MESSAGE)
+        for key in keys:
+            self._change(key, None)
+
+    def _change(self, key: bytes, put: PutOp | None) -> None:
+        if key in self._changes:  # the last operation on a key counts, in its place
+            del self._changes[key]
+        self._changes[key] = put
+
+    def _growth_bytes(self) -> int:
+        growth = 0
+        for key, put in self._changes.items():
+            old = self._store.get(key)
+            growth -= charge_of(key, old)
+            growth += 0 if put is None else charge_of_put(put)
+        return growth
+
+
+# --- execution
+
+# Looked up once: fetching a member of an enum costs more than a dict access.
+_SUCCESS = Status.SUCCESS
+
+
+class Execution:
+    """Commands that are new, executed on the parts of a state."""
+
+    __slots__ = ("_leases", "_members", "_quota", "_store", "_users", "_writes")
+
+    def __init__(
+        self,
+        store: Store,
+        leases: Leases,
+        quota: Quota,
+        *,
+        members: Introductions,
+        users: UsersTable,
+        writes: Writes,
+    ) -> None:
+        self._store = store
+        self._leases = leases
+        self._quota = quota
+        self._members = members
+        self._users = users
+        self._writes = writes
+
+    def execute(self, command: Command, time_ms: int, index: int) -> Outcome:
+        """By entry ``index``, whose time is ``time_ms``."""
+        match command:
+            case Put():  # no sub-patterns: they cost more than reading the attributes
+                store, key, value = self._store, command.key, command.value
+                content_type = command.content_type
+                if (
+                    command.ttl_ms
+                    or command.lease
+                    or store.size_bytes + KEY_BYTES + len(key) + len(value) + len(content_type)
+                    > self._quota.limit_bytes
+                ):
+                    return self._put(command, time_ms)
+                revision = store.next_revision()
+                old = store.put_at(revision, key, value, "", content_type)
+                if old is not None and old.lease:
+                    self._writes.release(old.lease, key)
+                return Outcome(command.request_id, _SUCCESS, SUCCESS_MESSAGE, revision, time_ms, 1)
+            case CompareAndSet() | Delete() | Txn():
+                return self._change_keys(command, time_ms)
+            case LeaseGrant() | LeaseKeepAlive() | LeaseRevoke():
+                return self._change_lease(command, time_ms)
+            case Introduce():
+                return self._introduce(command, time_ms)
+            case _:
+                return self._execute_rare(command, time_ms, index)
+
+    def _execute_rare(
+        self,
+        command: Compact | ChangeUsers | Begin | SetAlarm | Advertise,
+        time_ms: int,
+        index: int,
+    ) -> Outcome:
+        match command:
+            case Advertise():
+                self._members.advertise(command.member, command.etcd_address)
+                return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
+            case SetAlarm():
+                changed = self._quota.set_alarm(command.member, is_on=command.is_on)
+                return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms, int(changed))
+            case Begin():
+                if not self._store.revision:
+                    self._store.begin_at_one()
+                return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
+            case Compact():
+                return self._compact(command, time_ms)
+            case ChangeUsers():
+                return self._change_users(command, time_ms, index)
+            case _:
+                assert_never(command)
+
+    def refuse_expired(self, command: Command, time_ms: int) -> Outcome:
+        """The answer to a command that may have been executed before; changes nothing."""
+        return self._outcome(command, Status.EXPIRED, EXPIRED_MESSAGE, time_ms)
+
+    # --- keys --------------------------------------------------------------------------
+
+    def _put(self, command: Put, time_ms: int) -> Outcome:
+        """With or without a lease, whatever the key holds."""
+        lease: Lease | None = None
+        if command.lease:
+            lease = self._leases.get(command.lease, time_ms)
+            if lease is None:
+                return self._missing_lease(command, time_ms)
+        if self._is_full_for(command.key, charge_of_put(command)):
+            return self._outcome(command, Status.FULL, FULL_MESSAGE, time_ms)
+        revision = self._store.next_revision()
+        if command.ttl_ms and lease is None:
+            lease = self._leases.grant(own_lease_id(revision), command.ttl_ms, time_ms)
+        self._writes.put(revision, command.key, command.value, lease, command.content_type)
+        self._writes.tidy()
+        return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms, 1)
+
+    def _change_keys(self, command: CompareAndSet | Delete | Txn, time_ms: int) -> Outcome:
+        if isinstance(command, CompareAndSet):
+            return self._compare_and_set(command, time_ms)
+        if isinstance(command, Delete):
+            return self._delete(command, time_ms)
+        return self._transact(command, time_ms)
+
+    def _compare_and_set(self, command: CompareAndSet, time_ms: int) -> Outcome:
+        record = self._store.get(command.key)
+        if record is None:
+            return self._missing(command, time_ms)
+        if record.content_type or not json_equal(record.value, command.expected):
+            status = Status.VALUE_MISMATCH
+            return self._outcome(command, status, MISMATCH_MESSAGE, time_ms)
+        if self._is_full_for(command.key, charge(command.key, command.value, record.lease, "")):
+            return self._outcome(command, Status.FULL, FULL_MESSAGE, time_ms)
+        self._store.put(command.key, command.value, record.lease)
+        return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms, 1)
+
+    def _delete(self, command: Delete, time_ms: int) -> Outcome:
+        old = self._store.delete(command.key)
+        if old is None:
+            return self._missing(command, time_ms)
+        if old.lease:
+            self._writes.release(old.lease, command.key)
+        return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms, 1)
+
+    def _transact(self, command: Txn, time_ms: int) -> Outcome:
+        holds = all_hold(self._store, command.compares)
+        if holds is None:
+            return self._outcome(command, Status.TOO_MANY, TOO_MANY_COMPARED_MESSAGE, time_ms)
+        ops = command.then if holds else command.orelse
+        try:
+            branch = Branch(self._store, self._leases, self._quota, ops, time_ms)
+        except Refusal as refusal:
+            return self._outcome(command, refusal.status, refusal.message, time_ms)
+        changed = branch.carry_out(self._writes, self._leases, time_ms)
+        if holds:
+            return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms, changed)
+        return self._outcome(command, Status.OTHERWISE, OTHERWISE_MESSAGE, time_ms, changed)
+
+    def _compact(self, command: Compact, time_ms: int) -> Outcome:
+        store, revision = self._store, command.revision
+        if revision < store.compacted_revision:
+            message = compacted_message(revision, store.compacted_revision)
+            return self._outcome(command, Status.COMPACTED, message, time_ms)
+        if revision > store.revision:
+            message = future_message(revision, store.revision)
+            return self._outcome(command, Status.FUTURE_REVISION, message, time_ms)
+        store.compact(revision)
+        return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
+
+    # --- leases and members --------------------------------------------------------------
+
+    def _change_lease(
+        self, command: LeaseGrant | LeaseKeepAlive | LeaseRevoke, time_ms: int
+    ) -> Outcome:
+        if isinstance(command, LeaseGrant):
+            return self._grant(command, time_ms)
+        lease = self._leases.get(command.lease, time_ms)
+        if lease is None:
+            return self._missing_lease(command, time_ms)
+        if isinstance(command, LeaseKeepAlive):
+            self._leases.renew(lease, time_ms)
+            return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
+        changed = self._writes.end(lease, DELETE_KEYS_MAX)
+        if lease.key_count:
+            self._leases.kill(lease, time_ms)
+        return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms, changed)
+
+    def _grant(self, command: LeaseGrant, time_ms: int) -> Outcome:
+        leases = self._leases
+        if is_own(command.lease):
+            return self._outcome(command, Status.CONFLICT, LEASE_RESERVED_MESSAGE, time_ms)
+        if leases.find(command.lease) is not None:  # also if it is dead, but still has its keys
+            return self._outcome(command, Status.CONFLICT, LEASE_TAKEN_MESSAGE, time_ms)
+        if self._quota.alarms:
+            return self._outcome(command, Status.FULL, FULL_MESSAGE, time_ms)
+        if leases.is_at_limit:
+            return self._outcome(command, Status.FULL, LEASES_FULL_MESSAGE, time_ms)
+        leases.grant(command.lease, command.ttl_ms, time_ms)
+        return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
+
+    def _introduce(self, command: Introduce, time_ms: int) -> Outcome:
+        introduction = Introduction(command.uid, command.name)
+        if not self._members.introduce(command.member, introduction):
+            return self._outcome(command, Status.CONFLICT, MEMBER_TAKEN_MESSAGE, time_ms)
+        return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
+
+    def _change_users(self, command: ChangeUsers, time_ms: int, index: int) -> Outcome:
+        has_keys = len(self._store) > 0
+        try:
+            change_users(self._users, command.change, index, time_ms, has_keys=has_keys)
+        except Refused as refused:
+            message = refused.refusal.value
+            return self._outcome(command, Status.USERS_REFUSED, message, time_ms)
+        return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
+
+    # --- parts ---------------------------------------------------------------------------
+
+    def _is_full_for(self, key: bytes, charged_bytes: int) -> bool:
+        """Whether the key may not count that much."""
+        size_bytes = self._store.size_bytes
+        if size_bytes + charged_bytes <= self._quota.limit_bytes:
+            return False
+        growth_bytes = charged_bytes - charge_of(key, self._store.get(key))
+        return self._quota.refuses(size_bytes, growth_bytes)
+
+    def _missing(self, command: CompareAndSet | Delete, time_ms: int) -> Outcome:
+        message = missing_key_message(command.key)
+        return self._outcome(command, Status.KEY_NOT_FOUND, message, time_ms)
+
+    def _missing_lease(self, command: Put | LeaseKeepAlive | LeaseRevoke, time_ms: int) -> Outcome:
+        message = missing_lease_message(command.lease)
+        return self._outcome(command, Status.LEASE_NOT_FOUND, message, time_ms)
+
+    def _outcome(
+        self, command: Command, status: Status, message: str, time_ms: int, changed: int = 0
+    ) -> Outcome:
+        revision = self._store.revision
+        return Outcome(command.request_id, status, message, revision, time_ms, changed)
+
+
+# --- lease_expiry:
+# The end of leases whose time is over, a bounded number of keys with each batch.
+
+REAP_KEYS_MAX: Final = 512
+"""With one batch; a lease without keys counts as one."""
+
+
+def reap(leases: Leases, writes: Writes, now_ms: int) -> None:
+    """End leases that are dead at ``now_ms``: the oldest deadline first, then by id.
+
+    Each makes one revision, or several if it has more keys than may go with a batch. What is
+    left over goes with the batches that follow.
+    """
+    left = REAP_KEYS_MAX
+    while left > 0:
+        deadline_ms = leases.first_deadline_ms
+        if deadline_ms is None or deadline_ms > now_ms:
+            return
+        left -= max(1, writes.end(leases.first(), left))

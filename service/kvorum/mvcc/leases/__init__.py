@@ -1,1 +1,0 @@
-"""Leases by id and deadline."""

@@ -1,0 +1,308 @@
+"""A state machine from the blocks of a snapshot, checked as a whole."""
+
+from collections.abc import Sequence
+from typing import Final, assert_never
+
+from kvorum.errors import SnapshotDamaged
+from kvorum.mvcc.auth import UsersTable
+from kvorum.mvcc.format_level import (
+    ALARMS_LEVEL,
+    BEGIN_LEVEL,
+    CLIENT_ADDRESSES_LEVEL,
+    FIRST_LEVEL,
+    USERS_LEVEL,
+    decode_level,
+)
+from kvorum.mvcc.leases import Leases
+from kvorum.mvcc.members import Introductions
+from kvorum.mvcc.outcome_table import OutcomeTable
+from kvorum.mvcc.snapshot import (
+    AddressBlock,
+    AlarmBlock,
+    Block,
+    EventBlock,
+    EventRow,
+    Head,
+    Kind,
+    LeaseBlock,
+    OutcomeBlock,
+    OutcomeRow,
+    RecordBlock,
+    UsersBlock,
+    decode_block,
+    decode_head,
+)
+from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.store import Store
+from kvorum.mvcc.types import SUCCESS_MESSAGE, Event, Outcome, Record
+
+# --- restore_store:
+# A store from the records and events of a snapshot.
+
+_PRESENT: Final = Kind.PRESENT
+_REPLACED: Final = Kind.REPLACED
+
+
+class StoreRestore:
+    """Takes records in order of their keys, then events, oldest first, into an empty store.
+
+    Raises ``ValueError`` for what no store can have held. What is equal becomes the same object:
+    a key's record is that of its last event, and each event's previous record is that of the
+    event before.
+    """
+
+    __slots__ = (
+        "_first_may_be_empty",
+        "_last",
+        "_leases",
+        "_newest",
+        "_open",
+        "_recent",
+        "_store",
+    )
+
+    def __init__(self, store: Store, leases: Leases, *, first_may_be_empty: bool = False) -> None:
+        """``first_may_be_empty``: nothing needs to have changed at revision 1."""
+        self._first_may_be_empty = first_may_be_empty
+        self._store = store
+        self._leases = leases
+        self._newest = (store.compacted_revision, 0)  # revision and time of the events until now
+        self._last: dict[bytes, Record | None] = {}  # what events have made of their keys
+        self._recent = 0  # present records that history must have an event of
+        self._open = 0  # events that make a record which a later event must replace
+
+    def add_records(self, keys: Sequence[bytes], records: Sequence[Record]) -> None:
+        store = self._store
+        if self._last:
+            raise ValueError("records come after events")
+        if len(keys) != len(records):
+            raise ValueError(f"{len(keys)} keys have {len(records)} records")
+        store.load(keys, records)
+        revision, compacted_revision = store.revision, store.compacted_revision
+        for key, record in zip(keys, records, strict=True):
+            if record.mod_revision > compacted_revision:
+                self._recent += 1
+                if record.mod_revision > revision:
+                    raise ValueError("a record is of a revision that is still to come")
+            if record.lease:
+                self._leases.attach(record.lease, key)
+
+    def add_events(self, rows: Sequence[EventRow]) -> None:
+        for row in rows:
+            self._add_event(row)
+
+    def finish(self) -> Store:
+        """The store, once everything was added."""
+        if self._store.revision == 1:
+            self._look_for_first(2)
+        if self._recent or self._open or self._newest[0] != self._store.revision:
+            raise ValueError("history does not lead to the records")
+        self._store.compact(self._store.compacted_revision)  # no arrears of forgetting
+        return self._store
+
+    def _add_event(self, row: EventRow) -> None:
+        revision, time_ms, key, kind, record, previous = row
+        self._look_for_first(revision)
+        store, last = self._store, self._last
+        newest, newest_ms = self._newest
+        if not (newest <= revision <= newest + 1 and newest_ms <= time_ms <= store.time_ms):
+            raise ValueError("events are not in order")
+        if not store.compacted_revision < revision <= store.revision:
+            raise ValueError("an event is not of its time")
+        self._newest = (revision, time_ms)
+        present = store.get(key)
+        if present is not None and present.mod_revision < revision:
+            raise ValueError("an event is younger than its key's record")
+        if key in last:
+            previous = self._replaced(last[key], previous, present)
+        elif previous is not None and previous.mod_revision > store.compacted_revision:
+            raise ValueError("an event replaces a record that history does not know")
+        record = last[key] = self._record_of(kind, record, present)
+        if not _can_follow(previous, record, revision):
+            raise ValueError("an event does not follow from what was before")
+        store.load_event(Event(revision, key, record, previous), time_ms)
+
+    def _look_for_first(self, revision: int) -> None:
+        """Before an event of this revision: nothing may have changed at the one before."""
+        if revision == 2 and self._newest[0] == 0 and self._first_may_be_empty:
+            self._store.begin_at_one()
+            self._newest = (1, 0)
+
+    def _replaced(
+        self, last: Record | None, told: Record | None, present: Record | None
+    ) -> Record | None:
+        """What the next event of a key replaces, if its last one made this."""
+        if told is not None:
+            raise ValueError("an event repeats what history knows")
+        if last is not None:
+            if last is present:
+                raise ValueError("a present record was replaced")
+            self._open -= 1
+        return last
+
+    def _record_of(self, kind: Kind, told: Record | None, present: Record | None) -> Record | None:
+        if (kind is _REPLACED) == (told is None):
+            raise ValueError("an event tells a record too many or none")
+        if kind is _PRESENT:
+            if present is None:
+                raise ValueError("an event made a record that is not there")
+            self._recent -= 1
+            return present
+        if kind is _REPLACED:
+            self._open += 1
+        return told
+
+
+def _can_follow(previous: Record | None, record: Record | None, revision: int) -> bool:
+    if record is None:
+        return previous is not None
+    if record.mod_revision != revision:
+        return False
+    if previous is None:
+        return record.create_revision == revision and record.version == 1
+    is_next = record.version == previous.version + 1
+    return is_next and record.create_revision == previous.create_revision
+
+
+# --- restore_state
+
+
+class Restore:
+    """Takes the blocks of a :class:`~kvorum.mvcc.snapshot.FrozenState` in their order.
+
+    Each raises :class:`~kvorum.errors.SnapshotDamaged` for anything else; of no use then.
+    """
+
+    __slots__ = (
+        "_alarms",
+        "_etcd_addresses",
+        "_head",
+        "_leases",
+        "_level",
+        "_newest_id",
+        "_newest_index",
+        "_outcomes",
+        "_store",
+        "_users",
+    )
+
+    def __init__(self) -> None:
+        self._level = FIRST_LEVEL
+        self._head: Head | None = None
+        self._outcomes = OutcomeTable()
+        self._newest_index = 0  # of the outcomes until now
+        self._leases = Leases()
+        self._newest_id = ""  # of the leases until now
+        self._store = StoreRestore(Store(), self._leases)
+        self._users = UsersTable()
+        self._alarms: Sequence[int] = ()
+        self._etcd_addresses: dict[str, str] = {}
+
+    def add(self, block: bytes) -> None:
+        """Load one block, in a millisecond or two."""
+        try:
+            if self._head is None:
+                self._level = decode_level(block[:1])
+                self._begin(decode_head(block))
+            else:
+                self._load(decode_block(block))
+        except ValueError as error:
+            raise SnapshotDamaged(f"the state cannot be read: {error}") from error
+
+    def finish(self) -> StateMachine:
+        """The state machine, once every block was added."""
+        head = self._head
+        if head is None:
+            raise SnapshotDamaged("the state is empty")
+        try:
+            store = self._store.finish()
+        except ValueError as error:
+            raise SnapshotDamaged(f"the state contradicts itself: {error}") from error
+        found = len(store), store.size_bytes, len(self._outcomes), len(self._leases)
+        told = head.key_count, head.size_bytes, head.outcome_count, head.lease_count
+        if found != told:
+            raise SnapshotDamaged(
+                f"the state has {found} keys, bytes, outcomes and leases, but tells of {told}"
+            )
+        machine = StateMachine(
+            applied_index=head.applied_index,
+            level=self._level,
+            store=store,
+            outcomes=self._outcomes,
+            members=Introductions(head.members, self._etcd_addresses),
+            leases=self._leases,
+            users=self._users,
+            is_full=head.is_full,
+            alarms=self._alarms,
+        )
+        if machine.state_hash != head.state_hash:
+            raise SnapshotDamaged(
+                f"the state's hash is {machine.state_hash:016x}, but was {head.state_hash:016x}"
+            )
+        return machine
+
+    def _begin(self, head: Head) -> None:
+        self._head = head
+        if head.compacted_revision > head.revision:
+            raise ValueError("more is forgotten than there was")
+        store = Store(compacted_revision=head.compacted_revision)
+        store.revision = head.revision
+        store.time_ms = head.time_ms
+        may_be_empty = self._level >= BEGIN_LEVEL
+        self._store = StoreRestore(store, self._leases, first_may_be_empty=may_be_empty)
+        self._outcomes = OutcomeTable(now_ms=head.time_ms, forgotten_index=head.forgotten_index)
+
+    def _load(self, block: Block) -> None:
+        match block:
+            case OutcomeBlock(rows):
+                for row in rows:
+                    self._add_outcome(row)
+            case LeaseBlock(lease_rows):
+                self._add_leases(lease_rows)
+            case RecordBlock(keys, records):
+                self._store.add_records(keys, records)
+            case EventBlock(event_rows):
+                self._store.add_events(event_rows)
+            case UsersBlock():
+                self._add_users(block)
+            case AlarmBlock():
+                self._add_alarms(block)
+            case AddressBlock():
+                self._add_addresses(block)
+            case _:
+                assert_never(block)
+
+    def _add_leases(self, rows: Sequence[tuple[str, int, int]]) -> None:
+        for lease in rows:
+            if lease[0] <= self._newest_id:
+                raise ValueError("leases are not in order")
+            self._newest_id = lease[0]
+            self._leases.load(lease)
+
+    def _add_users(self, block: UsersBlock) -> None:
+        if self._level < USERS_LEVEL:
+            raise ValueError(f"there are users at format level {self._level}")
+        self._users.counters = block.counters
+        self._users.load(block.users, block.roles, block.tokens)
+
+    def _add_alarms(self, block: AlarmBlock) -> None:
+        if self._level < ALARMS_LEVEL:
+            raise ValueError(f"there are alarms at format level {self._level}")
+        self._alarms = block.members
+
+    def _add_addresses(self, block: AddressBlock) -> None:
+        if self._level < CLIENT_ADDRESSES_LEVEL:
+            raise ValueError(f"there are client addresses at format level {self._level}")
+        self._etcd_addresses = block.etcd_addresses
+
+    def _add_outcome(self, row: OutcomeRow) -> None:
+        request_id, status, message, revision, time_ms, changed, index = row
+        if self._outcomes.get(request_id) is not None:
+            raise ValueError(f"request id {request_id!r} has two outcomes")
+        if index < self._newest_index:
+            raise ValueError("outcomes are not in the order of the log")
+        self._newest_index = index
+        if message == SUCCESS_MESSAGE:
+            message = SUCCESS_MESSAGE  # one string for all of them
+        outcome = Outcome(request_id, status, message, revision, time_ms, changed)
+        self._outcomes.add(outcome, index)

@@ -1,1 +1,0 @@
-"""Keys, now and in the past."""

@@ -1,1 +1,0 @@
-"""The data directory: whose it is, and how it changes hands."""

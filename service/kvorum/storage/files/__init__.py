@@ -1,1 +1,0 @@
-"""The disk as a port."""

@@ -1,0 +1,351 @@
+"""One snapshot file: written block by block, read and verified the same way.
+
+Blocks; used on a worker. At most one block is in memory.
+"""
+
+from collections.abc import Callable, Collection
+from pathlib import Path
+from struct import Struct as Layout
+
+import google_crc32c
+from msgspec import Struct
+
+from kvorum.errors import SnapshotDamaged
+from kvorum.raft.membership import Membership, decode_membership, encode_membership
+from kvorum.raft.snapshot import Snapshot
+from kvorum.raft.types import EntryId, Index, Term
+from kvorum.storage.fs import FileSystem, Opener, SequentialFile
+from kvorum.storage.segment import crc32c
+
+# --- format:
+# Snapshot files: bytes in, bytes out. The format is specified in the package.
+#
+# Pure functions; nothing here touches a disk.
+
+extend_crc: Callable[[int, bytes], int] = google_crc32c.extend
+
+HEAD_BYTES = 32
+PREFIX_BYTES = 8
+TRAILER_BYTES = 24
+BLOCK_BYTES_MAX = 1 << 28
+"""A role is one block: with all that users may take, and one change beyond that."""
+
+_MAGIC = b"KVORUMS1"
+_HEAD = Layout("<8sQQII")
+_CRC = Layout("<I")
+_PREFIX = Layout("<II")
+_LINK = Layout("<II")
+_TOTALS = Layout("<QQ")
+_HEAD_TEXT_BYTES_MAX = 1 << 24
+
+
+class BadSnapshot(ValueError):
+    """Not what was written."""
+
+
+class ForeignSnapshot(BadSnapshot):
+    """Of another cluster or another format: sound perhaps, but not for this node."""
+
+
+class Head(Struct, frozen=True):
+    """Whose state it is, and after which entry."""
+
+    cluster_id: str
+    last: EntryId
+    membership: Membership
+
+
+def snapshot_name(snapshot: Snapshot) -> str:
+    """Name of its file without the suffix."""
+    last = snapshot.last
+    return f"{last.index:016x}-{last.term:016x}-{snapshot.checksum:08x}"
+
+
+def parse_name(name: str) -> tuple[EntryId, int] | None:
+    """Last entry and checksum of the file; None if it is not the name of a snapshot."""
+    parts = name.split("-")
+    if [len(part) for part in parts] != [16, 16, 8] or set("".join(parts)) - _HEX:
+        return None
+    index, term, checksum = (int(part, 16) for part in parts)
+    return EntryId(Term(term), Index(index)), checksum
+
+
+_HEX = set("0123456789abcdef")
+
+
+# --- head --------------------------------------------------------------------------------
+
+
+def encode_head(head: Head) -> bytes:
+    cluster, members = head.cluster_id.encode(), encode_membership(head.membership)
+    fixed = _HEAD.pack(_MAGIC, head.last.term, head.last.index, len(cluster), len(members))
+    content = fixed + cluster + members
+    return content + _CRC.pack(crc32c(content))
+
+
+def head_size_bytes(fixed: bytes) -> int:
+    """Size of the whole head, by its first 32 bytes. Raises BadSnapshot."""
+    if len(fixed) < HEAD_BYTES:
+        raise BadSnapshot("it ends inside its head")
+    magic, _, _, cluster, members = _HEAD.unpack(fixed)
+    if magic != _MAGIC:
+        if magic[:-1] == _MAGIC[:-1] and magic[-1:].isdigit():
+            version = magic[-1:].decode()
+            raise ForeignSnapshot(
+                f"format version {version} is not known to this release, only 1 is"
+            )
+        raise BadSnapshot("it does not begin like a kvorum snapshot")
+    size: int = cluster + members
+    if size > _HEAD_TEXT_BYTES_MAX:
+        raise BadSnapshot("the head says that it is larger than any head is")
+    return HEAD_BYTES + size + _CRC.size
+
+
+def decode_head(head: bytes) -> tuple[Head, int]:
+    """The head, given all of its bytes, and its CRC. Raises BadSnapshot."""
+    content = head[: -_CRC.size]
+    (crc,) = _CRC.unpack(head[-_CRC.size :])
+    if crc != crc32c(content):
+        raise BadSnapshot("the checksum of its head is wrong")
+    _, term, index, cluster_size, _ = _HEAD.unpack_from(content)
+    cluster, members = content[HEAD_BYTES:][:cluster_size], content[HEAD_BYTES + cluster_size :]
+    try:
+        membership = decode_membership(members)
+        return Head(cluster.decode(), EntryId(term, index), membership), crc
+    except ValueError as cause:
+        raise BadSnapshot(f"its head cannot be decoded: {cause}") from cause
+
+
+# --- blocks ------------------------------------------------------------------------------
+
+
+def block_prefix(chain: int, block: bytes) -> tuple[bytes, int]:
+    """What goes before a block, and the CRC that the next one is chained to."""
+    if not 0 < len(block) <= BLOCK_BYTES_MAX:
+        raise ValueError(f"a block of {len(block)} bytes cannot be written")
+    crc = chained_crc(chain, len(block), block)
+    return _PREFIX.pack(len(block), crc), crc
+
+
+def chained_crc(chain: int, length: int, content: bytes) -> int:
+    return extend_crc(crc32c(_LINK.pack(chain, length)), content)
+
+
+def decode_prefix(prefix: bytes) -> tuple[int, int]:
+    """Length and CRC of the block that follows; length 0: the totals follow."""
+    if len(prefix) < PREFIX_BYTES:
+        raise BadSnapshot("it ends before its trailer")
+    length, crc = _PREFIX.unpack(prefix)
+    if length > BLOCK_BYTES_MAX:
+        raise BadSnapshot(f"a block of {length} bytes is larger than any block is")
+    return length, crc
+
+
+def encode_trailer(chain: int, blocks: int, size_bytes: int) -> bytes:
+    totals = _TOTALS.pack(blocks, size_bytes)
+    return _PREFIX.pack(0, chained_crc(chain, 0, totals)) + totals
+
+
+# --- file
+
+
+class ForeignFile(SnapshotDamaged):
+    """Of another cluster or another format: nothing a crash or a bad disk makes."""
+
+
+class SnapshotWriter:
+    """Creates the file at once; it is durable after ``finish``, but for its name."""
+
+    def __init__(self, fs: FileSystem, path: Path, head: Head) -> None:
+        self._head = head
+        self._file = SequentialFile(fs.create(path))
+        self._checksum = 0
+        self._blocks = 0
+        self._data_bytes = 0
+        content = encode_head(head)
+        self._chain = decode_head(content)[1]
+        try:
+            self._append(content)
+        except BaseException:
+            self.close()
+            raise
+
+    def write(self, block: bytes) -> None:
+        prefix, self._chain = block_prefix(self._chain, block)
+        self._append(prefix, block)
+        self._blocks += 1
+        self._data_bytes += len(block)
+
+    def finish(self) -> Snapshot:
+        self._append(encode_trailer(self._chain, self._blocks, self._data_bytes))
+        self._file.sync()
+        self._file.close()
+        head = self._head
+        return Snapshot(head.last, head.membership, self._file.size_bytes, self._checksum)
+
+    def close(self) -> None:
+        self._file.close()
+
+    def _append(self, *buffers: bytes) -> None:
+        self._file.append(*buffers)
+        for buffer in buffers:
+            self._checksum = extend_crc(self._checksum, buffer)
+
+
+class SnapshotScan:
+    """One pass over one file. What is wrong raises SnapshotDamaged with file and reason.
+
+    Only when ``next_block`` has returned None was everything verified.
+    """
+
+    def __init__(
+        self,
+        fs: Opener,
+        path: Path,
+        cluster_ids: Collection[str] | None,
+        expected: Snapshot | None = None,
+    ) -> None:
+        """Reads the head, which must name one of ``cluster_ids``; None: a backup, of any."""
+        self.path = path
+        self._expected = expected
+        self._reader = fs.open_to_read(path)
+        self.offset = 0  # all bytes before are sound
+        self.checksum = 0  # CRC of all bytes before
+        self._blocks = 0
+        self._data_bytes = 0
+        try:
+            self.size_bytes = self._reader.size_bytes()
+            self.head, self._chain = self._read_head(cluster_ids)
+            self._compare_head()
+        except BaseException:
+            self._reader.close()
+            raise
+
+    def next_block(self) -> bytes | None:
+        """The next block, sound by itself and in its place; None at the end."""
+        try:
+            return self._next_block()
+        except BadSnapshot as bad:
+            raise self._damage(str(bad)) from bad
+
+    def close(self) -> None:
+        self._reader.close()
+
+    def _read_head(self, cluster_ids: Collection[str] | None) -> tuple[Head, int]:
+        try:
+            content = self._head_bytes()
+            head, crc = decode_head(content)
+        except ForeignSnapshot as foreign:
+            raise ForeignFile(f"{self.path}: {foreign}") from foreign
+        except BadSnapshot as bad:
+            raise self._damage(str(bad)) from bad
+        if cluster_ids is not None and head.cluster_id not in cluster_ids:
+            raise ForeignFile(
+                f"{self.path}: it belongs to cluster {head.cluster_id}, this node to cluster "
+                f"{' or '.join(cluster_ids)}"
+            )
+        self._passed(content)
+        return head, crc
+
+    def _head_bytes(self) -> bytes:
+        size = head_size_bytes(self._reader.read(0, HEAD_BYTES))
+        content = self._reader.read(0, size)
+        if len(content) < size:
+            raise BadSnapshot("it ends inside its head")
+        return content
+
+    def _compare_head(self) -> None:
+        expected = self._expected
+        if expected is None:
+            return
+        last = self.head.last
+        if (last, self.size_bytes) != (expected.last, expected.size_bytes):
+            raise self._damage(
+                f"it ends with entry {last.index} of term {last.term} and has {self.size_bytes} "
+                f"bytes, expected were entry {expected.last.index} of term {expected.last.term} "
+                f"and {expected.size_bytes} bytes"
+            )
+        if self.head.membership != expected.membership:
+            raise self._damage("its membership is not the expected one")
+
+    def _next_block(self) -> bytes | None:
+        prefix = self._reader.read(self.offset, PREFIX_BYTES)
+        length, crc = decode_prefix(prefix)
+        if not length:
+            self._end()
+            return None
+        block = self._reader.read(self.offset + PREFIX_BYTES, length)
+        if len(block) < length:
+            raise BadSnapshot("it ends inside a block")
+        if chained_crc(self._chain, length, block) != crc:
+            raise BadSnapshot(f"block {self._blocks + 1} is damaged or misplaced")
+        self._chain = crc
+        self._blocks += 1
+        self._data_bytes += length
+        self._passed(prefix)
+        self._passed(block)
+        return block
+
+    def _end(self) -> None:
+        trailer = self._reader.read(self.offset, TRAILER_BYTES)
+        if trailer != encode_trailer(self._chain, self._blocks, self._data_bytes):
+            raise BadSnapshot("its trailer is damaged, or blocks before it are missing")
+        self._passed(trailer)
+        if self.offset != self.size_bytes:
+            raise BadSnapshot(f"{self.size_bytes - self.offset} bytes follow its trailer")
+        if self._expected is not None and self.checksum != self._expected.checksum:
+            raise BadSnapshot("it is sound, but its checksum is not the expected one")
+
+    def _passed(self, content: bytes) -> None:
+        self.offset += len(content)
+        self.checksum = extend_crc(self.checksum, content)
+
+    def _damage(self, reason: str) -> SnapshotDamaged:
+        return SnapshotDamaged(f"{self.path}: damaged near byte {self.offset}: {reason}")
+
+
+def verify(
+    fs: FileSystem,
+    path: Path,
+    snapshot: Snapshot,
+    cluster_ids: Collection[str],
+    check: Callable[[], None] | None = None,
+) -> None:
+    """Read all of it; raises SnapshotDamaged unless it is what ``snapshot`` says.
+
+    ``check`` is called after each block: what it raises ends that.
+    """
+    scan = SnapshotScan(fs, path, cluster_ids, snapshot)
+    try:
+        _read_all(scan, check)
+    finally:
+        scan.close()
+
+
+def sound_prefix(
+    fs: FileSystem,
+    path: Path,
+    cluster_ids: Collection[str],
+    check: Callable[[], None],
+) -> int:
+    """How many of the file's bytes are certainly right; a crash may have lost any others.
+
+    ``check`` as for :func:`verify`.
+    """
+    try:
+        scan = SnapshotScan(fs, path, cluster_ids)
+    except SnapshotDamaged:
+        return 0
+    try:
+        _read_all(scan, check)
+    except SnapshotDamaged:
+        return scan.offset
+    finally:
+        scan.close()
+    return scan.offset
+
+
+def _read_all(scan: SnapshotScan, check: Callable[[], None] | None) -> None:
+    while scan.next_block() is not None:
+        if check is not None:
+            check()

@@ -1,0 +1,620 @@
+"""The port ``SnapshotStore`` on a file system: written, received, read and dropped.
+
+Every operation is a job of one worker, so none overlaps another and the event loop waits for
+no disk. What fails here fails that snapshot alone; the log is not concerned.
+"""
+
+import asyncio
+import errno
+from abc import ABC, abstractmethod
+from asyncio import Future
+from collections.abc import AsyncGenerator, Iterable, Sequence
+from functools import partial
+from pathlib import Path
+from typing import NamedTuple
+
+from kvorum.errors import SnapshotDamaged
+from kvorum.raft.membership import Membership
+from kvorum.raft.snapshot import Snapshot
+from kvorum.raft.types import EntryId
+from kvorum.storage.fs import TEMPORARY_SUFFIX, FileSystem, Reader, SequentialFile, make_durably
+from kvorum.storage.snapshot_file import (
+    ForeignFile,
+    Head,
+    SnapshotScan,
+    SnapshotWriter,
+    parse_name,
+    snapshot_name,
+    sound_prefix,
+    verify,
+)
+from kvorum.storage.worker import Unfinished, Worker
+
+# --- kept_files:
+# The directory of snapshots: which are kept, and which files mean nothing any more.
+#
+# Blocks; used on one worker, or before it runs.
+
+SUFFIX = ".snap"
+PART_SUFFIX = ".part"
+KEPT = 2
+
+
+def snapshot_path(directory: Path, snapshot: Snapshot) -> Path:
+    """Where one that is kept lies."""
+    return directory / (snapshot_name(snapshot) + SUFFIX)
+
+
+class SnapshotFiles:
+    """``kept`` are the last two, the older one first; it is replaced, never changed."""
+
+    def __init__(
+        self, fs: FileSystem, directory: Path, cluster_id: str, former_ids: Sequence[str] = ()
+    ) -> None:
+        """Looks at the heads of all files, and changes nothing.
+
+        ``former_ids``: of clusters whose snapshots are accepted too. Raises ForeignFile, OSError.
+        """
+        self.fs = fs
+        self.directory = directory
+        self.cluster_id = cluster_id
+        self.cluster_ids = (cluster_id, *former_ids)
+        self.kept: tuple[Snapshot, ...] = ()
+        self.warnings: list[str] = []
+        found = (self._look_at(name) for name in sorted(fs.names(directory)))
+        sound = [snapshot for snapshot in found if snapshot is not None]
+        sound.sort(key=_by_age)
+        self.kept = tuple(sound[-KEPT:])
+        self._surplus = sound[:-KEPT]
+
+    def path_of(self, snapshot: Snapshot) -> Path:
+        return snapshot_path(self.directory, snapshot)
+
+    def temporary_path(self, last: EntryId) -> Path:
+        """For a snapshot being written."""
+        return self.directory / f"{last.index:016x}-{last.term:016x}{SUFFIX}{TEMPORARY_SUFFIX}"
+
+    def part_path(self, snapshot: Snapshot) -> Path:
+        """For a snapshot being received."""
+        return self.directory / (snapshot_name(snapshot) + PART_SUFFIX)
+
+    def scan(self, snapshot: Snapshot) -> SnapshotScan:
+        """Of one that is kept, or else was received. Raises SnapshotDamaged, OSError."""
+        is_kept = snapshot in self.kept
+        path = self.path_of(snapshot) if is_kept else self.part_path(snapshot)
+        return SnapshotScan(self.fs, path, self.cluster_ids, snapshot)
+
+    def write(self, head: Head, blocks: Iterable[bytes]) -> Snapshot:
+        """One more that is kept. Raises OSError, and whatever ``blocks`` raise."""
+        path = self.temporary_path(head.last)
+        writer = SnapshotWriter(self.fs, path, head)
+        try:
+            for block in blocks:
+                writer.write(block)
+            snapshot = writer.finish()
+        finally:
+            writer.close()
+        self.adopt(path, snapshot)
+        return snapshot
+
+    def adopt(self, unnamed: Path, snapshot: Snapshot) -> None:
+        """A complete, durable file gets its name durably; the last two are kept."""
+        self.fs.rename(unnamed, self.path_of(snapshot))
+        self.fs.sync_directory(self.directory)
+        others = [kept for kept in self.kept if kept != snapshot]
+        self.kept = tuple(sorted([*others, snapshot], key=_by_age)[-KEPT:])
+        self.drop_others()
+
+    def distrust(self, snapshot: Snapshot) -> None:
+        """It is damaged: not kept any more, and removed together with those that are too old."""
+        self.kept = tuple(kept for kept in self.kept if kept != snapshot)
+
+    def tidy(self) -> None:
+        """Remove what a crash left, and all but the newest snapshot that is being received.
+
+        Damaged files stay until the next snapshot is complete: somebody may look at them.
+        """
+        self.drop_old_parts()
+        names = self.fs.names(self.directory)
+        parts = sorted(name for name in names if name.endswith(PART_SUFFIX))
+        for name in names:
+            if name.endswith(TEMPORARY_SUFFIX) or name in parts[:-1]:
+                self.fs.remove(self.directory / name)
+        for snapshot in self._surplus:
+            self.fs.remove(self.path_of(snapshot))
+        self._surplus = []
+
+    def drop_others(self) -> None:
+        """Remove all but those kept; a crash may bring them back, until the directory is synced."""
+        names = {self.path_of(kept).name for kept in self.kept}
+        for name in self.fs.names(self.directory):
+            if _named(name) is not None and name not in names:
+                self.fs.remove(self.directory / name)
+        self._surplus = []
+
+    def drop_old_parts(self) -> None:
+        """Remove what was received of snapshots that tell nothing new."""
+        for name in self.fs.names(self.directory):
+            if self.is_old_part(name):
+                self.fs.remove(self.directory / name)
+
+    def is_old_part(self, name: str) -> bool:
+        """Whether it is of a snapshot that ends no later than one which is kept."""
+        part = parse_name(name.removesuffix(PART_SUFFIX)) if name.endswith(PART_SUFFIX) else None
+        return part is not None and bool(self.kept) and part[0] <= self.kept[-1].last
+
+    def _look_at(self, name: str) -> Snapshot | None:
+        """The snapshot in that file, as far as its head tells; a damaged one is warned of."""
+        named = _named(name)
+        if named is None:
+            return None
+        last, checksum = named
+        try:
+            scan = SnapshotScan(self.fs, self.directory / name, self.cluster_ids)
+        except ForeignFile:
+            raise
+        except SnapshotDamaged as damage:
+            self.warnings.append(f"{damage}. It is not used.")
+            return None
+        except OSError as error:
+            if error.errno != errno.EIO:
+                raise
+            path = self.directory / name  # a bad sector: the other one and the log may do
+            self.warnings.append(f"{path}: cannot be read: {error.strerror}. It is not used.")
+            return None
+        scan.close()
+        if scan.head.last != last:
+            self.warnings.append(f"{scan.path}: the file was once named otherwise. It is not used.")
+            return None
+        return Snapshot(last, scan.head.membership, scan.size_bytes, checksum)
+
+
+def _named(name: str) -> tuple[EntryId, int] | None:
+    """Last entry and checksum, if it is the name of a snapshot."""
+    return parse_name(name.removesuffix(SUFFIX)) if name.endswith(SUFFIX) else None
+
+
+def _by_age(snapshot: Snapshot) -> EntryId:
+    return snapshot.last
+
+
+# --- store
+
+AHEAD_BYTES = 1 << 20
+"""Read by one job of the worker: for each single block, two threads would wait for each other."""
+
+
+def open_snapshots(
+    fs: FileSystem,
+    directory: Path,
+    worker: Worker,
+    cluster_id: str,
+    *,
+    unfinished: Unfinished | None = None,
+) -> "Snapshots":
+    """Look at what is there; ``tidy`` it once it is certain that the node starts. Blocks.
+
+    Raises ForeignFile for a file that belongs to another cluster or release, and OSError.
+    """
+    make_durably(fs, directory)
+    fs.sync_directory(directory)  # who made names in it may have been killed before
+    files = SnapshotFiles(fs, directory, cluster_id)
+    return Snapshots(files, worker, unfinished or Unfinished())
+
+
+class Snapshots:
+    """The port ``SnapshotStore``, which says what each method does.
+
+    Used by one event loop; whoever made the worker closes it.
+    """
+
+    def __init__(self, files: SnapshotFiles, worker: Worker, unfinished: Unfinished) -> None:
+        self._files = files
+        self._worker = worker
+        self._readers = _Readers(files)
+        self._inbound = _Inbound(files, unfinished)
+        self._unfinished = unfinished
+        give_way = partial(_give_way, self._inbound, self._readers, unfinished)
+        unfinished.also_ask(partial(worker.submit, give_way))
+
+    @property
+    def kept(self) -> Sequence[Snapshot]:
+        """The last two, the older one first."""
+        return self._files.kept
+
+    @property
+    def newest(self) -> Snapshot | None:
+        kept = self._files.kept
+        return kept[-1] if kept else None
+
+    @property
+    def oldest(self) -> Snapshot | None:
+        kept = self._files.kept
+        return kept[0] if len(kept) > 1 else None
+
+    @property
+    def warnings(self) -> list[str]:
+        """Of files that were not what they should be, for people."""
+        return self._files.warnings
+
+    def create(
+        self, last: EntryId, membership: Membership, *, keep: bool = True
+    ) -> "KeptSink | TemporarySink":
+        place = _Place(self._files, self._worker, self._unfinished)
+        head = Head(self._files.cluster_id, last, membership)
+        if keep:
+            return KeptSink(place, head, self._inbound)
+        return TemporarySink(place, head, self._readers)
+
+    async def load(self, snapshot: Snapshot) -> AsyncGenerator[bytes, None]:
+        """The next blocks are read while the last ones are used; others get their turn between."""
+        loading: _Loading | None = None
+        upcoming: Future[list[bytes]] | None = None
+        try:
+            begin = partial(_Loading, self._files, self._unfinished, snapshot)
+            loading = await self._worker.submit(begin)
+            upcoming = self._worker.submit(loading.next_blocks)
+            while blocks := await upcoming:
+                upcoming = self._worker.submit(loading.next_blocks)
+                for block in blocks:
+                    yield block
+                    await asyncio.sleep(0)
+        except SnapshotDamaged:
+            await self.distrust(snapshot)
+            raise
+        finally:
+            if upcoming is not None:
+                upcoming.cancel()
+            if loading is not None:
+                await self._worker.submit(loading.close)
+
+    def check(self, snapshot: Snapshot) -> "Future[None]":
+        return self._worker.submit(partial(self._check, snapshot))
+
+    def read(self, snapshot: Snapshot, offset: int, size_bytes: int) -> "Future[bytes]":
+        return self._worker.submit(partial(self._readers.read, snapshot, offset, size_bytes))
+
+    def done_with(self, snapshot: Snapshot) -> None:
+        _ = self._worker.submit(partial(self._readers.leave, snapshot))
+
+    def received(self, snapshot: Snapshot) -> "Future[int]":
+        return self._worker.submit(partial(self._inbound.size_bytes, snapshot))
+
+    def receive(self, snapshot: Snapshot, offset: int, data: bytes) -> "Future[int]":
+        return self._worker.submit(partial(self._inbound.add, snapshot, offset, data))
+
+    def complete(self, snapshot: Snapshot) -> "Future[None]":
+        return self._worker.submit(partial(self._inbound.complete, snapshot))
+
+    def adopt(self, snapshot: Snapshot) -> "Future[bool]":
+        return self._worker.submit(partial(self._inbound.adopt, snapshot))
+
+    def discard(self, snapshot: Snapshot) -> "Future[None]":
+        return self._worker.submit(partial(self._inbound.discard, snapshot))
+
+    def distrust(self, snapshot: Snapshot) -> "Future[None]":
+        return self._worker.submit(partial(self._distrust, snapshot))
+
+    def tidy(self) -> "Future[None]":
+        """Remove what a crash left."""
+        return self._worker.submit(self._files.tidy)
+
+    async def close(self) -> None:
+        """Finish what is queued, close all files."""
+        await self._worker.submit(self._readers.close_all)
+        await self._worker.submit(self._inbound.close)
+
+    # --- on the worker -------------------------------------------------------------------
+
+    def _check(self, snapshot: Snapshot) -> None:
+        files = self._files
+        path, check = files.path_of(snapshot), self._unfinished.check
+        verify(files.fs, path, snapshot, files.cluster_ids, check)
+        self._readers.join(snapshot)
+
+    def _distrust(self, snapshot: Snapshot) -> None:
+        self._readers.close(snapshot)
+        self._files.distrust(snapshot)
+        self._inbound.discard(snapshot)
+
+
+class _Loading:
+    """A snapshot that is read. On the worker.
+
+    One that was received keeps its room on the disk until it is closed.
+    """
+
+    def __init__(self, files: SnapshotFiles, unfinished: Unfinished, snapshot: Snapshot) -> None:
+        self._scan = files.scan(snapshot)
+        self._left = iter(self._scan.next_block, None)
+        self._unfinished = unfinished
+        unfinished.begin()
+
+    def next_blocks(self) -> list[bytes]:
+        """None at the end."""
+        self._unfinished.check()
+        blocks: list[bytes] = []
+        room_bytes = AHEAD_BYTES
+        for block in self._left:
+            blocks.append(block)
+            room_bytes -= len(block)
+            if room_bytes <= 0:
+                break
+        return blocks
+
+    def close(self) -> None:
+        try:
+            self._scan.close()
+        finally:
+            self._unfinished.end()
+
+
+def _give_way(inbound: "_Inbound", readers: "_Readers", unfinished: Unfinished) -> None:
+    """The log needs room: remove what the node can do without. On the worker."""
+    try:
+        inbound.forget()
+        readers.close_removed()
+    finally:
+        unfinished.end()
+
+
+class _Place(NamedTuple):
+    """Where a snapshot is written."""
+
+    files: SnapshotFiles
+    worker: Worker
+    unfinished: Unfinished
+
+
+class _Sink(ABC):
+    """The port ``SnapshotSink``."""
+
+    def __init__(self, place: _Place, head: Head) -> None:
+        self._files, self._worker, self._unfinished = place
+        self._head = head
+        self._path = self._files.temporary_path(head.last)
+        self._writer: SnapshotWriter | None = None
+
+    def write(self, block: bytes) -> "Future[None]":
+        return self._worker.submit(partial(self._write, block))
+
+    def finish(self) -> "Future[Snapshot]":
+        return self._worker.submit(self._finish)
+
+    def abort(self) -> "Future[None]":
+        return self._worker.submit(self._abort)
+
+    def _open(self) -> SnapshotWriter:
+        self._unfinished.check()
+        if self._writer is None:
+            self._writer = SnapshotWriter(self._files.fs, self._path, self._head)
+            self._unfinished.begin()
+        return self._writer
+
+    def _close(self) -> None:
+        """It is finished, or given up."""
+        if self._writer is not None:
+            self._writer = None
+            self._unfinished.end()
+
+    def _write(self, block: bytes) -> None:
+        self._open().write(block)
+
+    @abstractmethod
+    def _finish(self) -> Snapshot:
+        """On the worker."""
+
+    def _abort(self) -> None:
+        try:
+            if self._writer is not None:
+                self._writer.close()
+            if self._files.fs.exists(self._path):
+                self._files.fs.remove(self._path)
+        finally:
+            self._close()
+
+
+class KeptSink(_Sink):
+    """It takes the place of the older one of those that are kept."""
+
+    def __init__(self, place: _Place, head: Head, inbound: "_Inbound") -> None:
+        super().__init__(place, head)
+        self._inbound = inbound
+
+    def _finish(self) -> Snapshot:
+        snapshot = self._open().finish()
+        self._files.adopt(self._path, snapshot)
+        self._close()
+        self._inbound.drop_old()
+        return snapshot
+
+
+class TemporarySink(_Sink):
+    """It has no name by the time that it can be read: no crash leaves anything of it."""
+
+    def __init__(self, place: _Place, head: Head, readers: "_Readers") -> None:
+        super().__init__(place, head)
+        self._readers = readers
+
+    def _finish(self) -> Snapshot:
+        files, path = self._files, self._path
+        snapshot = self._open().finish()
+        try:
+            verify(files.fs, path, snapshot, files.cluster_ids, self._unfinished.check)
+            self._readers.take_in(snapshot, files.fs.open_to_read(path))
+        finally:
+            files.fs.remove(path)
+            self._close()
+        return snapshot
+
+
+class _Readers:
+    """Files open for sending, each once however many read it. On the worker."""
+
+    def __init__(self, files: SnapshotFiles) -> None:
+        self._files = files
+        self._open: dict[str, Reader] = {}
+        self._count: dict[str, int] = {}  # of those who read one
+
+    def join(self, snapshot: Snapshot) -> None:
+        self.open(snapshot)
+        name = snapshot_name(snapshot)
+        self._count[name] = self._count.get(name, 0) + 1
+
+    def take_in(self, snapshot: Snapshot, reader: Reader) -> None:
+        """One more who reads it, from a file that is open already."""
+        name = snapshot_name(snapshot)
+        if name in self._open:
+            reader.close()  # the same bytes
+        else:
+            self._open[name] = reader
+        self._count[name] = self._count.get(name, 0) + 1
+
+    def leave(self, snapshot: Snapshot) -> None:
+        name = snapshot_name(snapshot)
+        left = self._count.get(name, 0) - 1
+        if left > 0:
+            self._count[name] = left
+        else:
+            self.close(snapshot)
+
+    def open(self, snapshot: Snapshot) -> Reader:
+        name = snapshot_name(snapshot)
+        reader = self._open.get(name)
+        if reader is None:
+            reader = self._files.fs.open_to_read(self._files.path_of(snapshot))
+            self._open[name] = reader
+        return reader
+
+    def read(self, snapshot: Snapshot, offset: int, size_bytes: int) -> bytes:
+        return self.open(snapshot).read(offset, size_bytes)
+
+    def close(self, snapshot: Snapshot) -> None:
+        """For all who read it."""
+        self._count.pop(snapshot_name(snapshot), None)
+        reader = self._open.pop(snapshot_name(snapshot), None)
+        if reader is not None:
+            reader.close()
+
+    def close_removed(self) -> None:
+        """Of files without a name the room is free then; whoever reads one is refused."""
+        names = self._files.fs.names(self._files.directory)
+        for name in [name for name in self._open if name + SUFFIX not in names]:
+            self._open.pop(name).close()
+
+    def close_all(self) -> None:
+        while self._open:
+            self._open.popitem()[1].close()
+
+
+class _Inbound:
+    """The snapshot being received. On the worker.
+
+    Its bytes are synced only now and then. After a restart the file is read: its blocks tell
+    how much of it is sound. It takes no other's place before it is adopted: sound bytes may
+    still hold a state that this release cannot read.
+    """
+
+    def __init__(self, files: SnapshotFiles, unfinished: Unfinished) -> None:
+        self._files = files
+        self._unfinished = unfinished
+        self._name = ""
+        self._file: SequentialFile | None = None
+        self._complete: Snapshot | None = None  # durable and verified
+
+    def size_bytes(self, snapshot: Snapshot) -> int:
+        if snapshot in self._files.kept:
+            return snapshot.size_bytes
+        file = self._reopened(snapshot)
+        return 0 if file is None else file.size_bytes
+
+    def add(self, snapshot: Snapshot, offset: int, data: bytes) -> int:
+        if snapshot in self._files.kept:
+            return snapshot.size_bytes
+        file = self._reopened(snapshot)
+        if offset != (0 if file is None else file.size_bytes):
+            return 0 if file is None else file.size_bytes
+        if offset + len(data) > snapshot.size_bytes:
+            self.forget()
+            raise SnapshotDamaged(
+                f"{self._files.part_path(snapshot)}: more bytes came than the snapshot has"
+            )
+        try:
+            self._unfinished.check()
+            file = file or self._created(snapshot)
+            file.append(data)
+        except OSError:
+            self.forget()  # a full disk needs the space
+            raise
+        return file.size_bytes
+
+    def complete(self, snapshot: Snapshot) -> None:
+        if snapshot in self._files.kept:
+            return
+        path = self._files.part_path(snapshot)
+        file = self._reopened(snapshot)
+        if file is None:
+            raise SnapshotDamaged(f"{path}: nothing was received")
+        try:
+            file.sync()
+            files = self._files
+            verify(files.fs, path, snapshot, files.cluster_ids, self._unfinished.check)
+        except (SnapshotDamaged, OSError):
+            self.forget()  # what a failed sync did not write, no later one does
+            raise
+        self._complete = snapshot
+
+    def adopt(self, snapshot: Snapshot) -> bool:
+        if snapshot in self._files.kept:
+            return True
+        path = self._files.part_path(snapshot)
+        if not self._files.fs.exists(path):
+            return False
+        assert snapshot == self._complete, "only what was verified is adopted"
+        self.close()
+        self._files.adopt(path, snapshot)
+        return True
+
+    def discard(self, snapshot: Snapshot) -> None:
+        path = self._files.part_path(snapshot)
+        if self._name == path.name:
+            self.close()
+        if self._files.fs.exists(path):
+            self._files.fs.remove(path)
+
+    def drop_old(self) -> None:
+        """A leader began to send a snapshot, and another one then found it needless."""
+        if self._files.is_old_part(self._name):
+            self.close()
+        self._files.drop_old_parts()
+
+    def close(self) -> None:
+        self._complete = None
+        if self._file is not None:
+            self._file.close()
+            self._file = None
+
+    def _reopened(self, snapshot: Snapshot) -> SequentialFile | None:
+        """The file in which this snapshot is being received, if there is one."""
+        fs, path = self._files.fs, self._files.part_path(snapshot)
+        if self._file is not None and self._name == path.name:
+            return self._file
+        if not fs.exists(path):
+            return None
+        size_bytes = sound_prefix(fs, path, self._files.cluster_ids, self._unfinished.check)
+        self.close()
+        self._name, self._file = path.name, SequentialFile(fs.open(path), size_bytes)
+        return self._file
+
+    def _created(self, snapshot: Snapshot) -> SequentialFile:
+        self.forget()
+        path = self._files.part_path(snapshot)
+        self._name, self._file = path.name, SequentialFile(self._files.fs.create(path))
+        return self._file
+
+    def forget(self) -> None:
+        """Remove everything that was received."""
+        self.close()
+        for name in self._files.fs.names(self._files.directory):
+            if name.endswith(PART_SUFFIX):
+                self._files.fs.remove(self._files.directory / name)

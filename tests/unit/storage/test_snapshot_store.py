@@ -1,0 +1,719 @@
+"""The store of snapshots: taken, received, read, dropped."""
+
+import errno
+from pathlib import Path
+
+import pytest
+
+from kvorum.errors import SnapshotDamaged
+from kvorum.mvcc.auth import BYTES_MAX
+from kvorum.node.options import COMMAND_BYTES_MAX
+from kvorum.raft.membership import Membership
+from kvorum.raft.snapshot import Snapshot
+from kvorum.raft.types import NodeId
+from kvorum.storage.fs import SYNC_BYTES, OsFileSystem
+from kvorum.storage.segment import crc32c
+from kvorum.storage.snapshot_file import ForeignFile, snapshot_name
+from kvorum.storage.snapshot_store import Snapshots, open_snapshots
+from kvorum.storage.worker import Unfinished, Worker
+from kvorum.testing.memory_fs import no_fault
+from tests.unit.storage.inline_worker import InlineWorker
+from tests.unit.storage.logs import flipped, overwritten
+from tests.unit.storage.snaps import (
+    BLOCKS,
+    CLUSTER,
+    FOREIGN,
+    MEMBERSHIP,
+    OTHER,
+    SNAPSHOTS,
+    THEIRS,
+    adopted,
+    at,
+    blocks_of,
+    fails_with,
+    file_of,
+    new_fs,
+    opened,
+    received,
+    snaps,
+    taken,
+    written,
+)
+
+# --- test_store
+
+# --- copied --------------------------------------------------------------------------------
+
+
+async def test_a_copy_is_there_for_its_reader_alone(tmp_path: Path, worker: Worker) -> None:
+    fs, directory = OsFileSystem(), tmp_path / "snapshots"
+    store = open_snapshots(fs, directory, worker, "c1")
+    kept = await taken(store, at(5))
+    copy = await written(store.create(at(5), MEMBERSHIP, keep=False))
+    assert (store.kept, len(list(directory.iterdir()))) == ((kept,), 1), "it has no name"
+    data = await store.read(copy, 0, copy.size_bytes)
+    assert (len(data), crc32c(data)) == (copy.size_bytes, copy.checksum)
+    store.done_with(copy)
+    with pytest.raises(FileNotFoundError):
+        await store.read(copy, 0, 1)
+    await store.close()
+
+
+async def test_a_copy_of_the_same_bytes_as_a_snapshot_shares_its_file() -> None:
+    store = opened(new_fs())
+    kept = await written(store.create(at(5), MEMBERSHIP))
+    await store.check(kept)
+    copy = await written(store.create(at(5), MEMBERSHIP, keep=False))
+    assert copy == kept
+    store.done_with(copy)
+    assert len(await store.read(kept, 0, 99)) == 99
+    store.done_with(kept)
+
+
+async def test_a_copy_that_the_disk_refuses_leaves_nothing() -> None:
+    store = opened(fs := new_fs())
+    sink = store.create(at(5), MEMBERSHIP, keep=False)
+    await sink.write(b"block")
+    fs.fault = fails_with(errno.EIO, "sync")
+    with pytest.raises(OSError, match="EIO"):
+        await sink.finish()
+    fs.fault = no_fault
+    await sink.abort()
+    assert fs.names(SNAPSHOTS) == []
+
+
+# --- taken ---------------------------------------------------------------------------------
+
+
+async def test_a_snapshot_on_a_real_disk_comes_back(tmp_path: Path, worker: Worker) -> None:
+    fs, directory = OsFileSystem(), tmp_path / "snapshots"
+    store = open_snapshots(fs, directory, worker, "c1")
+    assert (store.newest, store.oldest) == (None, None)
+    snapshot = await taken(store, at(5, term=2))
+    assert store.newest == snapshot
+    assert snapshot.last == at(5, term=2)
+    assert snapshot.membership == MEMBERSHIP
+    [file] = directory.iterdir()
+    assert file.name == f"0000000000000005-0000000000000002-{snapshot.checksum:08x}.snap"
+    assert snapshot.checksum == crc32c(file.read_bytes())
+    assert snapshot.size_bytes == file.stat().st_size
+    again = open_snapshots(fs, directory, worker, "c1")
+    assert again.newest == snapshot
+    assert await blocks_of(again, snapshot) == list(BLOCKS)
+    await again.close()
+    await store.close()
+
+
+async def test_nothing_is_seen_before_it_is_finished() -> None:
+    store = opened(fs := new_fs())
+    sink = store.create(at(5), MEMBERSHIP)
+    await sink.write(b"block")
+    assert store.newest is None
+    assert opened(fs).newest is None
+    await sink.abort()
+    assert snaps(fs) == []
+
+
+async def test_a_snapshot_without_blocks_is_one() -> None:
+    store = opened(new_fs())
+    assert await blocks_of(store, await taken(store, at(1), [])) == []
+
+
+async def test_a_block_has_room_for_the_largest_role(tmp_path: Path, worker: Worker) -> None:
+    """The last change that the users' limit allows may be as large as any command."""
+    store = open_snapshots(OsFileSystem(), tmp_path / "snapshots", worker, CLUSTER)
+    role = bytes(BYTES_MAX + COMMAND_BYTES_MAX)
+    assert await blocks_of(store, await taken(store, at(1), [role])) == [role]
+    await store.close()
+
+
+async def test_the_last_two_are_kept() -> None:
+    store = opened(fs := new_fs())
+    made = [await taken(store, at(index)) for index in (1, 2)]
+    assert (store.oldest, store.newest) == (made[0], made[1])
+    made.append(await taken(store, at(3)))
+    assert list(store.kept) == made[1:]
+    assert snaps(fs) == [snapshot_name(snapshot) + ".snap" for snapshot in made[1:]]
+    assert list(opened(fs).kept) == made[1:]
+
+
+async def test_one_alone_is_not_the_older_one() -> None:
+    """As long as there is no second one, all of the log is needed if it turns out damaged."""
+    store = opened(new_fs())
+    await taken(store, at(1))
+    assert store.oldest is None
+
+
+async def test_one_that_was_overtaken_does_not_become_the_newest() -> None:
+    store = opened(new_fs())
+    sink = store.create(at(5), MEMBERSHIP)
+    newer = await taken(store, at(9))
+    older = await sink.finish()
+    assert list(store.kept) == [older, newer]
+
+
+async def test_it_is_synced_before_it_has_its_name() -> None:
+    store = opened(fs := new_fs())
+    operations: list[tuple[str, str]] = []
+    fs.fault = lambda operation, path: operations.append((operation, path.name))
+    await taken(store, at(1))
+    tmp = "0000000000000001-0000000000000001.snap.tmp"
+    assert operations[0] == ("create", tmp)
+    assert operations[-3:] == [("sync", tmp), ("rename", tmp), ("sync_directory", "snapshots")]
+
+
+async def test_large_ones_are_synced_on_the_way() -> None:
+    store = opened(fs := new_fs())
+    operations: list[str] = []
+    fs.fault = lambda operation, path: operations.append(operation)
+    await taken(store, at(1), [bytes(SYNC_BYTES // 2)] * 5)
+    assert operations.count("sync") == 3
+
+
+@pytest.mark.parametrize("number", [errno.ENOSPC, errno.EIO])
+@pytest.mark.parametrize("operation", ["create", "write", "sync", "rename", "sync_directory"])
+async def test_a_failure_fails_that_snapshot_only(number: int, operation: str) -> None:
+    store = opened(fs := new_fs())
+    before = await taken(store, at(1))
+    fs.fault = fails_with(number, operation)
+    sink = store.create(at(2), MEMBERSHIP)
+    with pytest.raises(OSError, match=errno.errorcode[number]):
+        await written(sink)
+    await sink.abort()
+    assert store.newest == before
+    fs.fault = no_fault
+    assert [name for name in snaps(fs) if name.endswith(".tmp")] == []
+    after = await taken(store, at(3))
+    assert list(store.kept) == [before, after]
+    assert len(snaps(fs)) == 2
+
+
+async def test_one_that_cannot_be_removed_holds_up_no_later_one() -> None:
+    unfinished = Unfinished()
+    store = open_snapshots(
+        fs := new_fs(), SNAPSHOTS, InlineWorker(), CLUSTER, unfinished=unfinished
+    )
+    sink = store.create(at(1), MEMBERSHIP)
+    await sink.write(b"block")
+    fs.fault = fails_with(errno.EIO, "remove")
+    with pytest.raises(OSError, match="EIO"):
+        await sink.abort()
+    fs.fault = no_fault
+    assert unfinished.give_way()
+    assert store.newest is None
+    snapshot = await taken(store, at(2))
+    assert store.newest == snapshot
+
+
+async def test_what_is_finished_cannot_be_aborted() -> None:
+    store = opened(new_fs())
+    sink = store.create(at(2), MEMBERSHIP)
+    snapshot = await sink.finish()
+    await sink.abort()
+    assert await blocks_of(store, snapshot) == []
+
+
+# --- read ------------------------------------------------------------------------------------
+
+
+async def test_what_is_being_sent_can_be_read_although_it_was_dropped() -> None:
+    store = opened(fs := new_fs())
+    first = await taken(store, at(1))
+    content = await store.read(first, 0, 50)
+    for index in (2, 3):
+        await taken(store, at(index))
+    assert len(snaps(fs)) == 2
+    content += await store.read(first, 50, first.size_bytes)
+    assert crc32c(content) == first.checksum
+    store.done_with(first)
+    with pytest.raises(FileNotFoundError):
+        await store.read(first, 0, 50)
+
+
+async def test_several_who_read_one_do_not_disturb_each_other() -> None:
+    store = opened(new_fs())
+    first = await taken(store, at(1))
+    for _ in range(2):
+        await store.check(first)
+    for index in (2, 3):
+        await taken(store, at(index))
+    content = await store.read(first, 0, first.size_bytes)
+    store.done_with(first)
+    assert await store.read(first, 0, first.size_bytes) == content
+    store.done_with(first)
+    with pytest.raises(FileNotFoundError):
+        await store.read(first, 0, 50)
+
+
+async def test_damage_found_while_loading_makes_it_unknown() -> None:
+    """So that it can be received again."""
+    snapshot, content = THEIRS
+    store = opened(fs := new_fs())
+    await adopted(store, snapshot, content)
+    path = SNAPSHOTS / (snapshot_name(snapshot) + ".snap")
+    fs.replace(path, flipped(content, 1000))
+    with pytest.raises(SnapshotDamaged, match=f"{path}: damaged near byte .*: block"):
+        await blocks_of(store, snapshot)
+    assert store.newest is None
+    await received(store, snapshot, content)
+    await store.complete(snapshot)
+    assert len(await blocks_of(store, snapshot)) == 20
+
+
+async def test_damage_found_while_loading_what_was_received_makes_it_unknown() -> None:
+    """It came between verifying and loading."""
+    snapshot, content = THEIRS
+    store = opened(fs := new_fs())
+    await received(store, snapshot, content)
+    await store.complete(snapshot)
+    fs.replace(SNAPSHOTS / (snapshot_name(snapshot) + ".part"), flipped(content, 1000))
+    with pytest.raises(SnapshotDamaged, match=r"damaged near byte .*: block"):
+        await blocks_of(store, snapshot)
+    assert (await store.received(snapshot), snaps(fs)) == (0, [])
+
+
+async def test_what_has_rotted_is_found_before_it_is_sent() -> None:
+    store = opened(fs := new_fs())
+    snapshot = await taken(store, at(1))
+    await store.check(snapshot)
+    path = SNAPSHOTS / (snapshot_name(snapshot) + ".snap")
+    content = fs.read(path)
+    fs.replace(path, flipped(content, len(content) // 2))
+    with pytest.raises(SnapshotDamaged, match=f"{path}: damaged"):
+        await store.check(snapshot)
+    await store.distrust(snapshot)
+    assert store.newest is None
+    assert await taken(store, at(1)) == snapshot
+    assert await file_of(store, snapshot) == content, "the same state makes the same file"
+
+
+async def test_what_was_checked_can_be_read_although_it_was_dropped() -> None:
+    store = opened(new_fs())
+    first = await taken(store, at(1))
+    await store.check(first)
+    for index in (2, 3):
+        await taken(store, at(index))
+    assert crc32c(await file_of(store, first)) == first.checksum
+    with pytest.raises(FileNotFoundError):
+        await store.check(first)
+
+
+async def test_loading_can_be_given_up(worker: Worker, tmp_path: Path) -> None:
+    store = open_snapshots(OsFileSystem(), tmp_path / "snapshots", worker, "c1")
+    snapshot = await taken(store, at(1))
+    blocks = store.load(snapshot)
+    assert await anext(blocks) == BLOCKS[0]
+    await blocks.aclose()
+    assert await blocks_of(store, snapshot) == list(BLOCKS)
+    await store.close()
+
+
+@pytest.mark.parametrize("operation", ["open", "read"])
+async def test_a_disk_that_cannot_be_read_is_not_a_damaged_snapshot(operation: str) -> None:
+    store = opened(fs := new_fs())
+    snapshot = await taken(store, at(1))
+    fs.fault = fails_with(errno.EIO, operation)
+    with pytest.raises(OSError, match="EIO"):
+        await blocks_of(store, snapshot)
+    assert store.newest == snapshot
+
+
+# --- test_opened_snapshots:
+# Snapshots on disk when a node starts: what counts, what goes, what is refused.
+
+
+async def test_leftovers_go_when_it_is_tidied() -> None:
+    snapshot, content = THEIRS
+    fs = new_fs()
+    store = opened(fs)
+    kept = [await taken(store, at(index)) for index in (1, 2)]
+    await received(store, snapshot, content[:100])
+    others = ["0-0-0.snap.tmp", f"{1:016x}-{1:016x}-{9:08x}.part"]
+    for name in others:
+        fs.replace(SNAPSHOTS / name, b"half")
+    before = snaps(fs)
+    store = opened(fs)
+    assert snaps(fs) == before, "looking changes nothing"
+    await store.tidy()
+    assert snaps(fs) == sorted(set(before) - set(others))
+    assert list(store.kept) == kept
+
+
+async def test_a_third_one_goes_when_it_is_tidied() -> None:
+    """A crash came before the removal of the oldest was durable."""
+    fs = new_fs()
+    store = opened(fs)
+    first = await taken(store, at(1))
+    content = await file_of(store, first)
+    kept = [await taken(store, at(index)) for index in (2, 3)]
+    fs.replace(SNAPSHOTS / (snapshot_name(first) + ".snap"), content)
+    store = opened(fs)
+    assert list(store.kept) == kept
+    await store.tidy()
+    assert len(snaps(fs)) == 2
+
+
+@pytest.mark.parametrize("bad", [0, 1])
+async def test_one_on_a_bad_sector_is_not_used(bad: int) -> None:
+    fs = new_fs()
+    store = opened(fs)
+    kept = [await taken(store, at(index)) for index in (1, 2)]
+    name = f"{snapshot_name(kept[bad])}.snap"
+    fs.fault = fails_with(errno.EIO, "read", name)
+    store = opened(fs)
+    assert list(store.kept) == [kept[1 - bad]]
+    assert [warning for warning in store.warnings if f"{name}: cannot be read" in warning]
+    fs.fault = fails_with(errno.EACCES, "read", name)
+    with pytest.raises(PermissionError):
+        opened(fs)
+
+
+async def test_another_clusters_file_is_refused() -> None:
+    snapshot, content = FOREIGN
+    opened(fs := new_fs())
+    path = SNAPSHOTS / (snapshot_name(snapshot) + ".snap")
+    fs.replace(path, content)
+    with pytest.raises(ForeignFile, match=f"{path}: it belongs to cluster c2"):
+        opened(fs)
+
+
+async def test_another_format_is_refused() -> None:
+    fs = new_fs()
+    store = opened(fs)
+    snapshot = await taken(store, at(1))
+    path = SNAPSHOTS / (snapshot_name(snapshot) + ".snap")
+    fs.replace(path, overwritten(fs.read(path), 7, b"2"))
+    with pytest.raises(ForeignFile, match=f"{path}: format version 2 is not known"):
+        opened(fs)
+
+
+@pytest.mark.parametrize("offset", [0, 20, 35])
+async def test_a_damaged_head_is_warned_of(offset: int) -> None:
+    fs = new_fs()
+    store = opened(fs)
+    older = await taken(store, at(1))
+    newer = await taken(store, at(2))
+    path = SNAPSHOTS / (snapshot_name(newer) + ".snap")
+    fs.replace(path, flipped(fs.read(path), offset))
+    store = opened(fs)
+    assert list(store.kept) == [older]
+    assert f"{path}: damaged" in store.warnings[0]
+
+
+async def test_a_renamed_file_is_warned_of() -> None:
+    fs = new_fs()
+    store = opened(fs)
+    snapshot = await taken(store, at(1))
+    path = SNAPSHOTS / (snapshot_name(snapshot) + ".snap")
+    other = SNAPSHOTS / f"{2:016x}-{1:016x}-{snapshot.checksum:08x}.snap"
+    fs.replace(other, fs.read(path))
+    store = opened(fs)
+    assert list(store.kept) == [snapshot]
+    assert "once named otherwise" in store.warnings[0]
+
+
+async def test_files_with_other_names_are_left_alone() -> None:
+    fs = new_fs()
+    store = opened(fs)
+    fs.replace(SNAPSHOTS / "README.snap", b"?")
+    fs.replace(SNAPSHOTS / "notes.txt", b"?")
+    store = opened(fs)
+    await store.tidy()
+    for index in (1, 2, 3):
+        await taken(store, at(index))
+    assert {"README.snap", "notes.txt"} < set(snaps(fs))
+    assert len(snaps(fs)) == 4
+
+
+async def test_tidying_after_the_next_snapshot_finds_nothing_to_do() -> None:
+    fs = new_fs()
+    store = opened(fs)
+    first = await taken(store, at(1))
+    content = await file_of(store, first)
+    for index in (2, 3):
+        await taken(store, at(index))
+    fs.replace(SNAPSHOTS / (snapshot_name(first) + ".snap"), content)
+    store = opened(fs)
+    await taken(store, at(4))
+    await store.tidy()
+    assert len(snaps(fs)) == 2
+
+
+# --- test_received_snapshots:
+# Snapshots that come from another node, piece by piece.
+
+
+async def test_bytes_of_another_node_become_the_newest() -> None:
+    snapshot, content = THEIRS
+    store = opened(fs := new_fs())
+    assert await received(store, snapshot, content) == snapshot.size_bytes
+    assert not store.kept
+    await store.complete(snapshot)
+    await store.adopt(snapshot)
+    assert store.newest == snapshot
+    assert await file_of(store, snapshot) == content
+    assert opened(fs).newest == snapshot
+
+
+async def test_only_what_continues_is_stored() -> None:
+    snapshot, content = THEIRS
+    store = opened(new_fs())
+    assert await store.receive(snapshot, 10, content[10:20]) == 0
+    assert await store.receive(snapshot, 0, content[:20]) == 20
+    assert await store.receive(snapshot, 0, content[:20]) == 20
+    assert await store.receive(snapshot, 30, content[30:]) == 20
+    assert await received(store, snapshot, content) == len(content)
+    await store.complete(snapshot)
+    await store.adopt(snapshot)
+    assert await file_of(store, snapshot) == content
+
+
+async def test_a_transfer_goes_on_after_a_restart_where_blocks_are_whole() -> None:
+    snapshot, content = THEIRS
+    fs = new_fs()
+    store = opened(fs)
+    await store.receive(snapshot, 0, content[: len(content) - 100])
+    await store.close()
+    store = opened(fs)
+    here = await store.received(snapshot)
+    assert len(content) - 600 < here <= len(content) - 100
+    assert await received(store, snapshot, content) == len(content)
+    await store.complete(snapshot)
+    await store.adopt(snapshot)
+    assert await file_of(store, snapshot) == content
+
+
+async def test_bytes_that_a_crash_lost_are_fetched_again() -> None:
+    snapshot, content = THEIRS
+    fs = new_fs()
+    await received(opened(fs), snapshot, content)
+    part = SNAPSHOTS / (snapshot_name(snapshot) + ".part")
+    fs.replace(part, overwritten(content, 2000, bytes(512)))
+    store = opened(fs)
+    here = await store.received(snapshot)
+    assert 1000 < here <= 2000
+    await received(store, snapshot, content)
+    await store.complete(snapshot)
+    await store.adopt(snapshot)
+    assert store.newest == snapshot
+
+
+async def test_the_first_bytes_of_another_one_end_a_transfer() -> None:
+    snapshot, content = THEIRS
+    other, others_content = OTHER
+    store = opened(fs := new_fs())
+    await store.receive(snapshot, 0, content[:50])
+    assert await store.received(other) == 0
+    await received(store, other, others_content)
+    assert snaps(fs) == [snapshot_name(other) + ".part"]
+    assert await store.received(snapshot) == 0
+    await store.complete(other)
+    await store.adopt(other)
+    assert store.newest == other
+
+
+async def test_a_transfer_that_became_needless_leaves_nothing() -> None:
+    snapshot, content = THEIRS
+    store = opened(fs := new_fs())
+    await store.receive(snapshot, 0, content[:50])
+    older = await taken(store, at(49, term=3))
+    assert snapshot_name(snapshot) + ".part" in snaps(fs)
+    newer = await taken(store, at(51, term=3))
+    assert snaps(fs) == [snapshot_name(one) + ".snap" for one in (older, newer)]
+    assert await store.received(snapshot) == 0
+
+
+async def test_so_does_one_that_a_restart_finds() -> None:
+    snapshot, content = THEIRS
+    store = opened(fs := new_fs())
+    newer = await taken(store, at(51, term=3))
+    await store.receive(snapshot, 0, content[:50])
+    store = opened(fs)
+    await store.tidy()
+    assert snaps(fs) == [snapshot_name(newer) + ".snap"]
+
+
+async def test_one_that_is_here_already_needs_no_bytes() -> None:
+    snapshot, content = THEIRS
+    store = opened(new_fs())
+    await received(store, snapshot, content)
+    await store.complete(snapshot)
+    for _ in ("complete", "kept"):
+        assert await store.received(snapshot) == snapshot.size_bytes
+        assert await store.receive(snapshot, 0, content[:9]) == snapshot.size_bytes
+        await store.complete(snapshot)
+        await store.adopt(snapshot)
+    assert list(store.kept) == [snapshot]
+
+
+@pytest.mark.parametrize("offset", [0, 9, 40, 200, 1500, -1])
+async def test_damaged_bytes_are_refused_and_forgotten(offset: int) -> None:
+    snapshot, content = THEIRS
+    store = opened(fs := new_fs())
+    await received(store, snapshot, flipped(content, offset % len(content)))
+    with pytest.raises(SnapshotDamaged, match=snapshot_name(snapshot)):
+        await store.complete(snapshot)
+    assert snaps(fs) == []
+    assert await store.received(snapshot) == 0
+    await received(store, snapshot, content)
+    await store.complete(snapshot)
+    await store.adopt(snapshot)
+    assert store.newest == snapshot
+
+
+async def test_what_is_not_all_here_is_not_complete() -> None:
+    snapshot, content = THEIRS
+    store = opened(new_fs())
+    with pytest.raises(SnapshotDamaged, match="nothing was received"):
+        await store.complete(snapshot)
+    await store.receive(snapshot, 0, content[:-1])
+    with pytest.raises(SnapshotDamaged, match="bytes"):
+        await store.complete(snapshot)
+
+
+async def test_more_bytes_than_announced_are_refused() -> None:
+    snapshot, content = THEIRS
+    store = opened(fs := new_fs())
+    with pytest.raises(SnapshotDamaged, match="more bytes"):
+        await store.receive(snapshot, 0, content + b"!")
+    assert snaps(fs) == []
+
+
+async def test_sound_bytes_under_a_wrong_name_are_refused() -> None:
+    """Whole and sound, but not what the leader announced."""
+    snapshot, content = THEIRS
+    claims = [
+        Snapshot(at(51, term=3), snapshot.membership, len(content), snapshot.checksum),
+        Snapshot(snapshot.last, Membership((NodeId("x:1"),)), len(content), snapshot.checksum),
+        Snapshot(snapshot.last, snapshot.membership, len(content), snapshot.checksum ^ 1),
+    ]
+    for claim in claims:
+        store = opened(new_fs())
+        await received(store, claim, content)
+        with pytest.raises(SnapshotDamaged, match="expected"):
+            await store.complete(claim)
+
+
+async def test_a_snapshot_of_another_cluster_is_not_taken_over() -> None:
+    snapshot, content = FOREIGN
+    store = opened(new_fs())
+    await received(store, snapshot, content)
+    with pytest.raises(SnapshotDamaged, match="cluster c2, this node to cluster c1"):
+        await store.complete(snapshot)
+
+
+async def test_a_full_disk_gets_its_space_back() -> None:
+    snapshot, content = THEIRS
+    store = opened(fs := new_fs())
+    await store.receive(snapshot, 0, content[:100])
+    fs.fault = fails_with(errno.ENOSPC, "write")
+    with pytest.raises(OSError, match="ENOSPC"):
+        await store.receive(snapshot, 100, content[100:200])
+    assert snaps(fs) == []
+    fs.fault = no_fault
+    await received(store, snapshot, content)
+    await store.complete(snapshot)
+    await store.adopt(snapshot)
+    assert store.newest == snapshot
+
+
+async def test_what_was_received_goes_when_its_sync_fails() -> None:
+    """It is still readable, and the next sync would succeed, but not write it."""
+    snapshot, content = THEIRS
+    store = opened(fs := new_fs())
+    await received(store, snapshot, content)
+    fs.fault = fails_with(errno.ENOSPC, "sync")
+    with pytest.raises(OSError, match="ENOSPC"):
+        await store.complete(snapshot)
+    fs.fault = no_fault
+    assert await store.received(snapshot) == 0
+    await received(store, snapshot, content)
+    await completed(store, snapshot)
+    assert opened(fs.after_crash(lambda: False)).newest == snapshot
+
+
+async def test_a_killed_node_goes_on_receiving_with_what_is_on_the_disk() -> None:
+    """It died between a sync that failed and the removal of what that had not written."""
+    snapshot, content = THEIRS
+    store = opened(fs := new_fs())
+    await received(store, snapshot, content)
+
+    def fault(operation: str, path: Path) -> None:
+        if operation in ("sync", "remove"):
+            raise OSError(errno.ENOSPC, "ENOSPC", str(path))
+
+    fs.fault = fault
+    with pytest.raises(OSError, match="ENOSPC"):
+        await store.complete(snapshot)
+    store = opened(fs := fs.after_exit())
+    assert await store.received(snapshot) == 0
+    await received(store, snapshot, content)
+    await completed(store, snapshot)
+    survivor = opened(fs.after_crash(lambda: False))
+    assert len(await blocks_of(survivor, snapshot)) == 20
+
+
+async def test_a_snapshot_that_is_used_has_its_name_durably() -> None:
+    """A node may end between the new name and the sync of the directory."""
+    store = opened(fs := new_fs())
+    fs.fault = fails_with(errno.EIO, "sync_directory")
+    with pytest.raises(OSError, match="EIO"):
+        await taken(store, at(5))
+    fs = fs.after_exit()
+    found = opened(fs).newest
+    assert found is not None
+    assert opened(fs.after_crash(lambda: False)).newest == found
+
+
+async def test_naming_can_be_tried_again() -> None:
+    snapshot, content = THEIRS
+    store = opened(fs := new_fs())
+    await received(store, snapshot, content)
+    fs.fault = fails_with(errno.EIO, "rename")
+    with pytest.raises(OSError, match="EIO"):
+        await completed(store, snapshot)
+    fs.fault = no_fault
+    assert await store.received(snapshot) == snapshot.size_bytes
+    await completed(store, snapshot)
+    assert store.newest == snapshot
+
+
+async def completed(store: Snapshots, snapshot: Snapshot) -> None:
+    await store.complete(snapshot)
+    await store.adopt(snapshot)
+
+
+async def test_one_that_is_complete_can_be_loaded_and_takes_no_place_before_it_is_adopted() -> None:
+    """Nobody has seen yet whether this release can read the state in it."""
+    store = opened(fs := new_fs())
+    own = [await taken(store, at(index)) for index in (1, 2)]
+    snapshot, content = THEIRS
+    await received(store, snapshot, content)
+    await store.complete(snapshot)
+    assert len(await blocks_of(store, snapshot)) == 20
+    assert list(store.kept) == own
+    assert list(opened(fs).kept) == own, "nor after a crash"
+    await store.adopt(snapshot)
+    assert list(store.kept) == [own[1], snapshot]
+
+
+async def test_only_what_was_verified_is_adopted() -> None:
+    snapshot, content = THEIRS
+    store = opened(fs := new_fs())
+    await received(store, snapshot, content)
+    with pytest.raises(AssertionError, match="verified"):
+        await store.adopt(snapshot)
+    assert store.newest is None
+    assert snaps(fs) == [snapshot_name(snapshot) + ".part"]
+
+
+async def test_what_is_not_needed_is_discarded() -> None:
+    snapshot, content = THEIRS
+    store = opened(fs := new_fs())
+    kept = await taken(store, at(1))
+    await received(store, snapshot, content)
+    await store.complete(snapshot)
+    for one in (snapshot, snapshot, kept):
+        await store.discard(one)
+    assert await store.received(snapshot) == 0
+    assert (list(store.kept), len(snaps(fs))) == ([kept], 1)

@@ -1,0 +1,60 @@
+"""A directory remembers that its state is wrong, for as long as its member lives there."""
+
+import errno
+from pathlib import Path
+
+import pytest
+
+from kvorum.raft.types import Index
+from kvorum.storage.layout import StateMark
+from kvorum.testing.memory_fs import MemoryFileSystem
+from tests.unit.storage.inline_worker import InlineWorker
+from tests.unit.storage.snaps import DATA
+from tests.unit.storage.test_open_storage import opened, with_entries
+
+FILE = DATA / "mismatch.json"
+
+
+def mark(fs: MemoryFileSystem, member_id: str = "localhost:8001") -> StateMark:
+    return StateMark(fs, DATA, member_id, InlineWorker())
+
+
+async def test_it_is_durable_until_the_state_is_right_again() -> None:
+    fs = await with_entries(until=3)
+    assert mark(fs).wrong_at is None
+    for wrong_at in (Index(3), None, None):
+        await mark(fs).keep(wrong_at)
+        fs = fs.after_crash(lambda: False)
+        storage = await opened(fs)
+        assert storage.mark.wrong_at == wrong_at
+        await storage.close()
+
+
+async def test_it_says_nothing_of_another_member() -> None:
+    fs = await with_entries(until=3)
+    await mark(fs).keep(Index(3))
+    assert mark(fs, "localhost:8001#1f").wrong_at is None
+
+
+async def test_one_that_cannot_be_read_counts() -> None:
+    fs = await with_entries(until=3)
+    await mark(fs).keep(Index(3))
+    fs.create(FILE).write([b"\xff"], 0)
+    assert mark(fs).wrong_at == 0
+
+
+async def test_what_a_failed_write_leaves_is_removed() -> None:
+    fs = await with_entries(until=3)
+
+    def full(operation: str, path: Path) -> None:
+        if operation == "write":
+            raise OSError(errno.ENOSPC, "No space left on device", str(path))
+
+    fs.fault = full
+    with pytest.raises(OSError, match="No space left"):
+        await mark(fs).keep(Index(3))
+    fs = fs.after_exit()
+    assert "mismatch.json.tmp" in fs.names(DATA)
+    storage = await opened(fs)
+    assert (storage.mark.wrong_at, "mismatch.json.tmp" in fs.names(DATA)) == (None, False)
+    await storage.close()
