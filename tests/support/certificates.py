@@ -10,7 +10,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
-from kvorum.cli.certs import Pair, _issue, _signed, for_node, for_user, new_authority
+from kvorum.cli.certs import Pair, _issue, _signed, for_node, for_user, new_ca
 
 LOCAL = ("localhost", "127.0.0.1", "::1")
 
@@ -37,7 +37,7 @@ class Authority:
 
     def __init__(self, directory: Path, name: str = "ca") -> None:
         self._directory = directory
-        self.pair = new_authority(name)
+        self.pair = new_ca(name)
         self.ca = directory / f"{name}.crt"
         self.ca.write_bytes(self.pair.certificate_pem)
 

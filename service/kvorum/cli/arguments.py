@@ -13,14 +13,14 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
 from kvorum.cli.console import EXIT_CODES, Console, Exit
-from kvorum.cli.credentials import add_credentials, own_socket
+from kvorum.cli.credentials import add_credentials, admin_socket
 from kvorum.cli.parsers import cluster, data, node
 from kvorum.cli.parsers.common import (
     DEFAULT_ENDPOINT,
     CommandParser,
     Commands,
-    add_asking_options,
     add_command,
+    add_connection_options,
     endpoints,
     parser_class,
 )
@@ -104,7 +104,7 @@ def make_parser(kind: type[CommandParser] = CommandParser) -> ArgumentParser:
     commands = parser.add_subparsers(
         title="commands", dest="command", metavar="COMMAND", prog=parser.prog
     )
-    add_asking_options(parser, default=None)
+    add_connection_options(parser, default=None)
     data.add_commands(commands)
     cluster.add_commands(commands)
     node.add_commands(commands)
@@ -140,7 +140,7 @@ def parse(argv: Sequence[str] | None, environ: Mapping[str, str]) -> Namespace:
             parser.error("a COMMAND is required")
         parser.print_help(sys.stderr)
         parser.exit(Exit.USAGE, "\nkvorum: a COMMAND is required\n")
-    if getattr(arguments, "asks", False):
+    if getattr(arguments, "needs_cluster", False):
         _add_cluster(arguments, environ, parser)
     return arguments
 
@@ -158,7 +158,7 @@ def _add_cluster(arguments: Namespace, environ: Mapping[str, str], parser: Argum
     arguments.is_by_certificate = arguments.cert_file is not None
     _add_files(arguments, environ)
     add_credentials(arguments, environ)
-    if not is_named and (socket := own_socket(arguments, environ)):
+    if not is_named and (socket := admin_socket(arguments, environ)):
         arguments.endpoint, arguments.socket_file = (DEFAULT_ENDPOINT,), socket
 
 

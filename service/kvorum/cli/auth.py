@@ -7,10 +7,16 @@ from math import inf
 from typing import TypedDict
 
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.credentials import Logins, asked_password, first_line, password_file_of, password_of
-from kvorum.cli.errors import CommandFailed, failed, wrong_usage
+from kvorum.cli.credentials import (
+    Logins,
+    first_line,
+    password_file_of,
+    password_of,
+    prompt_password,
+)
+from kvorum.cli.errors import CommandFailed, failed, usage_error
 from kvorum.cli.output import columns, counted, json_block, printable
-from kvorum.cli.session import asks, reports_errors, timeout_of
+from kvorum.cli.session import reports_errors, timeout_of, with_client
 from kvorum.client import Client
 from kvorum.client.errors import Refused
 from kvorum.client.model import NewToken, Permission, Role, Token, User, UsersMode, Visitor
@@ -43,8 +49,8 @@ def status_text(found: UsersMode) -> str:
     return "\n".join(lines)
 
 
-def _seen(visitor: Visitor) -> str:
-    return "-" if visitor.last_seen_s is None else f"{_time(visitor.last_seen_s)} ago"
+def _seen(client: Visitor) -> str:
+    return "-" if client.last_seen_s is None else f"{_time(client.last_seen_s)} ago"
 
 
 def user_table(users: Sequence[User]) -> str:
@@ -131,7 +137,7 @@ _CURRENT_FIRST = (
 # --- auth ------------------------------------------------------------------------------------
 
 
-@asks
+@with_client
 def run_enable(client: Client, arguments: Namespace, console: Console) -> int:
     if arguments.optional:
         text = (
@@ -147,13 +153,13 @@ def run_enable(client: Client, arguments: Namespace, console: Console) -> int:
     return _done(done, arguments, console, "authentication enabled")
 
 
-@asks
+@with_client
 def run_disable(client: Client, arguments: Namespace, console: Console) -> int:
     text = "authentication disabled: all clients have full access"
     return _done(client.users.set_mode("off"), arguments, console, text)
 
 
-@asks
+@with_client
 def run_status(client: Client, arguments: Namespace, console: Console) -> int:
     found = client.users.mode()
     return _done(found, arguments, console, status_text(found), raw=found.mode)
@@ -162,20 +168,20 @@ def run_status(client: Client, arguments: Namespace, console: Console) -> int:
 # --- user ------------------------------------------------------------------------------------
 
 
-@asks
+@with_client
 def run_add_user(client: Client, arguments: Namespace, console: Console) -> int:
     password = None if arguments.no_password else _new_password(arguments, console)
     added = client.users.add(arguments.name, password, roles=arguments.role)
     return _done(added, arguments, console, f"added user {arguments.name}")
 
 
-@asks
+@with_client
 def run_delete_user(client: Client, arguments: Namespace, console: Console) -> int:
     deleted = client.users.delete(arguments.name)
     return _done(deleted, arguments, console, f"deleted user {arguments.name}")
 
 
-@asks
+@with_client
 def run_set_password(client: Client, arguments: Namespace, console: Console) -> int:
     name, current = arguments.name, None
     if _needs_current_password(client, arguments):
@@ -185,26 +191,26 @@ def run_set_password(client: Client, arguments: Namespace, console: Console) -> 
     return _done(done, arguments, console, f"changed the password of {name}, who must log in again")
 
 
-@asks
+@with_client
 def run_list_users(client: Client, arguments: Namespace, console: Console) -> int:
     users = client.users.list()
     names = "\n".join(user.name for user in users)
     return _done({"users": users}, arguments, console, user_table(users), raw=names)
 
 
-@asks
+@with_client
 def run_show_user(client: Client, arguments: Namespace, console: Console) -> int:
     user = client.users.show(arguments.name)
     return _done(user, arguments, console, user_table([user]), raw="\n".join(user.roles))
 
 
-@asks
+@with_client
 def run_grant_role(client: Client, arguments: Namespace, console: Console) -> int:
     done = client.users.grant(arguments.name, arguments.role)
     return _done(done, arguments, console, f"granted role {arguments.role} to {arguments.name}")
 
 
-@asks
+@with_client
 def run_revoke_role(client: Client, arguments: Namespace, console: Console) -> int:
     done = client.users.revoke(arguments.name, arguments.role)
     return _done(done, arguments, console, f"revoked role {arguments.role} from {arguments.name}")
@@ -213,38 +219,38 @@ def run_revoke_role(client: Client, arguments: Namespace, console: Console) -> i
 # --- role ------------------------------------------------------------------------------------
 
 
-@asks
+@with_client
 def run_add_role(client: Client, arguments: Namespace, console: Console) -> int:
     added = client.users.roles.add(arguments.name)
     return _done(added, arguments, console, f"added role {arguments.name}")
 
 
-@asks
+@with_client
 def run_delete_role(client: Client, arguments: Namespace, console: Console) -> int:
     deleted = client.users.roles.delete(arguments.name)
     return _done(deleted, arguments, console, f"deleted role {arguments.name}")
 
 
-@asks
+@with_client
 def run_list_roles(client: Client, arguments: Namespace, console: Console) -> int:
     roles = client.users.roles.list()
     names = "\n".join(role.name for role in roles)
     return _done({"roles": roles}, arguments, console, role_table(roles), raw=names)
 
 
-@asks
+@with_client
 def run_show_role(client: Client, arguments: Namespace, console: Console) -> int:
     role = client.users.roles.show(arguments.name)
     return _done(role, arguments, console, role_text(role))
 
 
-@asks
+@with_client
 def run_grant_permission(client: Client, arguments: Namespace, console: Console) -> int:
     role = client.users.roles.grant(arguments.name, arguments.access, **_keys(arguments))
     return _done(role, arguments, console, role_text(role))
 
 
-@asks
+@with_client
 def run_revoke_permission(client: Client, arguments: Namespace, console: Console) -> int:
     role = client.users.roles.revoke(arguments.name, **_keys(arguments))
     return _done(role, arguments, console, role_text(role))
@@ -259,7 +265,7 @@ class _Keys(TypedDict):
 
 def _keys(arguments: Namespace) -> _Keys:
     if arguments.end is not None and arguments.start is None:
-        raise wrong_usage("--end requires --start")
+        raise usage_error("--end requires --start")
     return _Keys(
         key=arguments.key, prefix=arguments.prefix, start=arguments.start, end=arguments.end
     )
@@ -268,7 +274,7 @@ def _keys(arguments: Namespace) -> _Keys:
 # --- token -----------------------------------------------------------------------------------
 
 
-@asks
+@with_client
 def run_create_token(client: Client, arguments: Namespace, console: Console) -> int:
     lasts_s = _whole_seconds(arguments.lasts)
     made = client.users.tokens.create(arguments.name, user=arguments.owner or "", lasts_s=lasts_s)
@@ -276,7 +282,7 @@ def run_create_token(client: Client, arguments: Namespace, console: Console) -> 
     return _done(made, arguments, console, made.text)
 
 
-@asks
+@with_client
 def run_rotate_token(client: Client, arguments: Namespace, console: Console) -> int:
     former, lasts_s = _token(client, arguments.id), _whole_seconds(arguments.lasts)
     overlap_s = round(arguments.overlap or 0)
@@ -288,17 +294,17 @@ def run_rotate_token(client: Client, arguments: Namespace, console: Console) -> 
     return _done(made, arguments, console, made.text)
 
 
-@asks
+@with_client
 def run_list_tokens(client: Client, arguments: Namespace, console: Console) -> int:
     tokens = client.users.tokens.list(arguments.owner or "")
     ids = "\n".join(token.id for token in tokens)
     return _done({"tokens": tokens}, arguments, console, token_table(tokens), raw=ids)
 
 
-@asks
+@with_client
 def run_revoke_token(client: Client, arguments: Namespace, console: Console) -> int:
     if sum(map(bool, (arguments.id, arguments.owner, arguments.all))) != 1:
-        raise wrong_usage("give exactly one of: a token ID, --for USER, or --all")
+        raise usage_error("give exactly one of: a token ID, --for USER, or --all")
     tokens = client.users.tokens
     if not arguments.id:
         done = tokens.revoke_all(arguments.owner or "", everybody=arguments.all)
@@ -335,7 +341,7 @@ def _done(
     result: object, arguments: Namespace, console: Console, text: str, *, raw: str | None = None
 ) -> int:
     """Print a result in the selected format and return 0. ``raw`` defaults to ``text``."""
-    console.answer(
+    console.print_result(
         arguments.output, json=json_block(result), raw=text if raw is None else raw, text=text
     )
     return Exit.DONE
@@ -361,7 +367,7 @@ def _password(arguments: Namespace, console: Console, user: str) -> str:
     if not arguments.as_user and (file := password_file_of(user, arguments)):
         return first_line(file)
     if console.stdin.isatty():
-        return asked_password(f"Password for {user}: ")
+        return prompt_password(f"Password for {user}: ")
     return _line(console)
 
 
@@ -369,9 +375,9 @@ def _new_password(arguments: Namespace, console: Console, advice: str = "") -> s
     """Prompt twice for a new password, or read it from stdin. ``advice`` extends the error."""
     if not console.stdin.isatty():
         return _line(console, advice)
-    password = asked_password(f"New password for {arguments.name}: ")
-    if asked_password("Repeat the password: ") != password:
-        raise wrong_usage("the passwords do not match; nothing was changed")
+    password = prompt_password(f"New password for {arguments.name}: ")
+    if prompt_password("Repeat the password: ") != password:
+        raise usage_error("the passwords do not match; nothing was changed")
     return password
 
 
@@ -380,9 +386,9 @@ def _line(console: Console, advice: str = "") -> str:
     try:
         password = console.stdin.buffer.readline().decode("utf-8-sig").rstrip("\r\n")
     except UnicodeDecodeError as error:
-        raise wrong_usage("the password is not UTF-8; nothing was changed") from error
+        raise usage_error("the password is not UTF-8; nothing was changed") from error
     if not password:
-        raise wrong_usage(f"no password on standard input{advice}; nothing was changed")
+        raise usage_error(f"no password on standard input{advice}; nothing was changed")
     return password
 
 
@@ -394,7 +400,7 @@ def run_login(arguments: Namespace, console: Console) -> int:
     """Exchange a password for a token, and save the token for later commands."""
     user = arguments.name or arguments.as_user
     if not user:
-        raise wrong_usage("a user name is required: kvorum login NAME")
+        raise usage_error("a user name is required: kvorum login NAME")
     password = password_of(user, arguments)
     with _client(arguments) as client:
         token = client.users.tokens.login(user, password, name="kvorum login")

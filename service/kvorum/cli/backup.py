@@ -11,12 +11,12 @@ from msgspec import Struct
 from msgspec.structs import asdict
 
 from kvorum.cli.backup_location import Names, S3Location
-from kvorum.cli.backup_targets import Content, Directory, LoadedStream, Place
+from kvorum.cli.backup_targets import Content, Directory, Target, VerifyingStream
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.errors import CommandFailed, failed, wrong_usage
-from kvorum.cli.output import json_block, made_by_node, progress
-from kvorum.cli.session import asks
-from kvorum.cli.signals import ending_in_order
+from kvorum.cli.errors import CommandFailed, failed, usage_error
+from kvorum.cli.output import json_block, opening_backup, progress
+from kvorum.cli.session import with_client
+from kvorum.cli.signals import graceful_termination
 from kvorum.cli.snapshot import open_bucket
 from kvorum.client import Client
 from kvorum.client.calls import Range
@@ -84,29 +84,29 @@ class Report(Struct, rename="camel"):
         self.warnings.append(f"the backup succeeded, but {text}")
 
 
-@asks
+@with_client
 def run_backup(client: Client, arguments: Namespace, console: Console) -> int:
     began = datetime.now(UTC).replace(microsecond=0)
     names = Names(arguments.prefix)
-    place = _place(arguments, names, began)
-    with ending_in_order():
-        place.refuse_early(names, needs_names=arguments.keep is not None)
-        earlier = frozenset(() if arguments.keep is None else place.names(names))
+    target = _target(arguments, names, began)
+    with graceful_termination():
+        target.check_usable(names, needs_names=arguments.keep is not None)
+        earlier = frozenset(() if arguments.keep is None else target.names(names))
         download = recent_backup(client, arguments.timeout)
-        with made_by_node(console, download) as backup:
-            name, content = _keep(backup, place, names, began, console)
+        with opening_backup(console, download) as backup:
+            name, content = _keep(backup, target, names, began, console)
         report = Report(
             name=name,
-            location=place.shown(name),
+            location=target.shown(name),
             time=began.isoformat(),
             **asdict(content),
             read_back=arguments.read_back,
         )
-        if place.doubt:
-            report.warn(place.doubt)
+        if target.doubt:
+            report.warn(target.doubt)
         _record(client, began, report)
         if arguments.keep is not None:
-            _remove_surplus(place, names, arguments.keep, earlier, report)
+            _remove_surplus(target, names, arguments.keep, earlier, report)
     for warning in report.warnings:
         console.warn(f"kvorum: {warning}")
     proof = "read back" if report.read_back else "not read back"
@@ -114,7 +114,7 @@ def run_backup(client: Client, arguments: Namespace, console: Console) -> int:
         f"{report.location}: {size_text(report.size_bytes)}, {report.keys} keys at revision "
         f"{report.revision} of cluster {report.cluster_id}; verified, stored, {proof}"
     )
-    console.answer(
+    console.print_result(
         arguments.output,
         json=json_block(report),
         raw=report.location,
@@ -123,22 +123,22 @@ def run_backup(client: Client, arguments: Namespace, console: Console) -> int:
     return Exit.DONE
 
 
-def _place(arguments: Namespace, names: Names, began: datetime) -> Place:
+def _target(arguments: Namespace, names: Names, began: datetime) -> Target:
     where: Path | S3Location = arguments.destination
     if isinstance(where, S3Location):
         bucket = open_bucket(where, os.environ)
-        from kvorum.cli.backup_s3 import ObjectPlace  # noqa: PLC0415  # needs the s3 extra
+        from kvorum.cli.backup_s3 import S3Target  # noqa: PLC0415  # needs the s3 extra
 
-        return ObjectPlace(bucket, reads_back=arguments.read_back)
+        return S3Target(bucket, reads_back=arguments.read_back)
     if not arguments.read_back:
-        raise wrong_usage(
+        raise usage_error(
             "--no-read-back is only for s3://: backups in a directory are always read back"
         )
     return Directory(OsFileSystem(), where, names.unfinished(began))
 
 
 def _keep(
-    backup: Backup, place: Place, names: Names, began: datetime, console: Console
+    backup: Backup, target: Target, names: Names, began: datetime, console: Console
 ) -> tuple[str, Content]:
     head = backup.head
     if head.size_bytes is None:
@@ -149,11 +149,11 @@ def _keep(
     size_bytes = head.size_bytes
     try:
         with (
-            progress(console, "backing up and reading back", 2 * size_bytes) as tell,
-            LoadedStream(head.name or "the backup", backup, size_bytes, tell) as stream,
+            progress(console, "backing up and reading back", 2 * size_bytes) as on_progress,
+            VerifyingStream(head.name or "the backup", backup, size_bytes, on_progress) as stream,
         ):
             name = names.finished(began, stream.revision)
-            return name, place.keep(stream, name, lambda done: tell(size_bytes + done))
+            return name, target.keep(stream, name, lambda done: on_progress(size_bytes + done))
     except SnapshotDamaged as damage:
         raise failed(f"the backup from {head.endpoint} is damaged: {damage}") from damage
 
@@ -177,7 +177,7 @@ def _record(client: Client, began: datetime, report: Report) -> None:
 
 
 def _remove_surplus(
-    place: Place, names: Names, keep: int, earlier: Collection[str], report: Report
+    target: Target, names: Names, keep: int, earlier: Collection[str], report: Report
 ) -> None:
     """Delete old backups beyond ``keep``, considering only those in ``earlier``.
 
@@ -185,7 +185,7 @@ def _remove_surplus(
     could delete each other's backups.
     """
     try:
-        found = place.names(names)
+        found = target.names(names)
     except CommandFailed as failure:
         report.warn(f"old backups were not removed: {failure}")
         return
@@ -200,7 +200,7 @@ def _remove_surplus(
         )
     for name in names.surplus(old, report.name, keep):
         try:
-            place.remove(name)
+            target.remove(name)
             report.removed.append(name)
         except CommandFailed as failure:
             report.warn(f"an old backup was not removed: {failure}")

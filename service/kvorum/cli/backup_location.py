@@ -211,14 +211,14 @@ class Access(Struct, frozen=True):
 
 def access_of(environ: Mapping[str, str]) -> Access:
     """Read the S3 settings from the environment, ignoring whitespace. Raises ValueError."""
-    told = {name: value.strip() for name, value in environ.items()}
-    endpoint = told.get("S3_ENDPOINT") or f"https://{AWS}"
+    env = {name: value.strip() for name, value in environ.items()}
+    endpoint = env.get("S3_ENDPOINT") or f"https://{AWS}"
     host, is_secure = _endpoint(endpoint)
-    region = told.get("AWS_REGION") or told.get("AWS_DEFAULT_REGION") or ""
+    region = env.get("AWS_REGION") or env.get("AWS_DEFAULT_REGION") or ""
     if not region and host != AWS:
         region = "us-east-1"  # the convention for stores without regions
-    sts = told.get("AWS_ENDPOINT_URL_STS", "") if told.get(_WEB_IDENTITY) else ""
-    return Access(host, is_secure, region, _keys(told), sts)
+    sts = env.get("AWS_ENDPOINT_URL_STS", "") if env.get(_WEB_IDENTITY) else ""
+    return Access(host, is_secure, region, _keys(env), sts)
 
 
 def _endpoint(text: str) -> tuple[str, bool]:
@@ -239,16 +239,16 @@ def _endpoint(text: str) -> tuple[str, bool]:
     return url.netloc, url.scheme == "https"
 
 
-def _keys(told: Mapping[str, str]) -> Keys | None:
-    access, secret = told.get("AWS_ACCESS_KEY_ID", ""), told.get("AWS_SECRET_ACCESS_KEY", "")
+def _keys(env: Mapping[str, str]) -> Keys | None:
+    access, secret = env.get("AWS_ACCESS_KEY_ID", ""), env.get("AWS_SECRET_ACCESS_KEY", "")
     if access and secret:
-        return Keys(access, secret, told.get("AWS_SESSION_TOKEN", ""))
+        return Keys(access, secret, env.get("AWS_SESSION_TOKEN", ""))
     if access or secret:
         there, missing = "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"
         if secret:
             there, missing = missing, there
         raise ValueError(f"{there} is set, but {missing} is not")
-    if not any(told.get(name) for name in (_WEB_IDENTITY, *_CONTAINER)):
+    if not any(env.get(name) for name in (_WEB_IDENTITY, *_CONTAINER)):
         raise ValueError(
             "no credentials for the object store: set AWS_ACCESS_KEY_ID and "
             f"AWS_SECRET_ACCESS_KEY, or give the pod an IAM role ({_WEB_IDENTITY})"

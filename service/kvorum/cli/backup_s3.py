@@ -10,17 +10,17 @@ import signal
 from types import FrameType
 
 from kvorum.cli.backup_location import Names
-from kvorum.cli.backup_targets import Content, LoadedStream, refuse_other_bytes
+from kvorum.cli.backup_targets import Content, VerifyingStream, verify_bytes
 from kvorum.cli.errors import failed
 from kvorum.cli.output import Progress
-from kvorum.cli.s3 import PART_BYTES, Bucket, StoreTrouble
+from kvorum.cli.s3 import PART_BYTES, Bucket, ObjectStoreError
 from kvorum.cli.signals import ENDING, Interrupted, handling
 
 _CHECKSUM = re.compile(r"[0-9a-f]{32}(-\d+)?")
-_REFUSED = ("AccessDenied", "NoSuchBucket", "InvalidAccessKeyId", "SignatureDoesNotMatch")
+_ACCESS_ERRORS = ("AccessDenied", "NoSuchBucket", "InvalidAccessKeyId", "SignatureDoesNotMatch")
 
 
-class ObjectPlace:
+class S3Target:
     """A backup target in a bucket. Without ``reads_back``, only the ETag or size is verified."""
 
     def __init__(self, bucket: Bucket, *, reads_back: bool) -> None:
@@ -28,23 +28,23 @@ class ObjectPlace:
         self._bucket = bucket
         self._reads_back = reads_back
 
-    def refuse_early(self, names: Names, *, needs_names: bool) -> None:
+    def check_usable(self, names: Names, *, needs_names: bool) -> None:
         """Check access by listing the bucket. A denial is ignored unless names are needed."""
         try:
             self._bucket.names(names.beginning)
-        except StoreTrouble as trouble:
-            if needs_names or trouble.store_code != "AccessDenied":
+        except ObjectStoreError as error:
+            if needs_names or error.store_code != "AccessDenied":
                 raise
 
-    def keep(self, stream: LoadedStream, name: str, tell: Progress) -> Content:
+    def keep(self, stream: VerifyingStream, name: str, on_progress: Progress) -> Content:
         """Upload and verify a backup. On failure, delete the object if it may have been created."""
         upload = _Upload(stream, counts_etag=not self._reads_back)
         try:
             etag = self._put(name, upload)
             if self._reads_back:
-                refuse_other_bytes(self.shown(name), stream.content, self._bucket.read(name), tell)
+                verify_bytes(self.shown(name), stream.content, self._bucket.read(name), on_progress)
             else:
-                self._refuse_other_facts(name, stream.content, etag, upload.etag)
+                self._verify_metadata(name, stream.content, etag, upload.etag)
         except BaseException as reason:
             if upload.may_be_there:
                 self._discard(name, reason)
@@ -58,8 +58,8 @@ class ObjectPlace:
         except _Stop:
             upload.check()
             raise
-        except StoreTrouble as trouble:
-            if trouble.store_code in _REFUSED:
+        except ObjectStoreError as error:
+            if error.store_code in _ACCESS_ERRORS:
                 upload.may_be_there = False
             raise
         upload.check()
@@ -74,7 +74,7 @@ class ObjectPlace:
     def shown(self, name: str) -> str:
         return self._bucket.shown(name)
 
-    def _refuse_other_facts(self, name: str, content: Content, etag: str, expected: str) -> None:
+    def _verify_metadata(self, name: str, content: Content, etag: str, expected: str) -> None:
         """Verify an upload by its ETag, which needs no read permission, or else by its size."""
         if _CHECKSUM.fullmatch(etag):
             if etag != expected:
@@ -82,10 +82,10 @@ class ObjectPlace:
             return
         try:
             size_bytes = self._bucket.size_bytes(name)
-        except StoreTrouble as trouble:
-            if trouble.store_code != "AccessDenied":
+        except ObjectStoreError as error:
+            if error.store_code != "AccessDenied":
                 raise
-            self.doubt = f"its size was not compared: {trouble}"
+            self.doubt = f"its size was not compared: {error}"
             return
         if size_bytes != content.size_bytes:
             found = "is missing" if size_bytes is None else f"has {size_bytes} bytes"
@@ -95,10 +95,10 @@ class ObjectPlace:
         """Delete an object that may exist but was not verified."""
         try:
             self._bucket.remove(name)
-        except StoreTrouble as trouble:
+        except ObjectStoreError as error:
             raise failed(
                 f"{str(reason) or 'interrupted'}. An unverified object may remain, because "
-                f"deleting it also failed: {trouble}"
+                f"deleting it also failed: {error}"
             ) from reason
 
 
@@ -108,7 +108,7 @@ class _Upload:
     minio aborts a multipart upload on an ``Exception``, but not on KeyboardInterrupt.
     """
 
-    def __init__(self, stream: LoadedStream, *, counts_etag: bool) -> None:
+    def __init__(self, stream: VerifyingStream, *, counts_etag: bool) -> None:
         self._stream = stream
         self._etag = _Etag() if counts_etag else None
         self._interrupted: Interrupted | None = None

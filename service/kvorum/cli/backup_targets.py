@@ -35,7 +35,7 @@ class Content(Struct, frozen=True):
     leases: int
 
 
-class LoadedStream:
+class VerifyingStream:
     """A stream that verifies a backup by loading it, as a node would, while it is being stored.
 
     The stream ends only if every block, their order and the hash of the whole state are correct, so
@@ -43,9 +43,11 @@ class LoadedStream:
     Raises SnapshotDamaged and any error from ``parts``.
     """
 
-    def __init__(self, name: str, parts: Iterator[bytes], size_bytes: int, tell: Progress) -> None:
+    def __init__(
+        self, name: str, parts: Iterator[bytes], size_bytes: int, on_progress: Progress
+    ) -> None:
         """Start loading. ``name`` is for messages, and ``size_bytes`` is the announced size."""
-        self._tell = tell
+        self._on_progress = on_progress
         self._passed = bytearray()  # downloaded, but not yet returned by read()
         self._download = Download(self._keep(parts), size_bytes)
         self._loading = Loading(self._download, Path(name))
@@ -66,7 +68,7 @@ class LoadedStream:
         while len(passed) < size_bytes and self._content is None:
             if self._loading.step() is None:
                 self._finish()
-            self._tell(self._loading.offset)
+            self._on_progress(self._loading.offset)
         part = bytes(passed[:size_bytes])
         del passed[: len(part)]
         return part
@@ -102,21 +104,20 @@ class LoadedStream:
         self._loading.close()
 
 
-class Place(Protocol):
+class Target(Protocol):
     """A backup target: a directory, or a path in a bucket. Methods raise CommandFailed."""
 
     doubt: str
     """What could not be verified about the last stored backup and why, or ""."""
 
-    def refuse_early(self, names: Names, *, needs_names: bool) -> None:
+    def check_usable(self, names: Names, *, needs_names: bool) -> None:
         """Check that the target is usable before anything is downloaded."""
         ...
 
-    def keep(self, stream: LoadedStream, name: str, tell: Progress) -> Content:
+    def keep(self, stream: VerifyingStream, name: str, on_progress: Progress) -> Content:
         """Store a backup under ``name`` once it is complete, durable and verified.
 
-        On failure, nothing is left under that name. ``tell`` receives the number of bytes read
-        back.
+        On failure, nothing is left under that name. ``on_progress`` receives the bytes read back.
         """
         ...
 
@@ -131,15 +132,15 @@ class Place(Protocol):
         ...
 
 
-def refuse_other_bytes(
-    where: str, content: Content, parts: Iterable[bytes], tell: Progress
+def verify_bytes(
+    where: str, content: Content, parts: Iterable[bytes], on_progress: Progress
 ) -> None:
     """Raise CommandFailed unless the bytes read back from ``where`` match the verified backup."""
     digest, size_bytes = hashlib.sha256(), 0
     for part in parts:
         digest.update(part)
         size_bytes += len(part)
-        tell(size_bytes)
+        on_progress(size_bytes)
     if (size_bytes, digest.hexdigest()) != (content.size_bytes, content.sha256):
         raise failed(
             f"{where} differs from what was written: read back {size_bytes} bytes with a "
@@ -162,21 +163,21 @@ class Directory:
         self._path = path
         self._unfinished = path / unfinished
 
-    def refuse_early(self, names: Names, *, needs_names: bool) -> None:
+    def check_usable(self, names: Names, *, needs_names: bool) -> None:
         """Check that the directory exists, and delete temporary files left by killed backups."""
         del needs_names  # a directory can always be listed
-        with self._telling("listed"):
+        with self._translate_errors("listed"):
             try:
                 found = self._fs.names(self._path)
             except (FileNotFoundError, NotADirectoryError):
                 raise no_directory(self._path) from None
-        with self._telling("changed"):
+        with self._translate_errors("changed"):
             for name in names.abandoned(found, datetime.now(UTC)):
                 self._fs.remove(self._path / name)
 
-    def keep(self, stream: LoadedStream, name: str, tell: Progress) -> Content:
+    def keep(self, stream: VerifyingStream, name: str, on_progress: Progress) -> Content:
         """Write a backup to the temporary file, read it back, and rename it."""
-        with self._telling("written"):
+        with self._translate_errors("written"):
             if self._fs.exists(self._unfinished):
                 raise CommandFailed(
                     Exit.CONFLICT, f"{self._unfinished} exists: is another backup running?"
@@ -185,15 +186,15 @@ class Directory:
             with written(self._fs, self._path / name, parts, unfinished=self._unfinished):
                 content = stream.content
                 read_back = self._read(content.size_bytes)
-                refuse_other_bytes(self.shown(name), content, read_back, tell)
+                verify_bytes(self.shown(name), content, read_back, on_progress)
         return content
 
     def names(self, names: Names) -> list[str]:
-        with self._telling("listed"):
+        with self._translate_errors("listed"):
             return [name for name in self._fs.names(self._path) if name.startswith(names.beginning)]
 
     def remove(self, name: str) -> None:
-        with self._telling("changed"):
+        with self._translate_errors("changed"):
             self._fs.remove(self._path / name)
             self._fs.sync_directory(self._path)
 
@@ -209,7 +210,7 @@ class Directory:
             reader.close()
 
     @contextmanager
-    def _telling(self, done: str) -> Iterator[None]:
+    def _translate_errors(self, done: str) -> Iterator[None]:
         try:
             yield
         except OSError as error:

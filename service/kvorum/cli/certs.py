@@ -29,12 +29,12 @@ from cryptography.hazmat.primitives.serialization import (
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.errors import CommandFailed, failed, tell_failure, wrong_usage
+from kvorum.cli.errors import CommandFailed, failed, report_failure, usage_error
 from kvorum.cli.output import printable
 
 # --- Issuing certificates --------------------------------------------------------------------
 
-_AUTHORITY_DAYS: Final = 3650
+_CA_DAYS: Final = 3650
 _BACKDATED: Final = timedelta(hours=1)
 """How far the start of validity is backdated to allow for clock skew."""
 
@@ -58,7 +58,7 @@ class Pair(NamedTuple):
 
 
 def read_pair(certificate_pem: bytes, key_pem: bytes) -> Pair:
-    """Load a CA created by :func:`new_authority`. Raise ValueError or TypeError for other files."""
+    """Load a CA created by :func:`new_ca`. Raise ValueError or TypeError for other files."""
     key = load_pem_private_key(key_pem, None)
     certificate = x509.load_pem_x509_certificate(certificate_pem)
     if not isinstance(key, EllipticCurvePrivateKey) or certificate.public_key() != key.public_key():
@@ -66,7 +66,7 @@ def read_pair(certificate_pem: bytes, key_pem: bytes) -> Pair:
     return Pair(certificate, key)
 
 
-def new_authority(name: str) -> Pair:
+def new_ca(name: str) -> Pair:
     """Create a self-signed CA that cannot sign intermediate CAs."""
     key = generate_private_key(SECP256R1())
     subject = _name(name)
@@ -74,28 +74,28 @@ def new_authority(name: str) -> Pair:
         (x509.BasicConstraints(ca=True, path_length=0), True),
         (_key_usage(signs_others=True), True),
     ]
-    return Pair(_signed(subject, key, (subject, key), _AUTHORITY_DAYS, extensions), key)
+    return Pair(_signed(subject, key, (subject, key), _CA_DAYS, extensions), key)
 
 
-def for_node(authority: Pair, hosts: Sequence[str], days: int) -> Pair:
+def for_node(ca: Pair, hosts: Sequence[str], days: int) -> Pair:
     """Issue a server and client certificate for a node with these host names and IP addresses."""
     names = x509.SubjectAlternativeName([_host(host) for host in hosts])
     usage = [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
-    return _issue(authority, "kvorum node", days, [(names, False), _extended(usage)])
+    return _issue(ca, "kvorum node", days, [(names, False), _extended(usage)])
 
 
-def for_user(authority: Pair, user: str, days: int) -> Pair:
+def for_user(ca: Pair, user: str, days: int) -> Pair:
     """Issue a client certificate whose common name is the user name."""
-    return _issue(authority, user, days, [_extended([ExtendedKeyUsageOID.CLIENT_AUTH])])
+    return _issue(ca, user, days, [_extended([ExtendedKeyUsageOID.CLIENT_AUTH])])
 
 
-def _issue(authority: Pair, name: str, days: int, extensions: Sequence[Extension]) -> Pair:
+def _issue(ca: Pair, name: str, days: int, extensions: Sequence[Extension]) -> Pair:
     key = generate_private_key(SECP256R1())
     constraints = [
         (x509.BasicConstraints(ca=False, path_length=None), True),
         (_key_usage(signs_others=False), True),
     ]
-    issuer = authority.certificate.subject, authority.key
+    issuer = ca.certificate.subject, ca.key
     every = [*constraints, *extensions]
     return Pair(_signed(_name(name), key, issuer, days, every), key)
 
@@ -167,16 +167,16 @@ def run_certs(arguments: Namespace, console: Console) -> int:
     directory: Path = Path(arguments.directory)
     try:
         if arguments.user and arguments.host:
-            raise wrong_usage("--host cannot be combined with --user")
+            raise usage_error("--host cannot be combined with --user")
         if arguments.user:
             made = _make_users(directory, arguments.user, arguments.days)
         else:
             made = [make_node(directory, _split(arguments.host), arguments.days)]
     except OSError as error:
         what = f"{error.filename or directory} cannot be written: {error.strerror}"
-        return tell_failure(failed(what), console, as_json=False)
+        return report_failure(failed(what), console, as_json=False)
     except CommandFailed as error:
-        return tell_failure(error, console, as_json=False)
+        return report_failure(error, console, as_json=False)
     for line in made:
         console.say(line)
     return Exit.DONE
@@ -187,18 +187,18 @@ def make_node(directory: Path, hosts: Sequence[str], days: int) -> str:
 
     Raises OSError or CommandFailed.
     """
-    authority = _authority(directory, NODES, "kvorum authority")
+    ca = _load_or_create_ca(directory, NODES, "kvorum authority")
     names = tuple(hosts) or _former_hosts(directory) or _own_hosts()
-    certificate = _write(directory, NODE, for_node(authority, names, days))
+    certificate = _write(directory, NODE, for_node(ca, names, days))
     return f"{printable(str(certificate))}: for {', '.join(names)}, {days} days"
 
 
 def _make_users(directory: Path, users: Sequence[str], days: int) -> list[str]:
     for user in users:
         if not _USER.fullmatch(user) or user in (NODES, USERS, NODE, ".", ".."):
-            raise wrong_usage(f"{user!r} cannot be used as a certificate file name")
-    authority = _authority(directory, USERS, "kvorum users")
-    made = [(user, _write(directory, user, for_user(authority, user, days))) for user in users]
+            raise usage_error(f"{user!r} cannot be used as a certificate file name")
+    ca = _load_or_create_ca(directory, USERS, "kvorum users")
+    made = [(user, _write(directory, user, for_user(ca, user, days))) for user in users]
     return [f"{printable(str(path))}: for the user {printable(user)}" for user, path in made]
 
 
@@ -206,7 +206,7 @@ def _split(texts: Sequence[str]) -> list[str]:
     hosts = [part.strip() for text in texts for part in text.split(",") if part.strip()]
     for host in hosts:
         if not _HOST.fullmatch(host):
-            raise wrong_usage(
+            raise usage_error(
                 f"{host!r} is not a valid host: give a name or IP address without a port"
             )
     return hosts
@@ -226,12 +226,12 @@ def _former_hosts(directory: Path) -> tuple[str, ...]:
     return tuple(str(name.value) for name in names)
 
 
-def _authority(directory: Path, name: str, title: str) -> Pair:
+def _load_or_create_ca(directory: Path, name: str, title: str) -> Pair:
     certificate, key = directory / f"{name}.crt", directory / f"{name}.key"
     if not certificate.exists() and not key.exists():
-        authority = new_authority(title)
-        _write(directory, name, authority)
-        return authority
+        ca = new_ca(title)
+        _write(directory, name, ca)
+        return ca
     try:
         return read_pair(certificate.read_bytes(), key.read_bytes())
     except FileNotFoundError as error:

@@ -26,10 +26,10 @@ from kvorum.cli.cluster_view import (
     take_sample,
 )
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.errors import failed, wrong_usage
+from kvorum.cli.errors import failed, usage_error
 from kvorum.cli.output import columns, json_block, printable
 from kvorum.cli.session import access_of, reports_errors, timeout_of
-from kvorum.cli.signals import ending_in_order
+from kvorum.cli.signals import graceful_termination
 from kvorum.client import AsyncClient, Client
 from kvorum.client.errors import ClientError
 from kvorum.sizes import milliseconds_text
@@ -100,7 +100,7 @@ TOO_QUICK_S = 0.000_020
 """A median fsync faster than this cannot have reached the storage medium, only a cache."""
 
 
-class Finding(Struct, frozen=True):
+class Rating(Struct, frozen=True):
     """One rated result. ``subject`` is a node, a directory or the cluster."""
 
     level: Level
@@ -108,21 +108,21 @@ class Finding(Struct, frozen=True):
     text: str
 
 
-def judged(threshold: Threshold, subject: str, seconds: float) -> Finding:
+def rated(threshold: Threshold, subject: str, seconds: float) -> Rating:
     """Rate a measurement against a threshold, and describe the result."""
     level = threshold.level(seconds)
-    told = ("too high to measure") if seconds == float("inf") else milliseconds_text(seconds)
+    message = ("too high to measure") if seconds == float("inf") else milliseconds_text(seconds)
     limit = f"(fit up to {milliseconds_text(threshold.fit_s)})"
     if level is Level.SLOW:
         limit += f": {threshold.if_slow}"
     elif level is Level.UNFIT:
         limit = f"(unfit above {milliseconds_text(threshold.slow_s)}): {threshold.if_unfit}"
-    return Finding(level, subject, f"{threshold.label} {told} {limit}")
+    return Rating(level, subject, f"{threshold.label} {message} {limit}")
 
 
-def overall(findings: Sequence[Finding]) -> Level:
+def overall(ratings: Sequence[Rating]) -> Level:
     """Return the worst rating among the results."""
-    levels = {finding.level for finding in findings}
+    levels = {rating.level for rating in ratings}
     return next((each for each in (Level.UNFIT, Level.SLOW) if each in levels), Level.FIT)
 
 
@@ -162,8 +162,8 @@ class Latencies(Struct, frozen=True):
         """Return the statistics as JSON fields, with times in milliseconds."""
         named = {"p50Ms": 0.5, "p90Ms": 0.9, "p99Ms": 0.99, "p999Ms": 0.999, "maxMs": 1.0}
         quantiles = {name: round(self.quantile(q) * 1000, 3) for name, q in named.items()}
-        told: dict[str, object] = {"count": self.count, "perSecond": round(self.rate, 1)}
-        return {**told, **quantiles, "failed": self.failed}
+        payload: dict[str, object] = {"count": self.count, "perSecond": round(self.rate, 1)}
+        return {**payload, **quantiles, "failed": self.failed}
 
 
 # --- Load generation -------------------------------------------------------------------------
@@ -252,7 +252,7 @@ _MARGIN_S = 60.0
 """The time added to the lease TTL, so that the temporary keys outlive the check."""
 _LEADER_CHANGES = "kvorum_leader_changes_total"
 
-Tell = Callable[[str], None]
+OnStep = Callable[[str], None]
 
 
 class Plan(Struct, frozen=True):
@@ -289,39 +289,39 @@ class ClusterReport(Struct, frozen=True):
 
 
 async def check_cluster(
-    client: AsyncClient, look: Callable[[], ClusterSample], plan: Plan, tell: Tell
+    client: AsyncClient, sample: Callable[[], ClusterSample], plan: Plan, on_step: OnStep
 ) -> ClusterReport:
     """Run the benchmark. Raise ClientError if the cluster is unavailable or not writable."""
     members = await client.cluster.members()
-    before = {node.endpoint: node for node in (await asyncio.to_thread(look)).nodes}
+    before = {node.endpoint: node for node in (await asyncio.to_thread(sample)).nodes}
     scratch = Scratch(client, plan.value_bytes)
     try:
         await scratch.begin(plan.lifetime_s)
         computed, start = process_time(), perf_counter()
-        steps = await _steps(scratch, plan, tell)
+        steps = await _steps(scratch, plan, on_step)
         busy = (process_time() - computed) / (perf_counter() - start)
     finally:
         await scratch.end()
     measured: list[tuple[NodeSample, NodeSample]] = []
     silent: list[str] = []
-    for node in (await asyncio.to_thread(look)).nodes:
-        if trouble := _trouble(before[node.endpoint], node):
-            silent.append(f"{node.endpoint}: {trouble}")
+    for node in (await asyncio.to_thread(sample)).nodes:
+        if problem := _sample_error(before[node.endpoint], node):
+            silent.append(f"{node.endpoint}: {problem}")
         else:
             measured.append((before[node.endpoint], node))
     names = {node.name for _, node in measured}
     return ClusterReport(
         steps,
-        tuple(_node(*looks) for looks in measured),
+        tuple(_node(*samples) for samples in measured),
         voters=sum(member.role == "voter" for member in members.members),
-        leader_changes=sum(_growth(*looks) for looks in measured),
+        leader_changes=sum(_growth(*samples) for samples in measured),
         silent=tuple(silent),
         missing=tuple(each.name or each.id for each in members.members if each.name not in names),
         busy=busy,
     )
 
 
-def _trouble(before: NodeSample, after: NodeSample) -> str:
+def _sample_error(before: NodeSample, after: NodeSample) -> str:
     """Return the reason why two samples of an endpoint cannot be compared, or ""."""
     if error := after.error or before.error:
         return error
@@ -334,17 +334,17 @@ def _started_s(node: NodeSample) -> float | None:
     return node.metrics.values.get("process_start_time_seconds")
 
 
-async def _steps(scratch: Scratch, plan: Plan, tell: Tell) -> Mapping[str, Latencies]:
+async def _steps(scratch: Scratch, plan: Plan, on_step: OnStep) -> Mapping[str, Latencies]:
     steps = {}
     for at_once in plan.writers:
         name = puts_by(at_once)
-        tell(name)
+        on_step(name)
         steps[name] = await repeat(scratch.put, at_once, plan.seconds)
-    tell(READS_LINEARIZABLE)
+    on_step(READS_LINEARIZABLE)
     steps[READS_LINEARIZABLE] = await repeat(scratch.get, 1, plan.seconds)
-    tell(READS_STALE)
+    on_step(READS_STALE)
     steps[READS_STALE] = await repeat(scratch.get_stale, 1, plan.seconds)
-    tell(WATCH)
+    on_step(WATCH)
     steps[WATCH] = await scratch.watch(plan.seconds)
     return steps
 
@@ -382,24 +382,24 @@ def _growth(before: NodeSample, after: NodeSample) -> int:
     return max(0, int(later - earlier))
 
 
-def findings_of(report: ClusterReport) -> Sequence[Finding]:
+def ratings_of(report: ClusterReport) -> Sequence[Rating]:
     """Rate the disks, network and CPUs, and report elections and failed requests."""
     nodes = report.nodes
-    found = [judged(DISK, f"disk of {n.name}", n.sync_p99_s) for n in nodes if n.sync_p99_s]
+    found = [rated(DISK, f"disk of {n.name}", n.sync_p99_s) for n in nodes if n.sync_p99_s]
     if report.voters > 1:
-        found.append(judged(ROUND, "network between nodes", round_s(report.steps)))
-    found += [judged(LOOP, f"processor of {n.name}", n.loop_p99_s) for n in nodes if n.loop_p99_s]
+        found.append(rated(ROUND, "network between nodes", round_s(report.steps)))
+    found += [rated(LOOP, f"processor of {n.name}", n.loop_p99_s) for n in nodes if n.loop_p99_s]
     if report.leader_changes:
-        told = "the leader changed during the check: a disk, the network or a CPU stalled"
-        found.append(Finding(Level.UNFIT, "cluster", told))
+        message = "the leader changed during the check: a disk, the network or a CPU stalled"
+        found.append(Rating(Level.UNFIT, "cluster", message))
     for name, step in report.steps.items():
         if step.failed:
-            told = (
+            message = (
                 f"{step.failed} of {step.failed + step.count} requests failed "
                 f"({_label(name)}): {step.failure}"
             )
-            found.append(Finding(Level.UNFIT, "cluster", told))
-    found += [Finding(Level.SLOW, NOT_MEASURED, told) for told in report.silent]
+            found.append(Rating(Level.UNFIT, "cluster", message))
+    found += [Rating(Level.SLOW, NOT_MEASURED, message) for message in report.silent]
     return found
 
 
@@ -422,7 +422,7 @@ class DiskReport(Struct, frozen=True):
     directory: str
     file_system: str
     latencies: Latencies
-    findings: tuple[Finding, ...]
+    ratings: tuple[Rating, ...]
 
 
 def measure_disk(
@@ -443,8 +443,8 @@ def measure_disk(
     finally:
         file.close()
         fs.remove(path)
-    findings = _findings(directory, file_system, latencies)
-    return DiskReport(str(directory), file_system, latencies, tuple(findings))
+    ratings = _ratings(directory, file_system, latencies)
+    return DiskReport(str(directory), file_system, latencies, tuple(ratings))
 
 
 def _write(file: File, seconds: float, clock: Callable[[], float]) -> Latencies:
@@ -462,30 +462,30 @@ def _write(file: File, seconds: float, clock: Callable[[], float]) -> Latencies:
     return Latencies.of(samples, now - start)
 
 
-def _findings(directory: Path, file_system: str, latencies: Latencies) -> list[Finding]:
+def _ratings(directory: Path, file_system: str, latencies: Latencies) -> list[Rating]:
     where = str(directory)
-    found = [judged(DISK, where, latencies.quantile(0.99))]
+    found = [rated(DISK, where, latencies.quantile(0.99))]
     median_s = latencies.quantile(0.5)
     if file_system in _IN_MEMORY:
-        told = f"{file_system} is in memory, so its data is lost when the machine stops"
-        found.append(Finding(Level.UNFIT, where, told))
+        message = f"{file_system} is in memory, so its data is lost when the machine stops"
+        found.append(Rating(Level.UNFIT, where, message))
     elif median_s < TOO_QUICK_S:
-        told = (
+        message = (
             f"an fsync of {milliseconds_text(median_s)} only reaches a cache: without power-loss "
             "protection, acknowledged writes can be lost"
         )
-        found.append(Finding(Level.SLOW, where, told))
+        found.append(Rating(Level.SLOW, where, message))
     if file_system in _REMOTE:
-        told = (
+        message = (
             f"{file_system} is a network file system: make sure that it honors fsync and file locks"
         )
-        found.append(Finding(Level.SLOW, where, told))
+        found.append(Rating(Level.SLOW, where, message))
     if file_system == "overlay":
-        told = (
+        message = (
             "overlay is the container's writable layer and is deleted with the container; "
             "use a volume"
         )
-        found.append(Finding(Level.SLOW, where, told))
+        found.append(Rating(Level.SLOW, where, message))
     return found
 
 
@@ -506,7 +506,7 @@ _VALUE_BYTES_MAX = 1 << 20
 _WRITERS_MAX = 1000
 _SECONDS_MAX = 600
 _BUSY = 0.7
-_LOOK_S = 5.0
+_SAMPLE_S = 5.0
 """The timeout of each status or metrics request."""
 _MOUNTS = Path("/proc/self/mounts")
 
@@ -515,33 +515,33 @@ _MOUNTS = Path("/proc/self/mounts")
 def run_check(arguments: Namespace, console: Console) -> int:
     as_json = arguments.output == "json"
     if arguments.seconds > _SECONDS_MAX:
-        raise wrong_usage(f"--seconds must be at most {_SECONDS_MAX}")
+        raise usage_error(f"--seconds must be at most {_SECONDS_MAX}")
     if arguments.disk is not None:
         report = _disk(OsFileSystem(), arguments.disk, arguments.seconds)
-        console.say(json_block(disk_fields(report)) if as_json else disk_words(report))
-        return exit_of(report.findings)
+        console.say(json_block(disk_fields(report)) if as_json else disk_text(report))
+        return exit_of(report.ratings)
     if not 1 <= arguments.value_bytes <= _VALUE_BYTES_MAX:
-        raise wrong_usage(f"--value-bytes must be 1 to {_VALUE_BYTES_MAX}")
+        raise usage_error(f"--value-bytes must be 1 to {_VALUE_BYTES_MAX}")
     plan = Plan(arguments.seconds, _writers(arguments.writers), arguments.value_bytes)
     measured = asyncio.run(_cluster(arguments, plan, console))
-    findings = findings_of(measured)
+    ratings = ratings_of(measured)
     console.say(
-        json_block(cluster_fields(measured, findings))
+        json_block(cluster_fields(measured, ratings))
         if as_json
-        else cluster_words(measured, findings)
+        else cluster_text(measured, ratings)
     )
-    return exit_of(findings)
+    return exit_of(ratings)
 
 
-def exit_of(findings: Sequence[Finding]) -> Exit:
+def exit_of(ratings: Sequence[Rating]) -> Exit:
     """Return exit code 4 if any result is unfit, otherwise 0."""
-    return Exit.CONFLICT if overall(findings) is Level.UNFIT else Exit.DONE
+    return Exit.CONFLICT if overall(ratings) is Level.UNFIT else Exit.DONE
 
 
 def _writers(text: str) -> tuple[int, ...]:
     numbers = [part.strip() for part in text.split(",")]
     if not all(part.isdecimal() and 0 < int(part) <= _WRITERS_MAX for part in numbers):
-        raise wrong_usage(
+        raise usage_error(
             f"--writers {text!r} is not a list of numbers from 1 to {_WRITERS_MAX}, such as 1,16"
         )
     return tuple(dict.fromkeys(map(int, numbers)))
@@ -554,7 +554,7 @@ def _disk(fs: FileSystem, directory: Path, seconds: float) -> DiskReport:
     mounts = _MOUNTS.read_text(errors="replace") if _MOUNTS.exists() else ""
     kind = file_system_of(resolved, mounts)
     try:
-        with ending_in_order():  # delete the test file on SIGTERM too
+        with graceful_termination():  # delete the test file on SIGTERM too
             return measure_disk(fs, resolved, seconds, file_system=kind)
     except OSError as error:
         where = error.filename or directory
@@ -562,15 +562,15 @@ def _disk(fs: FileSystem, directory: Path, seconds: float) -> DiskReport:
 
 
 async def _cluster(arguments: Namespace, plan: Plan, console: Console) -> ClusterReport:
-    def tell(step: str) -> None:
+    def on_step(step: str) -> None:
         if console.stderr.isatty():
             console.warn(f"kvorum: measuring {_label(step)} …")
 
     endpoints, timeout_s, access = arguments.endpoint, timeout_of(arguments), access_of(arguments)
-    with Client(endpoints, timeout_s=timeout_s, **access) as looking:
+    with Client(endpoints, timeout_s=timeout_s, **access) as sampler:
         async with AsyncClient(endpoints, timeout_s=timeout_s, **access) as client:
-            look = partial(take_sample, looking, _LOOK_S, with_metrics=True)
-            return await check_cluster(client, look, plan, tell)
+            sample = partial(take_sample, sampler, _SAMPLE_S, with_metrics=True)
+            return await check_cluster(client, sample, plan, on_step)
 
 
 # --- Output ----------------------------------------------------------------------------------
@@ -578,21 +578,21 @@ async def _cluster(arguments: Namespace, plan: Plan, console: Console) -> Cluste
 _HEADS = ("", "OPS/S", "P50", "P90", "P99", "MAX")
 
 
-def disk_words(report: DiskReport) -> str:
+def disk_text(report: DiskReport) -> str:
     what = f"synced writes of {RECORD_BYTES} bytes"
     kind = report.file_system or "file system unknown"
     table = columns([_HEADS, _row(what, report.latencies)])
-    return "\n".join([f"{report.directory} ({kind})", "", *table, "", *_judgement(report.findings)])
+    return "\n".join([f"{report.directory} ({kind})", "", *table, "", *_judgement(report.ratings)])
 
 
-def cluster_words(report: ClusterReport, findings: Sequence[Finding]) -> str:
+def cluster_text(report: ClusterReport, ratings: Sequence[Rating]) -> str:
     table = columns([_HEADS, *(_row(_label(name), step) for name, step in report.steps.items())])
     if report.busy > _BUSY:
         table += [
             "",
             "This client's CPU was the bottleneck. The cluster can handle more.",
         ]
-    lines = [*table, "", *_judgement(findings, is_partial=bool(report.silent or report.missing))]
+    lines = [*table, "", *_judgement(ratings, is_partial=bool(report.silent or report.missing))]
     if report.missing:
         lines.append(
             f"Not measured: {printable(', '.join(report.missing))}. List every member in "
@@ -606,19 +606,19 @@ def _row(name: str, latencies: Latencies) -> tuple[str, ...]:
     return (name, f"{latencies.rate:,.0f}", *quantiles)
 
 
-def _judgement(findings: Sequence[Finding], *, is_partial: bool = False) -> list[str]:
-    lines = [f"{each.level.upper():<6} {each.subject}: {printable(each.text)}" for each in findings]
+def _judgement(ratings: Sequence[Rating], *, is_partial: bool = False) -> list[str]:
+    lines = [f"{each.level.upper():<6} {each.subject}: {printable(each.text)}" for each in ratings]
     verdict = {
         Level.FIT: "Everything that was measured is fit." if is_partial else "All checks passed.",
         Level.SLOW: "Usable, but the items marked SLOW limit performance.",
         Level.UNFIT: "Not fit for production: fix the items marked UNFIT.",
     }
-    return [*lines, "", verdict[_level(findings)]]
+    return [*lines, "", verdict[_level(ratings)]]
 
 
-def _level(findings: Sequence[Finding]) -> Level:
+def _level(ratings: Sequence[Rating]) -> Level:
     """Return the overall rating, ignoring endpoints that were not measured."""
-    return overall([each for each in findings if each.subject != NOT_MEASURED])
+    return overall([each for each in ratings if each.subject != NOT_MEASURED])
 
 
 def disk_fields(report: DiskReport) -> dict[str, object]:
@@ -627,11 +627,11 @@ def disk_fields(report: DiskReport) -> dict[str, object]:
         "fileSystem": report.file_system,
         "writeBytes": RECORD_BYTES,
         "syncs": report.latencies.fields(),
-        **_judgement_fields(report.findings),
+        **_judgement_fields(report.ratings),
     }
 
 
-def cluster_fields(report: ClusterReport, findings: Sequence[Finding]) -> dict[str, object]:
+def cluster_fields(report: ClusterReport, ratings: Sequence[Rating]) -> dict[str, object]:
     return {
         "steps": {name: step.fields() for name, step in report.steps.items()},
         "nodes": [
@@ -649,7 +649,7 @@ def cluster_fields(report: ClusterReport, findings: Sequence[Finding]) -> dict[s
         "voters": report.voters,
         "leaderChanges": report.leader_changes,
         "clientBusy": round(report.busy, 2),
-        **_judgement_fields(findings),
+        **_judgement_fields(ratings),
     }
 
 
@@ -658,10 +658,10 @@ def _ms(seconds: float | None) -> float | None:
     return None if seconds in (None, float("inf")) else round(seconds * 1000, 3)
 
 
-def _judgement_fields(findings: Sequence[Finding]) -> dict[str, object]:
+def _judgement_fields(ratings: Sequence[Rating]) -> dict[str, object]:
     return {
-        "level": _level(findings),
-        "findings": list(findings),
+        "level": _level(ratings),
+        "findings": list(ratings),
         "thresholds": [
             {"what": each.what, "fitMs": each.fit_s * 1000, "slowMs": each.slow_s * 1000}
             for each in THRESHOLDS

@@ -61,12 +61,12 @@ def metrics_call() -> Call[Metrics]:
     return Call("metrics", "GET", "/metrics", parse_metrics, prefers_leader=False)
 
 
-def parse_metrics(answer: Response) -> Metrics:
+def parse_metrics(response: Response) -> Metrics:
     """Parse a `GET /metrics` response. Raise ValueError if it is not in Prometheus format."""
     values: dict[str, float] = {}
     buckets: dict[str, list[tuple[float, float]]] = {}
     version = ""
-    for name, labels, value in _samples(answer.body.decode()):
+    for name, labels, value in _samples(response.body.decode()):
         if name == "kvorum_build_info":
             version = labels.get("version", "")
         elif name.endswith("_bucket") and set(labels) == {"le"}:
@@ -75,7 +75,7 @@ def parse_metrics(answer: Response) -> Metrics:
         elif not labels:
             values[name] = value
     histograms = {name: Histogram(tuple(sorted(each))) for name, each in buckets.items()}
-    return Metrics(values, histograms, version, _date(answer.headers.get("date", "")))
+    return Metrics(values, histograms, version, _date(response.headers.get("date", "")))
 
 
 def _samples(text: str) -> Iterator[tuple[str, Mapping[str, str], float]]:
@@ -187,7 +187,7 @@ def take_sample(
     responding. Raises NotSignedIn or PermissionDenied if no endpoint responds and one gave that
     error.
     """
-    refusals: list[ClientError] = []
+    auth_errors: list[ClientError] = []
     names = {node.endpoint: node.name for node in before.nodes} if before is not None else {}
 
     def silent(endpoint: str, why: str) -> NodeSample:
@@ -199,23 +199,23 @@ def take_sample(
             if not with_metrics:
                 status = client.run(status_call(), timeout_s, router=router)
                 if status is not None:
-                    return told_by(status, endpoint)
-            return [_ask_in_turn(client, timeout_s, router)]
+                    return samples_of(status, endpoint)
+            return [_sample_with_metrics(client, timeout_s, router)]
         except ClientError as error:
             if isinstance(error, NotSignedIn | PermissionDenied):
-                refusals.append(error)
+                auth_errors.append(error)
             return [silent(endpoint, error.reasons.get(endpoint, error.detail))]
         except ValueError as error:
             return [silent(endpoint, f"not a kvorum node: {error}")]
 
-    answers = client.each(ask, client.router.endpoints)
-    sample = ClusterSample(tuple(each_once(node for nodes in answers for node in nodes)))
-    if refusals and not sample.reachable:
-        raise refusals[0]
+    results = client.each(ask, client.router.endpoints)
+    sample = ClusterSample(tuple(each_once(node for nodes in results for node in nodes)))
+    if auth_errors and not sample.reachable:
+        raise auth_errors[0]
     return sample
 
 
-def _ask_in_turn(client: Client, timeout_s: float, router: Router) -> NodeSample:
+def _sample_with_metrics(client: Client, timeout_s: float, router: Router) -> NodeSample:
     status = client.run(calls.node_status(), timeout_s, router=router)
     members = client.run(calls.members(), timeout_s, router=router)
     metrics = client.run(metrics_call(), timeout_s, router=router)
@@ -229,7 +229,7 @@ def _ask_in_turn(client: Client, timeout_s: float, router: Router) -> NodeSample
     return NodeSample(**asdict(status), members=members, metrics=metrics, process=process)
 
 
-def told_by(status: ClusterStatus, endpoint: str) -> list[NodeSample]:
+def samples_of(status: ClusterStatus, endpoint: str) -> list[NodeSample]:
     """Convert a status response to samples of that node and of the members that it can reach."""
     members = Members(
         cluster_id=status.cluster_id,
@@ -271,39 +271,39 @@ def _outsider(status: ClusterStatus, endpoint: str) -> NodeSample:
     )
 
 
-def _member(told: MemberStatus, leader_id: str) -> Member:
+def _member(reported: MemberStatus, leader_id: str) -> Member:
     return Member(
-        id=told.id,
-        name=told.name,
-        address=told.address,
-        role=told.role,
-        is_leader=bool(told.name) and told.name == leader_id,
-        active=told.answers,
-        lag=told.lag,
+        id=reported.id,
+        name=reported.name,
+        address=reported.address,
+        role=reported.role,
+        is_leader=bool(reported.name) and reported.name == leader_id,
+        active=reported.answers,
+        lag=reported.lag,
     )
 
 
-def _info(told: MemberStatus, cluster_id: str) -> Mapping[str, Any]:
+def _info(reported: MemberStatus, cluster_id: str) -> Mapping[str, Any]:
     """Convert a member's status to the fields of `GET /cluster/info`."""
     return {
-        "nodeId": told.name,
+        "nodeId": reported.name,
         "clusterId": cluster_id,
-        "role": told.state,
-        "currentTerm": told.term,
-        "commitIndex": told.commit_index,
-        "lastApplied": told.last_applied,
-        "lastIndex": told.last_index,
+        "role": reported.state,
+        "currentTerm": reported.term,
+        "commitIndex": reported.commit_index,
+        "lastApplied": reported.last_applied,
+        "lastIndex": reported.last_index,
     }
 
 
-def _process(told: MemberStatus) -> Process:
+def _process(reported: MemberStatus) -> Process:
     return Process(
-        release=told.release or "",
-        uptime_s=None if told.up_ms is None else told.up_ms / 1000,
-        is_serving=told.refusal is None,
-        refusal=told.refusal or "",
-        mismatches=told.mismatches or 0,
-        is_disk_stalled=bool(told.is_disk_stalled),
+        release=reported.release or "",
+        uptime_s=None if reported.up_ms is None else reported.up_ms / 1000,
+        is_serving=reported.refusal is None,
+        refusal=reported.refusal or "",
+        mismatches=reported.mismatches or 0,
+        is_disk_stalled=bool(reported.is_disk_stalled),
     )
 
 

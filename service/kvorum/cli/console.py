@@ -74,7 +74,7 @@ class Console(NamedTuple):
             ) from error
         self.say(text)
 
-    def answer(self, output: str | None, *, json: str, raw: str, text: str) -> None:
+    def print_result(self, output: str | None, *, json: str, raw: str, text: str) -> None:
         """Print and flush the form of a result that ``-o`` selects."""
         self.say({"json": json, "raw": raw}.get(output or "", text))
         self.flush()
@@ -90,7 +90,7 @@ class Console(NamedTuple):
         with _printing():
             self.stdout.flush()
 
-    def tell(self, text: str) -> None:
+    def log(self, text: str) -> None:
         """Print a progress line. A write error does not stop the command."""
         try:
             self.say(text)
@@ -132,7 +132,7 @@ def _printing() -> Iterator[None]:
         raise Unprintable(error.strerror) from error
 
 
-def console_of_process() -> Console:
+def process_console() -> Console:
     """Return a console for this process's standard streams.
 
     Closed streams (``>&-``) are reopened on /dev/null, so that no file or socket takes their
@@ -141,8 +141,8 @@ def console_of_process() -> Console:
     """
     for number, name in enumerate(("stdin", "stdout", "stderr")):
         if getattr(sys, name) is None:
-            nowhere = os.open(os.devnull, os.O_RDWR)
-            setattr(sys, name, os.fdopen(nowhere, "w" if number else "r", encoding="utf-8"))
+            devnull = os.open(os.devnull, os.O_RDWR)
+            setattr(sys, name, os.fdopen(devnull, "w" if number else "r", encoding="utf-8"))
     if isinstance(sys.stdout, TextIOWrapper) and isinstance(sys.stdout.buffer, RawIOBase):
         number, form = sys.stdout.fileno(), sys.stdout.encoding
         sys.stdout = os.fdopen(number, "w", encoding=form, errors=sys.stdout.errors, closefd=False)
@@ -160,7 +160,7 @@ def _escaped(error: UnicodeError) -> tuple[str, int]:
     return json.dumps(error.object[error.start : error.end])[1:-1], error.end
 
 
-def tell_unprintable(error: Unprintable, console: Console) -> int:
+def report_unprintable(error: Unprintable, console: Console) -> int:
     """Report that stdout could not be written, and return the exit code."""
     _discard(console.stdout)
     console.warn(
@@ -173,6 +173,6 @@ def tell_unprintable(error: Unprintable, console: Console) -> int:
 def _discard(stream: TextIO) -> None:
     """Redirect a stream to /dev/null, so that flushing it at exit does not fail again."""
     with suppress(OSError, ValueError):
-        nowhere = os.open(os.devnull, os.O_WRONLY)
-        os.dup2(nowhere, stream.fileno())
-        os.close(nowhere)
+        devnull = os.open(os.devnull, os.O_WRONLY)
+        os.dup2(devnull, stream.fileno())
+        os.close(devnull)

@@ -15,7 +15,7 @@ from typing import TypedDict
 from urllib.parse import urlsplit
 
 from kvorum.addresses import ADMIN_SOCKET, socket_path
-from kvorum.cli.errors import CommandFailed, wrong_usage
+from kvorum.cli.errors import CommandFailed, usage_error
 from kvorum.client.http import RenewToken
 
 _SIGNING_IN = frozenset(("login", "logout"))
@@ -76,15 +76,15 @@ def _user_of(environ: Mapping[str, str]) -> str | None:
     return environ.get("KVORUM_USER") if not file or Path(file).exists() else None
 
 
-def own_socket(arguments: Namespace, environ: Mapping[str, str]) -> str | None:
+def admin_socket(arguments: Namespace, environ: Mapping[str, str]) -> str | None:
     """Return the path of the admin socket in DATA_DIR if the command should use it.
 
     The socket exists once the cluster has users. It is not used if the command has other
     credentials, targets another node, or is `login` or `logout`.
     """
     directory = environ.get("DATA_DIR")
-    is_somebody = arguments.as_user or arguments.token_file or arguments.is_by_certificate
-    if not directory or is_somebody or _names_others(arguments.endpoint, environ):
+    has_credentials = arguments.as_user or arguments.token_file or arguments.is_by_certificate
+    if not directory or has_credentials or _names_others(arguments.endpoint, environ):
         return None
     if arguments.command in _SIGNING_IN or Logins().token(arguments.endpoint):
         return None
@@ -113,16 +113,16 @@ def password_file_of(user: str, arguments: Namespace) -> str | None:
 def password_of(user: str, arguments: Namespace) -> str:
     """Read a user's password from the password file, or prompt for it."""
     file = password_file_of(user, arguments)
-    return first_line(file) if file else asked_password(f"Password for {user}: ")
+    return first_line(file) if file else prompt_password(f"Password for {user}: ")
 
 
-def asked_password(question: str) -> str:
+def prompt_password(question: str) -> str:
     """Prompt for a password without echo. Raise CommandFailed if there is no terminal."""
     try:
         with Path("/dev/tty").open(encoding="utf-8"):
             return getpass(question)
     except (OSError, EOFError):
-        raise wrong_usage(
+        raise usage_error(
             "cannot prompt for a password without a terminal: set KVORUM_PASSWORD_FILE or "
             "KVORUM_TOKEN_FILE (if KVORUM_USER is set, the password file applies only to that "
             "user)"
@@ -135,14 +135,14 @@ def first_line(file: str | Path) -> str:
         text = Path(file).read_text(encoding="utf-8-sig")
     except (OSError, UnicodeDecodeError) as error:
         reason = error.strerror if isinstance(error, OSError) else "it is not UTF-8"
-        raise wrong_usage(f"{file} cannot be read: {reason}") from error
+        raise usage_error(f"{file} cannot be read: {reason}") from error
     secret = text.partition("\n")[0].rstrip("\r")
     if not secret:
         emptied = (
             ": the shell truncated it because this command's output is redirected to it. "
             "Redirect to another file, then rename that"
         )
-        raise wrong_usage(f"{file} is empty{emptied if _is_output(Path(file)) else ''}")
+        raise usage_error(f"{file} is empty{emptied if _is_output(Path(file)) else ''}")
     return secret
 
 
@@ -193,7 +193,7 @@ class Logins:
             unfinished.write_text(text, encoding="utf-8")
             unfinished.replace(self._file)
         except OSError as error:
-            raise wrong_usage(f"{self._file} cannot be written: {error.strerror}") from error
+            raise usage_error(f"{self._file} cannot be written: {error.strerror}") from error
 
     def _read(self) -> dict[str, str]:
         try:

@@ -52,7 +52,7 @@ class NodePlan(NamedTuple):
         return rest_url(self.settings.rest_address, by_tls=self.settings.tls_mode == "required")
 
     @property
-    def authority(self) -> Path | None:
+    def ca_file(self) -> Path | None:
         """The CA file that `kvorum certs` wrote next to the node's certificate, if any."""
         certificate = self.settings.tls_cert_file
         beside = certificate and certificate.with_name("ca.crt")
@@ -97,10 +97,10 @@ def plan_nodes(env_files: Sequence[Path], environ: Mapping[str, str]) -> list[No
     """Load each node's settings. Raise ConfigurationError if they are invalid or conflict."""
     paths = [path.absolute() for path in env_files]
     nodes = [_plan(path, load_settings(path, environ)) for path in paths]
-    _refuse_repeated("SELF_ID", (node.settings.self_id for node in nodes))
-    _refuse_repeated("SELF_ADDRESS", (node.settings.self_address for node in nodes))
-    _refuse_repeated("REST_ADDRESS", (node.settings.rest_address for node in nodes))
-    _refuse_repeated("ETCD_ADDRESS", filter(None, (node.settings.etcd_address for node in nodes)))
+    _reject_duplicates("SELF_ID", (node.settings.self_id for node in nodes))
+    _reject_duplicates("SELF_ADDRESS", (node.settings.self_address for node in nodes))
+    _reject_duplicates("REST_ADDRESS", (node.settings.rest_address for node in nodes))
+    _reject_duplicates("ETCD_ADDRESS", filter(None, (node.settings.etcd_address for node in nodes)))
     return nodes
 
 
@@ -111,7 +111,7 @@ def _plan(env_file: Path, settings: Settings) -> NodePlan:
     return NodePlan(settings, env_file, command, env_file.parent)
 
 
-def _refuse_repeated(variable: str, values: Iterable[str]) -> None:
+def _reject_duplicates(variable: str, values: Iterable[str]) -> None:
     repeated = sorted(value for value, count in Counter(values).items() if count > 1)
     if repeated:
         raise ConfigurationError(
@@ -240,7 +240,7 @@ class _Addresses(NamedTuple):
     etcd: str
 
 
-def made_up_files(
+def generated_files(
     directory: Path,
     size: int,
     is_taken: Callable[[str], bool],
@@ -371,12 +371,12 @@ def is_taken(address: str) -> bool:
     host, port = split_address(address)
     try:
         places = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)
-        return any(_refuses(family, place) for family, _, _, _, place in places)
+        return any(_is_in_use(family, place) for family, _, _, _, place in places)
     except OSError:
         return False
 
 
-def _refuses(family: socket.AddressFamily, place: tuple[object, ...]) -> bool:
+def _is_in_use(family: socket.AddressFamily, place: tuple[object, ...]) -> bool:
     with socket.socket(family, socket.SOCK_STREAM) as probe:
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:
@@ -388,7 +388,7 @@ def _refuses(family: socket.AddressFamily, place: tuple[object, ...]) -> bool:
 
 # --- Finding the leader ----------------------------------------------------------------------
 
-ANSWER_TIMEOUT_S = 1.0
+STATUS_TIMEOUT_S = 1.0
 
 
 class Leadership:
@@ -414,8 +414,8 @@ class Leadership:
 
         Nodes that do not respond are ignored, because they may be starting or stopped.
         """
-        answers = await asyncio.gather(*map(self._ask, self._nodes))
-        known = [(node.info["currentTerm"], node.leader_id) for node in answers if node.leader_id]
+        statuses = await asyncio.gather(*map(self._ask, self._nodes))
+        known = [(node.info["currentTerm"], node.leader_id) for node in statuses if node.leader_id]
         return max(known, default=None)
 
     async def _ask(self, node: NodePlan) -> NodeStatus:
@@ -425,8 +425,8 @@ class Leadership:
             client = _by_socket(node) if way[1] else _by_port(node)
             client.limits = replace(client.limits, one_round=True)
             self._clients[way] = await self._stack.enter_async_context(client)
-        (answer,) = await client.cluster.status(timeout_s=ANSWER_TIMEOUT_S)
-        return answer
+        (status,) = await client.cluster.status(timeout_s=STATUS_TIMEOUT_S)
+        return status
 
 
 def _by_socket(node: NodePlan) -> AsyncClient:
@@ -437,7 +437,7 @@ def _by_socket(node: NodePlan) -> AsyncClient:
 def _by_port(node: NodePlan) -> AsyncClient:
     file = node.password_file
     root = Credentials(user="root", password=first_line(file)) if file else Credentials()
-    return AsyncClient([node.url], ca_file=node.authority, **root)
+    return AsyncClient([node.url], ca_file=node.ca_file, **root)
 
 
 # --- Welcome message -------------------------------------------------------------------------
@@ -449,8 +449,8 @@ def welcome(children: Sequence[Child], leader: str) -> str:
     """Return example commands with the cluster's addresses, ready to paste into any shell."""
     first, other = (children[number % len(children)].plan.url for number in (0, 1))
     every = ",".join(child.plan.url for child in children)
-    authority = _typed(children[0].plan.authority) if first.startswith("https:") else ""
-    curl = f"curl --cacert {authority}" if authority else "curl"
+    ca_file = _typed(children[0].plan.ca_file) if first.startswith("https:") else ""
+    curl = f"curl --cacert {ca_file}" if ca_file else "curl"
     password = _typed(children[0].plan.password_file)
     if password:
         curl += f' -u "root:$(cat {password})"'
@@ -460,7 +460,7 @@ def welcome(children: Sequence[Child], leader: str) -> str:
         "  To use `kvorum put`, `get` and other commands, run this in another terminal:",
         *_path_lines(),
         f"    export KVORUM_ENDPOINT={every}",
-        *([f"    export KVORUM_CACERT={authority}"] if authority else []),
+        *([f"    export KVORUM_CACERT={ca_file}"] if ca_file else []),
         *([f"    export KVORUM_USER=root KVORUM_PASSWORD_FILE={password}"] if password else []),
         "",
         "  Write through one node and read through another:",
@@ -498,8 +498,8 @@ def _etcd_lines(children: Sequence[Child]) -> list[str]:
     served = ",".join(filter(None, (child.plan.settings.etcd_address for child in children)))
     if not served:
         return []
-    authority = _typed(children[0].plan.authority)
-    trusted = f" ETCDCTL_CACERT={authority}" if authority else ""
+    ca_file = _typed(children[0].plan.ca_file)
+    trusted = f" ETCDCTL_CACERT={ca_file}" if ca_file else ""
     password = _typed(children[0].plan.password_file)
     user = f' ETCDCTL_USER="root:$(cat {password})"' if password else ""
     return [f"  etcd clients:      export ETCDCTL_ENDPOINTS={served}{trusted}{user}"]
@@ -518,7 +518,7 @@ def _crash_lines(children: Sequence[Child], leader: str) -> list[str]:
 # --- Supervisor ------------------------------------------------------------------------------
 
 POLL_S = 0.2
-PATIENCE_S = 30.0
+LEADER_WAIT_S = 30.0
 STOP_TIMEOUT_S = 10.0
 STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
@@ -616,14 +616,14 @@ class Supervisor:
                 if self._stop.is_set():
                     return
                 if leader is not None and leader != self._leader:
-                    self._tell_of(*leader)
+                    self._report_leader(*leader)
                 waited_s = loop.time() - started_s
-                if self._leader is None and waited_s > PATIENCE_S and not complained:
+                if self._leader is None and waited_s > LEADER_WAIT_S and not complained:
                     complained = True
                     logs = nearby(self._nodes[0].log_file.parent)
                     self._say(f"no leader after {waited_s:.0f} s; the logs are in {logs}")
 
-    def _tell_of(self, term: int, leader: str) -> None:
+    def _report_leader(self, term: int, leader: str) -> None:
         first, self._leader = self._leader is None, (term, leader)
         self._say(f"{leader} is the leader in term {term}")
         if first:
@@ -697,9 +697,9 @@ def _env_files(arguments: Namespace, console: Console) -> Sequence[Path]:
     if arguments.env_file:
         raise ConfigurationError("give either a number of nodes or env files, not both")
     directory = (arguments.dir or DIRECTORY).absolute()
-    files, is_new = made_up_files(directory, size, is_taken, by_tls=by_tls, has_users=has_users)
+    files, is_new = generated_files(directory, size, is_taken, by_tls=by_tls, has_users=has_users)
     if is_new:
         with suppress(OSError):  # start the nodes even if stdout is closed
-            told = f"kvorum: wrote {size} env files to {nearby(directory)}"
-            print(told, file=console.stdout, flush=True)
+            message = f"kvorum: wrote {size} env files to {nearby(directory)}"
+            print(message, file=console.stdout, flush=True)
     return files

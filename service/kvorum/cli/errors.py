@@ -55,14 +55,14 @@ def no_directory(path: Path) -> CommandFailed:
     return failed(f"{path} is not a directory: create it, or mount a volume there")
 
 
-def wrong_usage(text: str) -> CommandFailed:
+def usage_error(text: str) -> CommandFailed:
     return CommandFailed(Exit.USAGE, text)
 
 
-def tell_failure(error: CommandFailed, console: Console, *, as_json: bool) -> int:
+def report_failure(error: CommandFailed, console: Console, *, as_json: bool) -> int:
     """Print a command error to stderr and return its exit code."""
     if as_json:
-        tell_as_json(console, str(error), error.kind, error.code, error.fields)
+        report_as_json(console, str(error), error.kind, error.code, error.fields)
     else:
         console.warn(f"kvorum: {error}")
         if error.hint:
@@ -70,12 +70,12 @@ def tell_failure(error: CommandFailed, console: Console, *, as_json: bool) -> in
     return error.code
 
 
-def tell_as_json(
+def report_as_json(
     console: Console, text: str, kind: str, code: int, fields: Mapping[str, object]
 ) -> None:
     """Print an error to stderr as one JSON line: ``error``, ``kind``, ``exitCode`` and fields."""
-    told = {"error": text, "kind": kind, "exitCode": int(code), **fields}
-    console.warn(msgspec.json.encode(told).decode())
+    payload = {"error": text, "kind": kind, "exitCode": int(code), **fields}
+    console.warn(msgspec.json.encode(payload).decode())
 
 
 # --- Client errors ---------------------------------------------------------------------------
@@ -142,16 +142,16 @@ def report(
     ``takes_request_id`` is true if the command has --request-id, which the hint can then suggest.
     """
     if isinstance(error, CommandFailed):
-        return tell_failure(error, console, as_json=as_json)
+        return report_failure(error, console, as_json=as_json)
     code = exit_of(error)
     if as_json:
         name = (NotFound if _is_missing(error) else type(error)).__name__
         kind = re.sub(r"(?<!^)(?=[A-Z])", "-", name).lower()  # NotFound becomes "not-found"
-        tell_as_json(console, _text(error), kind, code, _fields(error))
+        report_as_json(console, _text(error), kind, code, _fields(error))
         return code
     console.warn(f"kvorum: {_text(error)}")
     hint = hint_of(error)
-    if isinstance(error, DeadlineExceeded) and not is_nobody_there(error):
+    if isinstance(error, DeadlineExceeded) and not is_unreachable(error):
         hint = CACERT_HINT if UNKNOWN_CA in error.reasons.values() else ""
     if takes_request_id and isinstance(error, OutcomeUnknown) and error.request_id:
         hint = (
@@ -167,13 +167,11 @@ def hint_of(error: ClientError) -> str:
     return next((hint for kind, hint in _HINTS if isinstance(error, kind)), "")
 
 
-def failed_in_part(
-    error: ClientError, done: str, *, way_on: str, **fields: object
-) -> CommandFailed:
+def partial_failure(error: ClientError, done: str, *, hint: str, **fields: object) -> CommandFailed:
     """Return the error of a command that failed midway. ``done`` describes the completed steps."""
     code = Exit.UNKNOWN if isinstance(error, OutcomeUnknown) else Exit.FAILED
     text = _text(error).removesuffix(". Nothing was applied")  # true only of the last step
-    return CommandFailed(code, f"{done}, then: {text}", hint=way_on, **fields, **_fields(error))
+    return CommandFailed(code, f"{done}, then: {text}", hint=hint, **fields, **_fields(error))
 
 
 def _is_revision_known(error: PreconditionFailed) -> bool:
@@ -189,7 +187,7 @@ def _is_missing(error: ClientError) -> bool:
     )
 
 
-def is_nobody_there(error: ClientError) -> bool:
+def is_unreachable(error: ClientError) -> bool:
     """Return whether no endpoint sent a response or presented a certificate."""
     return all(
         why.startswith("cannot be reached") and "certificate" not in why
@@ -199,7 +197,7 @@ def is_nobody_there(error: ClientError) -> bool:
 
 def _text(error: ClientError) -> str:
     if isinstance(error, InvalidRequest):
-        return _in_own_words(str(error))
+        return _without_field_name(str(error))
     if isinstance(error, PreconditionFailed):
         if not _is_revision_known(error):
             return "condition not met: the key had changed"
@@ -215,7 +213,7 @@ def _text(error: ClientError) -> str:
     return str(error) or type(error).__name__
 
 
-def _in_own_words(text: str) -> str:
+def _without_field_name(text: str) -> str:
     """Replace a leading JSON field name in a validation error with a plain description."""
     for field, name in _FIELDS:
         if text.startswith(f"{field} "):

@@ -12,12 +12,12 @@ import msgspec
 from msgspec.structs import replace
 
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.errors import CommandFailed, failed, wrong_usage
-from kvorum.cli.file_formats import LeftOut, format_of
-from kvorum.cli.importing import CLAIMS, RECORDS
-from kvorum.cli.new_file import behind_links, cannot_write, gathered, written
+from kvorum.cli.errors import CommandFailed, failed, usage_error
+from kvorum.cli.file_formats import Skipped, format_of
+from kvorum.cli.importing import INTERNAL_PREFIXES, LOCK_PREFIXES
+from kvorum.cli.new_file import cannot_write, gathered, resolve_links, written
 from kvorum.cli.output import (
-    FailureLines,
+    FailureReporter,
     Progress,
     counted,
     json_block,
@@ -29,8 +29,8 @@ from kvorum.cli.output import (
 )
 from kvorum.cli.parsers.common import load
 from kvorum.cli.parsers.data import Everything
-from kvorum.cli.session import asks
-from kvorum.cli.signals import ending_in_order
+from kvorum.cli.session import with_client
+from kvorum.cli.signals import graceful_termination
 from kvorum.cli.values import STANDARD_INPUT
 from kvorum.client import Client
 from kvorum.client.model import KeyValue
@@ -60,7 +60,7 @@ def _object(items: Iterable[KeyValue]) -> Iterator[str]:
     between = "{\n"
     for item in items:
         if not item.is_json:
-            raise _cannot_say(item, "json", f"its value is binary ({item.content_type})")
+            raise _unrepresentable(item, "json", f"its value is binary ({item.content_type})")
         yield f"{between}  {json_line(item.key)}: {item.raw.decode()}"
         between = ",\n"
     yield "{}\n" if between == "{\n" else "\n}\n"
@@ -68,11 +68,11 @@ def _object(items: Iterable[KeyValue]) -> Iterator[str]:
 
 def _assignment(item: KeyValue) -> str:
     if not _NAME.fullmatch(item.key):
-        raise _cannot_say(
+        raise _unrepresentable(
             item, "env", "it is not a valid variable name (--strip removes the prefix)"
         )
     if not item.is_json:
-        raise _cannot_say(item, "env", f"its value is binary ({item.content_type})")
+        raise _unrepresentable(item, "env", f"its value is binary ({item.content_type})")
     text = item.raw.decode()
     value = msgspec.json.decode(item.raw, type=str) if text.startswith('"') else text
     return f"{item.key}={_quoted(value)}\n"
@@ -94,7 +94,7 @@ def _quoted(text: str) -> str:
     return f"'{escaped}'"
 
 
-def _cannot_say(item: KeyValue, form: str, why: str) -> CommandFailed:
+def _unrepresentable(item: KeyValue, form: str, why: str) -> CommandFailed:
     return failed(f"{printable(item.key)} cannot be written as {form}: {why}. Use --format jsonl")
 
 
@@ -113,17 +113,17 @@ _NAMELESS = "the key is not UTF-8"
 _ETCDS_LEASE = re.compile("[0-9a-f]{16}")
 
 
-@asks
+@with_client
 def run_export(client: Client, arguments: Namespace, console: Console) -> int:
     """Export keys. Exit with code 1 if any were skipped because they are not valid UTF-8."""
     if arguments.etcd:
         if not (arguments.prefix or isinstance(arguments.prefix, Everything)):
-            raise wrong_usage("--prefix is empty; omit it to copy all keys")
+            raise usage_error("--prefix is empty; omit it to copy all keys")
         return load(".migration:run_to_etcd")(arguments, console)
     if arguments.once or arguments.replace:
-        raise wrong_usage("--once and --replace require --to-etcd")
+        raise usage_error("--once and --replace require --to-etcd")
     if arguments.strip and not arguments.prefix:
-        raise wrong_usage("--strip requires --prefix")
+        raise usage_error("--strip requires --prefix")
     selection = _Selection(arguments, console)
     form = arguments.format or format_of(arguments.file)
     if not arguments.format and Path(arguments.file).suffix.lower() in _OTHERS:
@@ -133,10 +133,10 @@ def run_export(client: Client, arguments: Namespace, console: Console) -> int:
         )
     revision = arguments.revision or 0
     total = client.count(prefix=arguments.prefix, revision=revision)
-    patience_s = PAGE_S if arguments.timeout is None else arguments.timeout
-    items = client.range(prefix=arguments.prefix, revision=revision, timeout_s=patience_s)
-    with ending_in_order(), progress(console, "exporting", total) as told:
-        lines = lines_of(selection.chosen(items, told), form)
+    timeout_s = PAGE_S if arguments.timeout is None else arguments.timeout
+    items = client.range(prefix=arguments.prefix, revision=revision, timeout_s=timeout_s)
+    with graceful_termination(), progress(console, "exporting", total) as on_progress:
+        lines = lines_of(selection.chosen(items, on_progress), form)
         if arguments.file in STANDARD_OUTPUTS:
             for part in gathered(map(str.encode, lines)):
                 console.write(part)
@@ -150,35 +150,35 @@ class _Selection:
     """A filter that selects the keys to export, and counts and reports the skipped ones."""
 
     def __init__(self, arguments: Namespace, console: Console) -> None:
-        self._failures = FailureLines(console, as_json=arguments.output == "json")
+        self._failures = FailureReporter(console, as_json=arguments.output == "json")
         self._strip = len(arguments.prefix) if arguments.strip else 0
         self._leased = arguments.leased
-        self._records = () if arguments.prefix.startswith(RECORDS) else RECORDS
+        self._records = () if arguments.prefix.startswith(INTERNAL_PREFIXES) else INTERNAL_PREFIXES
         self.exported = 0
-        self.left_out = LeftOut()
+        self.left_out = Skipped()
 
-    def chosen(self, items: Iterable[KeyValue], told: Progress) -> Iterator[KeyValue]:
+    def chosen(self, items: Iterable[KeyValue], on_progress: Progress) -> Iterator[KeyValue]:
         for number, item in enumerate(items, 1):
-            if _is_claim(item) or (item.lease and not self._leased):
+            if _is_lock_key(item) or (item.lease and not self._leased):
                 self.left_out.leased += 1
             elif item.key.startswith(self._records):
                 self.left_out.records += 1
             elif item.key_bytes is not None:
                 self.left_out.nameless += 1
                 fields = {"key": item.key, "error": _NAMELESS}
-                self._failures.tell(fields, f"{shortened(printable(item.key), 80)}: {_NAMELESS}")
+                self._failures.add(fields, f"{shortened(printable(item.key), 80)}: {_NAMELESS}")
             else:
                 self.exported += 1
                 yield replace(item, key=item.key[self._strip :]) if self._strip else item
-            told(number)
+            on_progress(number)
 
 
-def _is_claim(item: KeyValue) -> bool:
+def _is_lock_key(item: KeyValue) -> bool:
     """Return whether a key belongs to a lock or election, in kvorum's or etcd's key layout."""
     is_etcds = bool(_ETCDS_LEASE.fullmatch(item.lease)) and item.key.endswith(
         f"/{item.lease.lstrip('0')}"
     )
-    return is_etcds or item.key.startswith(CLAIMS)
+    return is_etcds or item.key.startswith(LOCK_PREFIXES)
 
 
 def _write_file(path: Path, lines: Iterable[str]) -> None:
@@ -188,14 +188,14 @@ def _write_file(path: Path, lines: Iterable[str]) -> None:
             with path.open("wb") as out:
                 out.writelines(parts)
             return
-        target = behind_links(path)
+        target = resolve_links(path)
         with written(OsFileSystem(), target, parts) as unfinished:
-            _take_after(unfinished, target)
+            _copy_owner_and_mode(unfinished, target)
     except OSError as error:
         raise cannot_write(path, error) from error
 
 
-def _take_after(new: Path, former: Path) -> None:
+def _copy_owner_and_mode(new: Path, former: Path) -> None:
     """Copy the owner and mode of the file being replaced, or apply the umask if there is none."""
     try:
         status = former.stat()
@@ -213,12 +213,12 @@ def _conclude(selection: _Selection, revision: int, arguments: Namespace, consol
     """Print the summary. It goes to stderr if the keys were written to stdout."""
     say = console.warn if arguments.file in STANDARD_OUTPUTS else console.say
     if arguments.output == "json":
-        told = {
+        payload = {
             "exported": selection.exported,
             "leftOut": selection.left_out.count,
             "revision": revision,
         }
-        say(json_block(told))
+        say(json_block(payload))
         return
     keys = counted(selection.exported, "key")
     where = "" if arguments.file in STANDARD_OUTPUTS else f" to {printable(arguments.file)}"

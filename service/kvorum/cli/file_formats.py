@@ -1,6 +1,6 @@
 """Readers for the import formats: JSON, JSON Lines and env files.
 
-Readers yield an :class:`Entry` for each key and a :class:`Wrong` for each invalid entry, so that
+Readers yield an :class:`Entry` for each key and an :class:`InvalidEntry` for each bad one, so that
 one bad line does not stop an import. Both carry their line number.
 """
 
@@ -37,14 +37,14 @@ class Entry(NamedTuple):
     is_record: bool = False
 
 
-class Wrong(NamedTuple):
+class InvalidEntry(NamedTuple):
     """An invalid entry in a file, with the reason."""
 
     line: int
     reason: str
 
 
-class LeftOut(Struct):
+class Skipped(Struct):
     """The number of skipped keys, by reason."""
 
     leased: int = 0
@@ -102,8 +102,8 @@ _PRINTED = _BARE | {
 }
 _ONLY_PRINTED = {"createRevision", "valueBase64", "keyBase64", "mod_revision"}
 """An exported entry with more than a key and a value has at least one of these fields."""
-_OF_ANSWERS = {"isLeader", "leaderId"}
-ANSWER_REFUSED = (
+_RESPONSE_FIELDS = {"isLeader", "leaderId"}
+API_RESPONSE_ERROR = (
     "this is an API response, not an object of keys. Use `kvorum export` to create a file for "
     "import"
 )
@@ -127,7 +127,7 @@ class _Fields(Struct, rename="camel"):
     of_etcd: Any = msgspec.field(default=None, name="mod_revision")
 
 
-class _AnswerOfNode(Struct, rename="camel"):
+class _NodeResponse(Struct, rename="camel"):
     is_leader: Any
     leader_id: Any
 
@@ -137,7 +137,7 @@ class _Header(Struct):
     revision: Any
 
 
-class _AnswerOfEtcd(Struct):
+class _EtcdResponse(Struct):
     """The output of `etcdctl get -w json`. It has no ``kvs`` if no keys matched."""
 
     header: _Header
@@ -145,8 +145,8 @@ class _AnswerOfEtcd(Struct):
 
 
 _decode = msgspec.json.Decoder(_Fields).decode
-_decode_answer = msgspec.json.Decoder(_AnswerOfEtcd).decode
-_decode_answer_of_node = msgspec.json.Decoder(_AnswerOfNode).decode
+_decode_etcd_response = msgspec.json.Decoder(_EtcdResponse).decode
+_decode_node_response = msgspec.json.Decoder(_NodeResponse).decode
 
 
 class Cursor:
@@ -207,7 +207,7 @@ class Cursor:
         self._at = self._counted_to = place
 
 
-def read_stream(source: TextIO) -> Iterator[Entry | Wrong]:
+def read_stream(source: TextIO) -> Iterator[Entry | InvalidEntry]:
     """Read entries line by line. Only a top-level array is loaded into memory as a whole."""
     partial = _PartialEntry()
     is_first = True
@@ -231,7 +231,7 @@ def read_stream(source: TextIO) -> Iterator[Entry | Wrong]:
         yield from partial.entries()
 
 
-def read_array(text: str, line: int = 1) -> Iterator[Entry | Wrong]:
+def read_array(text: str, line: int = 1) -> Iterator[Entry | InvalidEntry]:
     """Read a JSON array of entries that starts on ``line``. Raises :class:`Unreadable`."""
     cursor = Cursor(text, line)
     cursor.expect("[")
@@ -246,7 +246,7 @@ class Content(Enum):
     KEYS = "an object, whose members are keys"
     ENTRIES = "entries as `kvorum` or `etcdctl` prints them"
     EITHER = "one key and one value: an entry, or an object of two keys"
-    ANSWER = "an API response"
+    RESPONSE = "an API response"
 
 
 def content_of(text: str) -> Content:
@@ -259,8 +259,8 @@ def content_of(text: str) -> Content:
         return Content.KEYS
     if not isinstance(first, dict):
         return Content.KEYS
-    if first.keys() >= _OF_ANSWERS:
-        return Content.ANSWER
+    if first.keys() >= _RESPONSE_FIELDS:
+        return Content.RESPONSE
     if _is_entry(first):
         if text[end:].strip() or not _ONLY_PRINTED.isdisjoint(first):
             return Content.ENTRIES
@@ -313,10 +313,10 @@ class _PartialEntry:
             return False
         return self._texts[-1].rstrip()[-1:] not in (":" if self._depth == 1 else "[,:")
 
-    def entries(self) -> Sequence[Entry | Wrong]:
+    def entries(self) -> Sequence[Entry | InvalidEntry]:
         """Parse the buffered text. Only etcdctl output contains more than one entry."""
         text = "".join(self._texts)
-        found = _answer_of_etcd(self._line, text)
+        found = _etcd_entries(self._line, text)
         return [_entry(self._line, text)] if found is None else found
 
 
@@ -335,30 +335,30 @@ def _too_long(line: int) -> Unreadable:
     return Unreadable(line, f"the entry is longer than {LINE_CHARS_MAX >> 20} MiB")
 
 
-def _answer_of_etcd(line: int, text: str) -> Sequence[Entry | Wrong] | None:
+def _etcd_entries(line: int, text: str) -> Sequence[Entry | InvalidEntry] | None:
     """Parse the output of `etcdctl get -w json`. Return None if the text is something else."""
     try:
-        answer = _decode_answer(text)
+        response = _decode_etcd_response(text)
     except (ValueError, RecursionError):
         return None
-    if answer.kvs and not any(b'"value"' in bytes(raw) for raw in answer.kvs):
-        return [Wrong(line, _NO_VALUES)]
-    return [_entry(line, bytes(raw).decode()) for raw in answer.kvs]
+    if response.kvs and not any(b'"value"' in bytes(raw) for raw in response.kvs):
+        return [InvalidEntry(line, _NO_VALUES)]
+    return [_entry(line, bytes(raw).decode()) for raw in response.kvs]
 
 
-def _entry(line: int, text: str) -> Entry | Wrong:
+def _entry(line: int, text: str) -> Entry | InvalidEntry:
     """Parse one entry. Raise :class:`Unreadable` for an API response, which is the wrong file."""
     try:
         fields = _decode(text.encode())
     except (ValueError, RecursionError) as error:
         with suppress(ValueError, RecursionError):
-            _decode_answer_of_node(text)
-            raise Unreadable(line, ANSWER_REFUSED) from error
-        return Wrong(line, f"invalid entry: {error}")
+            _decode_node_response(text)
+            raise Unreadable(line, API_RESPONSE_ERROR) from error
+        return InvalidEntry(line, f"invalid entry: {error}")
     if fields.of_etcd is not None:
         return _entry_of_etcd(line, fields)
     if reason := _not_understood(fields):
-        return Wrong(line, reason)
+        return InvalidEntry(line, reason)
     if isinstance(fields.value, Raw):
         if type(fields.flags) is int:  # any other type is not Consul's field
             return _entry_of_consul(line, fields.key, fields.value)
@@ -380,13 +380,15 @@ def _not_understood(fields: _Fields) -> str:
     return ""
 
 
-def _entry_of_etcd(line: int, fields: _Fields) -> Entry | Wrong:
+def _entry_of_etcd(line: int, fields: _Fields) -> Entry | InvalidEntry:
     """Convert an etcdctl entry, keeping the value's bytes. etcdctl omits empty values."""
     try:
         key = b64decode(fields.key, validate=True).decode()
         raw = b"" if fields.value is UNSET else msgspec.json.decode(fields.value, type=bytes)
     except ValueError:
-        return Wrong(line, "an etcd entry needs a Base64 value and a Base64-encoded UTF-8 key")
+        return InvalidEntry(
+            line, "an etcd entry needs a Base64 value and a Base64-encoded UTF-8 key"
+        )
     try:
         is_json = json_text(raw.decode()) == raw
     except ValueError:
@@ -395,11 +397,11 @@ def _entry_of_etcd(line: int, fields: _Fields) -> Entry | Wrong:
     return Entry(line, key, raw, content_type, had_lease=bool(fields.lease))
 
 
-def _entry_of_consul(line: int, key: str, value: Raw) -> Entry | Wrong:
+def _entry_of_consul(line: int, key: str, value: Raw) -> Entry | InvalidEntry:
     try:
         raw = msgspec.json.decode(value, type=bytes)
     except ValueError:
-        return Wrong(
+        return InvalidEntry(
             line, "an entry with flags is read as a Consul export, but its value is not Base64"
         )
     try:
@@ -435,7 +437,7 @@ def is_named_by(name: str) -> bool:
     return format_of(name) != "jsonl" or PurePath(name.lower()).suffix in _JSON_LINES
 
 
-def read_entries(source: TextIO, form: str) -> Iterator[Entry | Wrong]:
+def read_entries(source: TextIO, form: str) -> Iterator[Entry | InvalidEntry]:
     """Read the entries of a file in order. Raises :class:`Unreadable`."""
     match form:
         case "json":
@@ -446,7 +448,7 @@ def read_entries(source: TextIO, form: str) -> Iterator[Entry | Wrong]:
             return read_stream(source)
 
 
-def _json_entries(text: str) -> Iterator[Entry | Wrong]:
+def _json_entries(text: str) -> Iterator[Entry | InvalidEntry]:
     cursor = Cursor(text)
     if cursor.peek() == "[":
         yield from read_array(text)
@@ -461,7 +463,7 @@ def _json_entries(text: str) -> Iterator[Entry | Wrong]:
     cursor.end("object")
 
 
-def _env_entries(text: str) -> Iterator[Entry | Wrong]:
+def _env_entries(text: str) -> Iterator[Entry | InvalidEntry]:
     r"""Read an env file. All values are strings, and variables are not interpolated.
 
     Exports escape carriage returns as ``\r``, but release 0.4.0 wrote them literally. They are
@@ -476,7 +478,9 @@ def _env_entries(text: str) -> Iterator[Entry | Wrong]:
         blank = original[: len(original) - len(original.lstrip())]
         line = binding.original.line + blank.count("\n")
         if binding.error or (binding.key is not None and binding.value is None):
-            yield Wrong(line, f"expected NAME=value: {original.strip().partition(chr(10))[0]}")
+            yield InvalidEntry(
+                line, f"expected NAME=value: {original.strip().partition(chr(10))[0]}"
+            )
         elif binding.key is not None:
             assert binding.value is not None
             value = _as_in_a_shell(original) or binding.value

@@ -16,14 +16,14 @@ import msgspec
 from msgspec import Struct
 
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.errors import failed, wrong_usage
+from kvorum.cli.errors import failed, usage_error
 from kvorum.cli.file_formats import (
-    ANSWER_REFUSED,
+    API_RESPONSE_ERROR,
     Content,
     Entry,
-    LeftOut,
+    InvalidEntry,
+    Skipped,
     Unreadable,
-    Wrong,
     content_of,
     format_of,
     is_named_by,
@@ -31,7 +31,7 @@ from kvorum.cli.file_formats import (
 )
 from kvorum.cli.new_file import written
 from kvorum.cli.output import (
-    FailureLines,
+    FailureReporter,
     Progress,
     counted,
     json_block,
@@ -41,7 +41,7 @@ from kvorum.cli.output import (
 )
 from kvorum.cli.parsers.common import load
 from kvorum.cli.session import access_of, reports_errors, timeout_of
-from kvorum.cli.signals import ending_in_order
+from kvorum.cli.signals import graceful_termination
 from kvorum.cli.values import STANDARD_INPUT
 from kvorum.client import Client
 from kvorum.client.errors import (
@@ -58,9 +58,9 @@ from kvorum.storage.fs import OsFileSystem
 
 # --- Input -----------------------------------------------------------------------------------
 
-CLAIMS = ("_locks/", "_elections/")
+LOCK_PREFIXES = ("_locks/", "_elections/")
 """Prefixes of lock and election keys. Imported without leases, they would be held forever."""
-RECORDS = ("_backups/", "_moves/")
+INTERNAL_PREFIXES = ("_backups/", "_moves/")
 """Prefixes of backup and migration records, which are valid only in their own cluster."""
 
 READ_BYTES = 1 << 20
@@ -95,11 +95,11 @@ class Source:
         self._is_doubtful = False
         self._stdin = stdin
 
-    def entries(self) -> Iterator[Entry | Wrong]:
+    def entries(self) -> Iterator[Entry | InvalidEntry]:
         """Yield the entries with the prefix applied. Raises :class:`CommandFailed`."""
         with self._open() as raw:
             start = raw.read(MARK_BYTES)
-            self._refuse_packed(start)
+            self._reject_compressed(start)
             text = TextIOWrapper(_Rejoined(start, raw), encoding=encoding_of(start), newline="")
             try:
                 yield from map(self._placed, self._read(text))
@@ -120,7 +120,7 @@ class Source:
             return f"{self.name} was read as {self.form}; {_OTHERS}"
         return ""
 
-    def _read(self, text: TextIO) -> Iterator[Entry | Wrong]:
+    def _read(self, text: TextIO) -> Iterator[Entry | InvalidEntry]:
         if self.form == "json":
             return self._by_content(text.read())
         if not self._is_guessed or self.form == "env":
@@ -128,15 +128,15 @@ class Source:
         entries = read_entries(text, self.form)
         return entries if self.is_stream or is_named_by(self.name) else _first_is_valid(entries)
 
-    def _by_content(self, text: str) -> Iterator[Entry | Wrong]:
+    def _by_content(self, text: str) -> Iterator[Entry | InvalidEntry]:
         content = content_of(text)
-        if content is Content.ANSWER:
-            raise Unreadable(1, ANSWER_REFUSED)
+        if content is Content.RESPONSE:
+            raise Unreadable(1, API_RESPONSE_ERROR)
         self._is_doubtful = self._is_guessed and content is Content.EITHER
         is_object = content is Content.KEYS or not self._is_guessed
         return read_entries(StringIO(text, newline=""), "json" if is_object else "jsonl")
 
-    def _refuse_packed(self, start: bytes) -> None:
+    def _reject_compressed(self, start: bytes) -> None:
         for mark, program in _UNPACKING.items():
             if start.startswith(mark):
                 unpacked = format_of(self.path.stem)
@@ -160,26 +160,26 @@ class Source:
         with raw:
             yield raw
 
-    def _placed(self, entry: Entry | Wrong) -> Entry | Wrong:
-        if isinstance(entry, Wrong) or entry.had_lease:
+    def _placed(self, entry: Entry | InvalidEntry) -> Entry | InvalidEntry:
+        if isinstance(entry, InvalidEntry) or entry.had_lease:
             return entry
         key = self.prefix + entry.key
         if not key:
-            return Wrong(entry.line, "the key is empty")
-        if key.startswith(CLAIMS):
-            return Wrong(
+            return InvalidEntry(entry.line, "the key is empty")
+        if key.startswith(LOCK_PREFIXES):
+            return InvalidEntry(
                 entry.line,
                 "lock and election keys cannot be imported, because they need their lease",
             )
-        if key.startswith(RECORDS) and not self.prefix.startswith(RECORDS):
+        if key.startswith(INTERNAL_PREFIXES) and not self.prefix.startswith(INTERNAL_PREFIXES):
             return entry._replace(is_record=True)
         return entry._replace(key=key) if self.prefix else entry
 
 
-def _first_is_valid(entries: Iterator[Entry | Wrong]) -> Iterator[Entry | Wrong]:
+def _first_is_valid(entries: Iterator[Entry | InvalidEntry]) -> Iterator[Entry | InvalidEntry]:
     """Yield the entries, but reject the whole file if the first one is invalid."""
     for number, entry in enumerate(entries):
-        if number == 0 and isinstance(entry, Wrong):
+        if number == 0 and isinstance(entry, InvalidEntry):
             raise Unreadable(
                 entry.line, f"{entry.reason}. The file extension is not recognized; {_OTHERS}"
             )
@@ -328,16 +328,16 @@ class Importer:
         state: ImportState,
         *,
         parallel: int,
-        tell: Callable[[Failure], None],
+        on_failure: Callable[[Failure], None],
         save: Callable[[ImportState], None],
     ) -> None:
         self.state = state
         self._client = client
         self._parallel = parallel
-        self._tell = tell
+        self._report_failure = on_failure
         self._save = save
         self._saved_s = time.monotonic()
-        self._under_way: dict[Future[list[Failure]], Batch] = {}
+        self._in_flight: dict[Future[list[Failure]], Batch] = {}
         self._submitted = state.done
 
     def run(self, batches: Iterable[Batch], progress: Progress) -> None:
@@ -345,13 +345,13 @@ class Importer:
         pool = ThreadPoolExecutor(self._parallel, thread_name_prefix="import")
         try:
             for batch in batches:
-                while len(self._under_way) >= self._parallel or not all(
-                    batch.keys.isdisjoint(other.keys) for other in self._under_way.values()
+                while len(self._in_flight) >= self._parallel or not all(
+                    batch.keys.isdisjoint(other.keys) for other in self._in_flight.values()
                 ):
                     self._take_results(progress)
                 self._submitted = batch.first + len(batch.entries)
-                self._under_way[pool.submit(self._put, batch.entries)] = batch
-            while self._under_way:
+                self._in_flight[pool.submit(self._put, batch.entries)] = batch
+            while self._in_flight:
                 self._take_results(progress)
         except BaseException:
             self._save(self.state)
@@ -361,15 +361,15 @@ class Importer:
             pool.shutdown(cancel_futures=True)
 
     def _take_results(self, progress: Progress) -> None:
-        finished, _ = wait(self._under_way, return_when=FIRST_COMPLETED)
+        finished, _ = wait(self._in_flight, return_when=FIRST_COMPLETED)
         for future in finished:
             failures = future.result()
-            batch = self._under_way.pop(future)
+            batch = self._in_flight.pop(future)
             self.state.imported += len(batch.entries) - len(failures)
             for failure in failures:
                 self.fail(failure)
         self.state.done = min(
-            (batch.first for batch in self._under_way.values()), default=self._submitted
+            (batch.first for batch in self._in_flight.values()), default=self._submitted
         )
         progress(self.state.done)
         if time.monotonic() - self._saved_s >= SAVE_EVERY_S:
@@ -381,7 +381,7 @@ class Importer:
         self.state.failed += 1
         if self.state.failed <= FAILURES_KEPT:
             self.state.failures.append(failure)
-        self._tell(failure)
+        self._report_failure(failure)
 
     def _put(self, entries: tuple[Entry, ...]) -> list[Failure]:
         """Write a batch and return its failures. A rejected batch is bisected to find them."""
@@ -411,9 +411,9 @@ def run_import(arguments: Namespace, console: Console) -> int:
     if arguments.etcd:
         return load(".migration:run_from_etcd")(arguments, console)
     if not arguments.file:
-        raise wrong_usage("give a FILE, - for standard input, or --from-etcd HOST:PORT")
+        raise usage_error("give a FILE, - for standard input, or --from-etcd HOST:PORT")
     if arguments.only is not None or arguments.once or arguments.replace:
-        raise wrong_usage("--only, --once and --replace require --from-etcd")
+        raise usage_error("--only, --once and --replace require --from-etcd")
     return _Import(arguments, console).run()
 
 
@@ -425,15 +425,15 @@ class _Import:
             arguments.file, arguments.format, arguments.prefix, stdin=console.stdin
         )
         self._state_file = Path(f"{self._source.path}{SUFFIX}")
-        self._failures = FailureLines(console, as_json=arguments.output == "json")
-        self._left_out = LeftOut()
+        self._failures = FailureReporter(console, as_json=arguments.output == "json")
+        self._left_out = Skipped()
         self._remembered = 0
         """The position saved in the state file, from which a rerun would resume."""
         self._has_complained = False
 
     def run(self) -> int:
         if self._arguments.batch > OPERATIONS_MAX or self._arguments.parallel > PARALLEL_MAX:
-            raise wrong_usage(
+            raise usage_error(
                 f"--batch must be at most {OPERATIONS_MAX}, and --parallel at most {PARALLEL_MAX}"
             )
         if self._arguments.dry_run:
@@ -445,15 +445,15 @@ class _Import:
             timeout_s=timeout_of(self._arguments),
             **access_of(self._arguments),
         )
-        with client, ending_in_order():
+        with client, graceful_termination():
             return self._load(client, total)
 
     def _check(self) -> int:
         good = failed = 0
         for entry in self._source.entries():
-            if isinstance(entry, Wrong):
+            if isinstance(entry, InvalidEntry):
                 failed += 1
-                self._tell(Failure(entry.line, entry.reason))
+                self._report_failure(Failure(entry.line, entry.reason))
             elif not self._leaves_out(entry):
                 good += 1
         return self._conclude("would import", good, failed, [])
@@ -463,13 +463,17 @@ class _Import:
         if state.done:
             self._console.warn(f"kvorum: continuing after the first {state.done} entries")
         importer = Importer(
-            client, state, parallel=self._arguments.parallel, tell=self._tell, save=self._save
+            client,
+            state,
+            parallel=self._arguments.parallel,
+            on_failure=self._report_failure,
+            save=self._save,
         )
         try:
-            with progress(self._console, "importing", total) as told:
-                importer.run(batches(self._good(importer), self._arguments.batch), told)
+            with progress(self._console, "importing", total) as on_progress:
+                importer.run(batches(self._good(importer), self._arguments.batch), on_progress)
         except (ClientError, KeyboardInterrupt):
-            self._console.warn(f"kvorum: stopped; {self._way_on(state)}")
+            self._console.warn(f"kvorum: stopped; {self._resume_hint(state)}")
             raise
         if not self._source.is_stream:
             self._forget()
@@ -483,7 +487,7 @@ class _Import:
                 continue
             if number < done:
                 continue
-            if isinstance(entry, Wrong):
+            if isinstance(entry, InvalidEntry):
                 importer.fail(Failure(entry.line, entry.reason))
             else:
                 yield number, entry
@@ -522,13 +526,13 @@ class _Import:
 
         A few missing keys are normal, because other clients may delete them.
         """
-        refused = {failure.key for failure in state.failures}
+        rejected = {failure.key for failure in state.failures}
         put = (
             entry.key
             for entry in islice(self._source.entries(), state.done)
             if isinstance(entry, Entry) and not (entry.had_lease or entry.is_record)
         )
-        last = deque((name for name in put if name not in refused), LAST_KEYS)
+        last = deque((name for name in put if name not in rejected), LAST_KEYS)
         try:
             return bool(last) and client.txn(when=[key(name).is_missing for name in last]).succeeded
         except (InvalidRequest, PermissionDenied):  # a write-only user cannot check
@@ -558,23 +562,23 @@ class _Import:
             )
         self._has_complained = True
 
-    def _way_on(self, state: ImportState) -> str:
+    def _resume_hint(self, state: ImportState) -> str:
         if self._source.is_stream:
             return f"{state.imported} keys were imported"
         if not self._remembered:
             return f"{state.imported} keys were imported; the same command starts over"
         return f"the same command continues after the first {self._remembered} entries"
 
-    def _tell(self, failure: Failure) -> None:
+    def _report_failure(self, failure: Failure) -> None:
         key = f" {shortened(printable(failure.key), 80)}:" if failure.key else ""
-        self._failures.tell(failure, f"line {failure.line}:{key} {printable(failure.error)}")
+        self._failures.add(failure, f"line {failure.line}:{key} {printable(failure.error)}")
 
     def _conclude(self, verb: str, good: int, failed: int, failures: list[Failure]) -> int:
-        self._failures.tell_rest()
+        self._failures.finish()
         if self._arguments.output == "json":
-            told = {"imported": good, "failed": failed, "failures": failures}
+            payload = {"imported": good, "failed": failed, "failures": failures}
             more = {"leftOut": self._left_out.count, "dryRun": self._arguments.dry_run}
-            self._console.say(json_block(told | more))
+            self._console.say(json_block(payload | more))
         else:
             if note := self._source.note(nothing_good=failed > 0 and not good):
                 self._console.warn(f"kvorum: {note}")

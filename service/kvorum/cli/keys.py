@@ -11,7 +11,7 @@ import msgspec
 from msgspec import Raw, Struct
 
 from kvorum.cli.console import Console, Exit, Unprintable
-from kvorum.cli.errors import CommandFailed, failed_in_part, report, wrong_usage
+from kvorum.cli.errors import CommandFailed, partial_failure, report, usage_error
 from kvorum.cli.output import (
     as_fields,
     columns,
@@ -24,8 +24,8 @@ from kvorum.cli.output import (
     value_text,
     width_of,
 )
-from kvorum.cli.session import asks, warn_of_replay
-from kvorum.cli.signals import ending_in_order
+from kvorum.cli.session import warn_of_replay, with_client
+from kvorum.cli.signals import graceful_termination
 from kvorum.cli.values import from_word, given
 from kvorum.client import Client
 from kvorum.client.calls import read_call
@@ -50,7 +50,7 @@ def not_below(key: str) -> str:
     return f"To select all keys under it, use --prefix {printable(key)}"
 
 
-@asks
+@with_client
 def run_put(client: Client, arguments: Namespace, console: Console) -> int:
     value = given(arguments, console)
     written = client.put(
@@ -68,7 +68,7 @@ def run_put(client: Client, arguments: Namespace, console: Console) -> int:
     return Exit.DONE
 
 
-@asks
+@with_client
 def run_cas(client: Client, arguments: Namespace, console: Console) -> int:
     expected = Raw(from_word(arguments.expected, arguments))
     value = Raw(from_word(arguments.value, arguments))
@@ -110,27 +110,27 @@ def _show_written(
                 console.say(f"before: {printable(value_text(before)) if before else 'no such key'}")
 
 
-@asks
+@with_client
 def run_del(client: Client, arguments: Namespace, console: Console) -> int:
     is_range = any(
         choice is not None for choice in (arguments.prefix, arguments.start, arguments.end)
     )
     if (bool(arguments.keys) + is_range + arguments.all) != 1:
-        raise wrong_usage(
+        raise usage_error(
             "give exactly one of: KEY arguments, a range (--prefix, or --start and --end), or --all"
         )
     if arguments.prefix == "":
-        raise wrong_usage("an empty --prefix would delete every key; use --all if you intend that")
+        raise usage_error("an empty --prefix would delete every key; use --all if you intend that")
     if arguments.if_revision is not None and len(arguments.keys) > 1:
-        raise wrong_usage("--if-revision requires a single KEY")
+        raise usage_error("--if-revision requires a single KEY")
     if arguments.request_id and len(arguments.keys) > 1:
-        raise wrong_usage(
+        raise usage_error(
             "--request-id requires a single KEY, because each key is a separate request"
         )
     if arguments.keys:
         return _delete_each(client, arguments, console)
     if arguments.if_revision is not None or arguments.previous:
-        raise wrong_usage("--if-revision and --previous cannot be used with a range")
+        raise usage_error("--if-revision and --previous cannot be used with a range")
     return _delete_range(client, arguments, console)
 
 
@@ -156,10 +156,10 @@ def _delete_each(client: Client, arguments: Namespace, console: Console) -> int:
             is_unknown = isinstance(error, OutcomeUnknown)
             if len(arguments.keys) == 1 or not (deleted or is_unknown):
                 raise
-            raise failed_in_part(
+            raise partial_failure(
                 error,
                 f"deleted {counted(deleted, 'key')} before {printable(key)}",
-                way_on=_way_on(key, error),
+                hint=_retry_hint(key, error),
                 key=key,
                 deleted=deleted,
             ) from error
@@ -176,7 +176,7 @@ def _delete_each(client: Client, arguments: Namespace, console: Console) -> int:
     return code
 
 
-def _way_on(key: str, error: ClientError) -> str:
+def _retry_hint(key: str, error: ClientError) -> str:
     if isinstance(error, OutcomeUnknown):
         again = f"Retry {printable(key)} alone with --request-id {error.request_id}"
         return f"{again}, then delete the keys after it."
@@ -202,20 +202,20 @@ def _delete_range(client: Client, arguments: Namespace, console: Console) -> int
             again = "Run the same command again"
             if isinstance(error, OutcomeUnknown):
                 again += f" with --request-id {error.request_id}"
-            raise failed_in_part(
+            raise partial_failure(
                 error,
                 _deleted(deleted, first, done.revision),
-                way_on=f"{again} to delete the rest.",
+                hint=f"{again} to delete the rest.",
                 deleted=deleted,
                 firstRevision=first,
                 revision=done.revision,
             ) from error
         except KeyboardInterrupt:
-            told = _deleted(deleted, first, done.revision)
-            console.warn(f"kvorum: stopped; {told}, and possibly up to {DELETED_AT_ONCE:,} more")
+            message = _deleted(deleted, first, done.revision)
+            console.warn(f"kvorum: stopped; {message}, and possibly up to {DELETED_AT_ONCE:,} more")
             raise
         deleted += done.deleted
-    console.answer(
+    console.print_result(
         arguments.output,
         json=json_block({"deleted": deleted, "firstRevision": first, "revision": done.revision}),
         raw=str(deleted),
@@ -252,7 +252,7 @@ class _Level(Struct):
 def show_level(client: Client, arguments: Namespace, console: Console) -> int:
     chosen = (arguments.start, arguments.end, arguments.revision)
     if chosen != (None, None, None) or arguments.reverse:
-        raise wrong_usage("--folders can be combined only with PREFIX, --limit and --stale")
+        raise usage_error("--folders can be combined only with PREFIX, --limit and --stale")
     for name, fields in islice(_names(client, arguments), arguments.limit):
         if arguments.output == "json":
             console.say(json_line(fields))
@@ -286,8 +286,8 @@ def _names(client: Client, arguments: Namespace) -> Iterator[Named]:
 
 
 def _level_call(prefix: str, cursor: str, *, stale: bool) -> Call[_Level]:
-    def read(answer: Response) -> _Level:
-        return decoded(answer, _Level)
+    def read(response: Response) -> _Level:
+        return decoded(response, _Level)
 
     begin = ("cursor", cursor) if cursor else ("prefix", prefix)
     query = (("delimiter", "/"), ("keysOnly", "true"), begin)
@@ -302,10 +302,10 @@ _CHUNK = 500
 _HEADINGS = ("KEY", "VERSION", "CREATED", "CHANGED", "LEASE", "VALUE")
 
 
-@asks
+@with_client
 def run_get(client: Client, arguments: Namespace, console: Console) -> int:
     if (arguments.key is None) == (arguments.prefix is None):
-        raise wrong_usage("give either a KEY or --prefix PREFIX")
+        raise usage_error("give either a KEY or --prefix PREFIX")
     if arguments.prefix is not None:
         return _get_range(client, arguments, console)
     try:
@@ -328,7 +328,7 @@ def run_get(client: Client, arguments: Namespace, console: Console) -> int:
 def _get_range(client: Client, arguments: Namespace, console: Console) -> int:
     """Print all keys with a prefix, read at one revision. An empty result is not an error."""
     if arguments.output == "raw":
-        raise wrong_usage("-o raw requires a single KEY")
+        raise usage_error("-o raw requires a single KEY")
     items = client.range(
         prefix=arguments.prefix, revision=arguments.revision or 0, stale=arguments.stale
     )
@@ -361,14 +361,14 @@ def _show_value(item: KeyValue, console: Console) -> None:
         console.say_exactly(text)
 
 
-@asks
+@with_client
 def run_ls(client: Client, arguments: Namespace, console: Console) -> int:
     if arguments.same_prefix is not None:
         if arguments.prefix is not None:
-            raise wrong_usage("give PREFIX as an argument or with --prefix, not both")
+            raise usage_error("give PREFIX as an argument or with --prefix, not both")
         arguments.prefix = arguments.same_prefix
     if arguments.prefix is not None and (arguments.start, arguments.end) != (None, None):
-        raise wrong_usage("give either a PREFIX or --start and --end, not both")
+        raise usage_error("give either a PREFIX or --start and --end, not both")
     if arguments.count:
         return _count(client, arguments, console)
     if arguments.folders:
@@ -440,12 +440,12 @@ def _measured(rows: list[tuple[str, ...]], before: tuple[int, ...]) -> tuple[int
 # --- watch -----------------------------------------------------------------------------------
 
 
-@asks
+@with_client
 def run_watch(client: Client, arguments: Namespace, console: Console) -> int:
     choices = (arguments.key, arguments.prefix, arguments.start or arguments.end)
     if sum(choice is not None for choice in choices) != 1:
-        raise wrong_usage("give exactly one of: KEY, --prefix, or --start and --end")
-    with ending_in_order():
+        raise usage_error("give exactly one of: KEY, --prefix, or --start and --end")
+    with graceful_termination():
         if hint := not_below(arguments.key or ""):
             _warn_if_missing(client, arguments.key, hint, console)
         for revision, event in islice(_events(client, arguments), arguments.changes):
@@ -517,12 +517,12 @@ def _line(revision: int, event: Event, with_previous: bool) -> str:
 # --- compact ---------------------------------------------------------------------------------
 
 
-@asks
+@with_client
 def run_compact(client: Client, arguments: Namespace, console: Console) -> int:
     oldest = client.cluster.compact(
         arguments.revision, keep_revisions=arguments.keep, request_id=arguments.request_id
     )
-    console.answer(
+    console.print_result(
         arguments.output,
         json=json_block({"compactedRevision": oldest}),
         raw=str(oldest),

@@ -13,10 +13,16 @@ from msgspec import Raw
 
 from kvorum.cli import signals
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.errors import CommandFailed, failed, wrong_usage
-from kvorum.cli.output import Notice, columns, counted, json_block, json_line, printable
-from kvorum.cli.session import asks
-from kvorum.cli.signals import ENDING, FROM_TERMINAL, ending_in_order, reaches_children, waiting
+from kvorum.cli.errors import CommandFailed, failed, usage_error
+from kvorum.cli.output import InterruptibleEvent, columns, counted, json_block, json_line, printable
+from kvorum.cli.session import with_client
+from kvorum.cli.signals import (
+    ENDING,
+    FROM_TERMINAL,
+    graceful_termination,
+    reaches_children,
+    waiting,
+)
 from kvorum.cli.values import from_word
 from kvorum.client import Client
 from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound
@@ -34,10 +40,10 @@ def reason_of(lost: Lost) -> str:
 # --- elect -----------------------------------------------------------------------------------
 
 
-@asks
+@with_client
 def run_elect(client: Client, arguments: Namespace, console: Console) -> int:
     if arguments.value is not None and (arguments.observe or arguments.leader):
-        raise wrong_usage("VALUE cannot be combined with --leader or --observe")
+        raise usage_error("VALUE cannot be combined with --leader or --observe")
     if arguments.leader:
         leader = client.elections.show(arguments.name).holder
         if leader is None:
@@ -45,7 +51,7 @@ def run_elect(client: Client, arguments: Namespace, console: Console) -> int:
             raise CommandFailed(Exit.NOT_FOUND, text)
         _show(leader, arguments, console)
     elif arguments.observe:
-        with ending_in_order(), client.elections.observe(arguments.name) as observations:
+        with graceful_termination(), client.elections.observe(arguments.name) as observations:
             for observation in observations:
                 _show(observation.leader, arguments, console)
     else:
@@ -55,7 +61,7 @@ def run_elect(client: Client, arguments: Namespace, console: Console) -> int:
 
 def _show(leader: Claim | None, arguments: Namespace, console: Console) -> None:
     value = json_line(leader.value) if leader else ""
-    console.answer(
+    console.print_result(
         arguments.output,
         json=json_line({"leader": _leader_fields(leader) if leader else None}),
         raw=value,
@@ -69,22 +75,20 @@ def _leader_fields(leader: Claim) -> dict[str, object]:
 
 def _lead(client: Client, arguments: Namespace, console: Console) -> NoReturn:
     """Campaign, then stay leader until a signal arrives or leadership is lost."""
-    lost = Notice()
+    lost = InterruptibleEvent()
     word = arguments.value
     value = f"{platform.node()}:{os.getpid()}" if word is None else Raw(from_word(word, arguments))
     client.elections.show(arguments.name)  # fail early if the cluster is unreachable
     with (
-        ending_in_order(),
-        client.campaign(
-            arguments.name, value, ttl_s=arguments.ttl, on_lost=lost.give
-        ) as leadership,
+        graceful_termination(),
+        client.campaign(arguments.name, value, ttl_s=arguments.ttl, on_lost=lost.set) as leadership,
     ):
-        claim = Claim(leadership.lease_id, leadership.token, value)
-        console.answer(
+        leader = Claim(leadership.lease_id, leadership.token, value)
+        console.print_result(
             arguments.output,
-            json=json_line({"name": arguments.name, **_leader_fields(claim)}),
-            raw=str(claim.token),
-            text=f"leads {printable(arguments.name)} with token {claim.token}; Ctrl-C resigns",
+            json=json_line({"name": arguments.name, **_leader_fields(leader)}),
+            raw=str(leader.token),
+            text=f"leads {printable(arguments.name)} with token {leader.token}; Ctrl-C resigns",
         )
         lost.wait()
     raise failed(f"lost leadership of {printable(arguments.name)}: {reason_of(leadership.lost)}")
@@ -98,12 +102,12 @@ _OVERDUE_S = 1.0
 """The retry interval once the TTL has passed. The lease may still exist if the cluster stalled."""
 
 
-@asks
+@with_client
 def run_grant(client: Client, arguments: Namespace, console: Console) -> int:
     lease = client.leases.grant(
         arguments.ttl, lease_id=arguments.id, request_id=arguments.request_id
     )
-    console.answer(
+    console.print_result(
         arguments.output,
         json=json_block({"id": lease.id, "ttlSeconds": lease.ttl_s}),
         raw=lease.id,
@@ -112,12 +116,12 @@ def run_grant(client: Client, arguments: Namespace, console: Console) -> int:
     return Exit.DONE
 
 
-@asks
+@with_client
 def run_keepalive(client: Client, arguments: Namespace, console: Console) -> int:
     if not arguments.forever:
         _show_renewed(client.leases.keep_alive(arguments.id), arguments, console)
         return Exit.DONE
-    with ending_in_order():
+    with graceful_termination():
         try:
             _keep_alive(client, arguments, console)
         finally:
@@ -143,7 +147,7 @@ def _keep_alive(client: Client, arguments: Namespace, console: Console) -> None:
 
     Rejected tokens and server errors are retried until the TTL passes. Outages are retried forever.
     """
-    never, sent_s = Notice(), lease_clock()
+    never, sent_s = InterruptibleEvent(), lease_clock()
     lease = client.leases.keep_alive(arguments.id)
     keeper = Keeper(lease.id, lease.ttl_s, sent_s)
     _show_renewed(lease, arguments, console)
@@ -160,11 +164,11 @@ def _keep_alive(client: Client, arguments: Namespace, console: Console) -> None:
         else:
             keeper.renewed(sent_s, lease.ttl_s)
             if arguments.output == "json":
-                console.tell(json_line(_times(lease)))
+                console.log(json_line(_times(lease)))
 
 
 def _show_renewed(lease: LeaseInfo, arguments: Namespace, console: Console) -> None:
-    console.answer(
+    console.print_result(
         arguments.output,
         json=json_line(_times(lease)),
         raw=f"{lease.remaining_s:g}",
@@ -172,10 +176,10 @@ def _show_renewed(lease: LeaseInfo, arguments: Namespace, console: Console) -> N
     )
 
 
-@asks
+@with_client
 def run_revoke(client: Client, arguments: Namespace, console: Console) -> int:
     deleted = client.leases.revoke(arguments.id, request_id=arguments.request_id)
-    console.answer(
+    console.print_result(
         arguments.output,
         json=json_block({"id": arguments.id, "deleted": deleted}),
         raw=str(deleted),
@@ -184,7 +188,7 @@ def run_revoke(client: Client, arguments: Namespace, console: Console) -> int:
     return Exit.DONE
 
 
-@asks
+@with_client
 def run_list(client: Client, arguments: Namespace, console: Console) -> int:
     leases = client.leases.list()
     match arguments.output:
@@ -200,7 +204,7 @@ def run_list(client: Client, arguments: Namespace, console: Console) -> int:
     return Exit.DONE
 
 
-@asks
+@with_client
 def run_show(client: Client, arguments: Namespace, console: Console) -> int:
     lease = client.leases.show(arguments.id, keys=True)
     match arguments.output:
@@ -237,28 +241,28 @@ def _seconds(seconds: float) -> str:
 # --- lock ------------------------------------------------------------------------------------
 
 
-@asks
+@with_client
 def run_lock(client: Client, arguments: Namespace, console: Console) -> int:
     if arguments.show:
         return _show_holder(client, arguments, console)
-    holding = Holding(client, arguments, console)
-    with ending_in_order():
+    lock_run = LockRun(client, arguments, console)
+    with graceful_termination():
         if not arguments.no_wait:
-            _tell_who_holds_it(client, arguments, console)
-        with holding.lock:
-            return holding.run()
+            _report_holder(client, arguments, console)
+        with lock_run.lock:
+            return lock_run.run()
 
 
 def _show_holder(client: Client, arguments: Namespace, console: Console) -> int:
     if arguments.command_line:
-        raise wrong_usage("--show cannot be combined with a COMMAND")
+        raise usage_error("--show cannot be combined with a COMMAND")
     queue = client.locks.show(arguments.name)
     holder, waiting = queue.holder, len(queue.queue)
     if holder is None:
         raise CommandFailed(Exit.NOT_FOUND, f"lock {printable(arguments.name)} is not held")
     held = {"lease": holder.lease, "token": holder.token}
     waits = f"; {waiting}{' or more' * queue.more} waiting" if waiting else ""
-    console.answer(
+    console.print_result(
         arguments.output,
         json=json_line({"holder": held, "waiting": waiting, "more": queue.more}),
         raw=str(holder.token),
@@ -267,7 +271,7 @@ def _show_holder(client: Client, arguments: Namespace, console: Console) -> int:
     return Exit.DONE
 
 
-def _tell_who_holds_it(client: Client, arguments: Namespace, console: Console) -> None:
+def _report_holder(client: Client, arguments: Namespace, console: Console) -> None:
     """Report the current holder on a terminal.
 
     This also fails early if the cluster is unreachable, where acquiring the lock would wait
@@ -282,7 +286,7 @@ def _tell_who_holds_it(client: Client, arguments: Namespace, console: Console) -
         )
 
 
-class Holding:
+class LockRun:
     """One run of `kvorum lock`: it runs the child process and stops it if the lock is lost.
 
     :meth:`lose` is called from a different thread than :meth:`run`.
@@ -297,8 +301,8 @@ class Holding:
         )
         self._arguments = arguments
         self._console = console
-        self._lost = Notice()
-        self._is_called_off = False
+        self._lost = InterruptibleEvent()
+        self._is_stopping = False
         self._child: subprocess.Popen[bytes] | None = None
 
     def run(self) -> int:
@@ -308,13 +312,13 @@ class Holding:
             self._lost.wait()
             raise self._loss()
         code = self._run_command()
-        if self._lost.is_given and self._arguments.lost == "kill":
+        if self._lost.is_set and self._arguments.lost == "kill":
             raise self._loss()
         return code
 
     def _show(self) -> None:
         lock = self.lock
-        self._console.answer(
+        self._console.print_result(
             self._arguments.output,
             json=json_line({"name": lock.name, "token": lock.token, "lease": lock.lease_id}),
             raw=str(lock.token),
@@ -325,45 +329,45 @@ class Holding:
         with waiting() as wait:
             child = self._start()
             self._child = child
-            if self._lost.is_given and self._arguments.lost == "kill":
+            if self._lost.is_set and self._arguments.lost == "kill":
                 self._stop(child)
             code = wait(child, self._forward)
-            if self._is_called_off:
-                signals.end_all()  # before the next holder gets the lock
+            if self._is_stopping:
+                signals.terminate_descendants()  # before the next holder gets the lock
             return code
 
     def _start(self) -> "subprocess.Popen[bytes]":
         command, lock = self._arguments.command_line, self.lock
-        told = {
+        env = {
             "KVORUM_LOCK_NAME": lock.name,
             "KVORUM_LOCK_TOKEN": str(lock.token),
             "KVORUM_LOCK_LEASE": lock.lease_id,
         }
         signals.adopt()
         try:
-            return subprocess.Popen(command, env=os.environ | told)  # noqa: S603  # the user's own command
+            return subprocess.Popen(command, env=os.environ | env)  # noqa: S603  # the user's own command
         except OSError as error:
             code = 127 if isinstance(error, FileNotFoundError) else 126  # the codes that shells use
             raise CommandFailed(code, f"{command[0]}: {error.strerror}") from error
 
     def _forward(self, number: int) -> None:
         assert self._child is not None, "signals are forwarded only after the child has started"
-        self._is_called_off |= number in (*ENDING, *FROM_TERMINAL)
+        self._is_stopping |= number in (*ENDING, *FROM_TERMINAL)
         if not any(reaches_children(number, stream) for stream in self._console):
-            _tell(self._child, number)
+            _send_signal(self._child, number)
 
     def lose(self) -> None:
         """Handle the loss of the lock, whose lease has expired or may have."""
-        self._lost.give()
+        self._lost.set()
         if self._arguments.lost == "warn" and self._arguments.command_line:
             self._console.warn(f"kvorum: {self._loss()}")
         elif self._child is not None:
             self._stop(self._child)
 
     def _stop(self, child: "subprocess.Popen[bytes]") -> None:
-        self._is_called_off = True
-        _tell(child, signal.SIGTERM)
-        kill = threading.Timer(signals.GRACE_S, _tell, (child, signal.SIGKILL))
+        self._is_stopping = True
+        _send_signal(child, signal.SIGTERM)
+        kill = threading.Timer(signals.GRACE_S, _send_signal, (child, signal.SIGKILL))
         kill.daemon = True
         kill.start()
 
@@ -371,7 +375,7 @@ class Holding:
         return failed(f"lost the lock {printable(self.lock.name)}: {reason_of(self.lock.lost)}")
 
 
-def _tell(child: "subprocess.Popen[bytes]", number: int) -> None:
+def _send_signal(child: "subprocess.Popen[bytes]", number: int) -> None:
     try:
         child.send_signal(number)
     except PermissionError:

@@ -31,15 +31,15 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 def _reported(argv: Sequence[str] | None) -> int:
     """Run the command, and report output errors and missing dependencies."""
-    from kvorum.cli.console import Exit, Unprintable, console_of_process, tell_unprintable
+    from kvorum.cli.console import Exit, Unprintable, process_console, report_unprintable
 
-    console = console_of_process()
+    console = process_console()
     try:
         return _run(argv, console)
     except BrokenPipeError:  # the reader has exited, as in `kvorum ls | head`
         return Exit.DONE
     except Unprintable as error:
-        return tell_unprintable(error, console)
+        return report_unprintable(error, console)
     except ModuleNotFoundError as missing:
         # kvorum-client has the code of all commands, but not the server's dependencies.
         console.warn(

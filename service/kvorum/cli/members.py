@@ -70,8 +70,8 @@ class Cluster:
             if first[1].is_leader:
                 return first
             endpoints = client.router.endpoints
-            answered = endpoints.index(client.router.current)
-            for endpoint in endpoints[answered + 1 :]:  # the earlier ones have failed
+            current = endpoints.index(client.router.current)
+            for endpoint in endpoints[current + 1 :]:  # the earlier ones have failed
                 with suppress(ClientError):
                     other = client.run(call, router=single_endpoint_router(endpoint))
                     if other[1].is_leader:
@@ -96,8 +96,8 @@ class Cluster:
 
 
 def _with_body(call: Call[T]) -> Call[tuple[bytes, T]]:
-    def read(answer: Response) -> tuple[bytes, T]:
-        return answer.body, call.read(answer)
+    def read(response: Response) -> tuple[bytes, T]:
+        return response.body, call.read(response)
 
     def on_error(error: ClientError) -> tuple[bytes, T]:
         if call.on_error is None:
@@ -113,7 +113,7 @@ def _failure(error: ClientError) -> CommandFailed:
             Exit.UNKNOWN, f"{error.detail}. Check the result with `kvorum member list`."
         )
     if isinstance(error, DeadlineExceeded):
-        lines = [_refusal(endpoint, reason) for endpoint, reason in error.reasons.items()]
+        lines = [_endpoint_error(endpoint, reason) for endpoint, reason in error.reasons.items()]
         if UNKNOWN_CA in error.reasons.values():
             lines.append(CACERT_HINT)
         elif not all(reason.startswith(_NOT_NOW) for reason in error.reasons.values()):
@@ -123,7 +123,7 @@ def _failure(error: ClientError) -> CommandFailed:
     return failed(text, hint=hint_of(error))
 
 
-def _refusal(endpoint: str, reason: str) -> str:
+def _endpoint_error(endpoint: str, reason: str) -> str:
     if reason.startswith(_NOT_NOW):
         return f"{endpoint} is temporarily unavailable: {reason[4:]}"
     if reason.startswith("cannot be reached"):
@@ -136,10 +136,10 @@ def _refusal(endpoint: str, reason: str) -> str:
 UNKNOWN = "-"
 
 
-def member_table(answer: Members) -> str:
+def member_table(response: Members) -> str:
     """Format the members as a table, followed by notes."""
-    rows = [("ID", "NAME", "ROLE", "STATE", "LAG"), *(_row(member) for member in answer.members)]
-    return "\n".join([*columns(rows), "", *_remarks(answer)])
+    rows = [("ID", "NAME", "ROLE", "STATE", "LAG"), *(_row(member) for member in response.members)]
+    return "\n".join([*columns(rows), "", *_remarks(response)])
 
 
 def _row(member: Member) -> tuple[str, ...]:
@@ -155,12 +155,12 @@ def _state(member: Member) -> str:
     return "active" if member.active else "silent"
 
 
-def _remarks(answer: Members) -> list[str]:
-    remarks = [f"cluster {answer.cluster_id}, members as of log entry {answer.index}"]
-    if answer.is_joint:
+def _remarks(response: Members) -> list[str]:
+    remarks = [f"cluster {response.cluster_id}, members as of log entry {response.index}"]
+    if response.is_joint:
         remarks.append("a membership change is in progress")
-    if not answer.is_leader:
-        leader = answer.leader_id or ("unknown; see /readyz")
+    if not response.is_leader:
+        leader = response.leader_id or ("unknown; see /readyz")
         remarks.append(
             f"state and lag are known only to the leader ({leader}), and this response is "
             "from another node"
@@ -173,18 +173,18 @@ def described(member: Member) -> str:
     return f"{member.id} ({member.name})" if member.name else member.id
 
 
-def voters_of(answer: Members) -> str:
+def voters_of(response: Members) -> str:
     """Describe the number of voters and how many of them can fail."""
-    count = sum(member.role == "voter" for member in answer.members)
+    count = sum(member.role == "voter" for member in response.members)
     spare = (count - 1) // 2
     return f"{counted(count, 'voter')}, of which {spare} may fail"
 
 
-def after_adding(member: Member, answer: Members) -> str:
+def after_adding(member: Member, response: Members) -> str:
     """Return the instructions to print after adding a learner."""
     return (
         f"added {member.id} as a learner\n"
-        f"{_out_of_reach(member, answer)}Next, start the node with SELF_ADDRESS={member.address} "
+        f"{_out_of_reach(member, response)}Next, start the node with SELF_ADDRESS={member.address} "
         "and the other members in OTHER_NODES.\n"
         "A previously removed node moves its old data aside automatically.\n"
         f"When `member list` shows LAG 0, run `member promote {member.address}`.\n"
@@ -192,9 +192,9 @@ def after_adding(member: Member, answer: Members) -> str:
     )
 
 
-def _out_of_reach(member: Member, answer: Members) -> str:
+def _out_of_reach(member: Member, response: Members) -> str:
     """Return a warning if the new node may be remote while members have loopback addresses."""
-    local = [one.address for one in answer.members if _is_local(one.address)]
+    local = [one.address for one in response.members if _is_local(one.address)]
     if not local or _is_local(member.address):
         return ""
     return (
@@ -215,7 +215,7 @@ Work = Callable[[Cluster, Namespace, Console], tuple[bytes, str]]
 """A command body that returns the node's raw response and a text summary."""
 
 
-def _answers(work: Work) -> Run:
+def _member_command(work: Work) -> Run:
     """Decorate a command so that it receives a :class:`Cluster` and its result is printed."""
 
     @reports_errors
@@ -223,19 +223,19 @@ def _answers(work: Work) -> Run:
         cluster = Cluster(arguments.endpoint, access_of(arguments), arguments.timeout)
         body, text = work(cluster, arguments, console)
         indented = msgspec.json.format(body, indent=2).decode()
-        console.answer(arguments.output, json=indented, raw=body.decode(), text=text)
+        console.print_result(arguments.output, json=indented, raw=body.decode(), text=text)
         return Exit.DONE
 
     return run
 
 
-@_answers
+@_member_command
 def run_list(cluster: Cluster, _arguments: Namespace, _console: Console) -> tuple[bytes, str]:
     body, members = cluster.members()
     return body, member_table(members)
 
 
-@_answers
+@_member_command
 def run_add(cluster: Cluster, arguments: Namespace, _console: Console) -> tuple[bytes, str]:
     body, members = cluster.ask(calls.add_member(arguments.address))
     if members.member is None:
@@ -243,14 +243,14 @@ def run_add(cluster: Cluster, arguments: Namespace, _console: Console) -> tuple[
     return body, after_adding(members.member, members)
 
 
-@_answers
+@_member_command
 def run_promote(cluster: Cluster, arguments: Namespace, _console: Console) -> tuple[bytes, str]:
     body, members = cluster.ask(calls.promote_member(arguments.id))
     promoted = described(members.member) if members.member else arguments.id
     return body, (f"promoted {promoted} to voter: {voters_of(members)}")
 
 
-@_answers
+@_member_command
 def run_remove(cluster: Cluster, arguments: Namespace, console: Console) -> tuple[bytes, str]:
     if console.stdin.isatty() and not arguments.yes:
         console.warn(member_table(cluster.members()[1]))
@@ -261,7 +261,7 @@ def run_remove(cluster: Cluster, arguments: Namespace, console: Console) -> tupl
     return body, (f"removed {arguments.id}: {voters_of(members)}")
 
 
-@_answers
+@_member_command
 def run_transfer(cluster: Cluster, arguments: Namespace, _console: Console) -> tuple[bytes, str]:
     body, leader = cluster.ask(calls.transfer_leadership(arguments.id))
     return body, (f"{leader} is now the leader")
@@ -299,7 +299,7 @@ class MemberStatus(Struct, rename="camel"):
     is_disk_stalled: bool | None = None
 
 
-class ToldFinding(Struct):
+class ReportedIssue(Struct):
     kind: str
     text: str
 
@@ -312,7 +312,7 @@ class ClusterStatus(Struct, rename="camel"):
     is_joint: bool
     store: dict[str, object]
     members: tuple[MemberStatus, ...]
-    findings: tuple[ToldFinding, ...] = ()
+    findings: tuple[ReportedIssue, ...] = ()
 
     @property
     def security_warnings(self) -> tuple[str, ...]:
@@ -324,8 +324,8 @@ class ClusterStatus(Struct, rename="camel"):
 def status_call() -> Call[ClusterStatus | None]:
     """Build the `GET /cluster/status` request. It returns None if the node's release lacks it."""
 
-    def read(answer: Response) -> ClusterStatus | None:
-        return decoded(answer, ClusterStatus)
+    def read(response: Response) -> ClusterStatus | None:
+        return decoded(response, ClusterStatus)
 
     def on_error(error: ClientError) -> None:
         if error.status != 404:

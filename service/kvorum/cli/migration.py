@@ -15,11 +15,11 @@ from functools import partial
 from typing import Final
 
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.errors import CommandFailed, failed, wrong_usage
-from kvorum.cli.migrator import MARKS, Mover, Telling, is_text
+from kvorum.cli.errors import CommandFailed, failed, usage_error
+from kvorum.cli.migrator import MARKER_PREFIX, Callbacks, Migrator, is_text
 from kvorum.cli.output import (
     LINES_EVERY_S,
-    FailureLines,
+    FailureReporter,
     counted,
     json_block,
     printable,
@@ -248,22 +248,22 @@ PRESENT_S: Final = 2.0
 def run_from_etcd(arguments: Namespace, console: Console) -> int:
     others = (arguments.file, arguments.format, arguments.prefix, arguments.dry_run)
     if any(others) or arguments.again:
-        raise wrong_usage(
+        raise usage_error(
             "--from-etcd accepts --only PREFIX, --once and --replace, but no file options"
         )
-    return _Move(arguments, console, arguments.only or "", is_import=True).run()
+    return _Migration(arguments, console, arguments.only or "", is_import=True).run()
 
 
 def run_to_etcd(arguments: Namespace, console: Console) -> int:
     others = (arguments.format, arguments.strip, arguments.leased, arguments.revision)
     if any(others) or arguments.file != "-":
-        raise wrong_usage(
+        raise usage_error(
             "--to-etcd accepts --prefix PREFIX, --once and --replace, but no file options"
         )
-    return _Move(arguments, console, arguments.prefix, is_import=False).run()
+    return _Migration(arguments, console, arguments.prefix, is_import=False).run()
 
 
-class _Move:
+class _Migration:
     def __init__(
         self, arguments: Namespace, console: Console, prefix: str, *, is_import: bool
     ) -> None:
@@ -271,9 +271,9 @@ class _Move:
         self._console = console
         self._prefix = prefix
         self._is_import = is_import
-        self._failures = FailureLines(console, as_json=arguments.output == "json")
-        self._told_s = 0.0
-        self._mover: Mover | None = None
+        self._failures = FailureReporter(console, as_json=arguments.output == "json")
+        self._reported_s = 0.0
+        self._migrator: Migrator | None = None
         self._present = 0
         self._names = ("etcd", "kvorum") if is_import else ("kvorum", "etcd")
 
@@ -289,7 +289,7 @@ class _Move:
             self._conclude()
             raise
         self._conclude()
-        return Exit.FAILED if self._mover and self._mover.failures else Exit.DONE
+        return Exit.FAILED if self._migrator and self._migrator.failures else Exit.DONE
 
     async def _until_signal(self) -> None:
         """Run the migration. SIGTERM and SIGHUP cancel it, as asyncio does for Ctrl-C."""
@@ -303,13 +303,13 @@ class _Move:
 
         with handling(ENDING, end):
             try:
-                await self._move()
+                await self._migrate()
             except asyncio.CancelledError:
                 if numbers:
                     raise Interrupted(numbers[0]) from None
                 raise
 
-    async def _move(self) -> None:
+    async def _migrate(self) -> None:
         arguments = self._arguments
         timeout_s = timeout_of(arguments)
         calls = Calls(arguments.etcd.addresses, timeout_s, _tls_of(arguments))
@@ -327,72 +327,76 @@ class _Move:
         if cluster_id == await target.cluster_id():
             raise StoreFailed("both addresses belong to the same cluster")
         mark = f"{cluster_id}/{self._prefix}".encode()
-        telling = Telling(
+        callbacks = Callbacks(
             note=self._note,
-            failure=self._tell_failure,
+            failure=self._report_failure,
             copying=partial(progress, self._console, "copying"),
-            copied=self._tell_copied,
-            reached=self._tell_reached,
+            copied=self._report_copied,
+            reached=self._report_reached,
         )
-        self._mover = Mover(source, target, MARKS + mark, telling)
+        self._migrator = Migrator(source, target, MARKER_PREFIX + mark, callbacks)
         try:
-            await self._mover.run(
+            await self._migrator.run(
                 follows=not self._arguments.once, replaces=self._arguments.replace
             )
         except asyncio.CancelledError:
             with suppress(OutOfReach, StoreFailed, TimeoutError):
                 async with asyncio.timeout(PRESENT_S):
-                    await self._mover.confirm()
+                    await self._migrator.confirm()
                     self._present = await source.revision()
             raise
 
     def _note(self, text: str) -> None:
         self._console.warn(f"kvorum: {printable(text)}")
 
-    def _tell_failure(self, key: bytes, reason: str) -> None:
+    def _report_failure(self, key: bytes, reason: str) -> None:
         shown = _shown(key)
         text = printable(f"{shortened(shown, 80)}: {reason}")
-        self._failures.tell({"key": shown, "error": reason}, text)
+        self._failures.add({"key": shown, "error": reason}, text)
 
-    def _tell_copied(self) -> None:
-        assert self._mover is not None
-        self._told_s = time.monotonic()
-        keys, revision = counted(self._mover.keys, "key"), self._mover.revision
+    def _report_copied(self) -> None:
+        assert self._migrator is not None
+        self._reported_s = time.monotonic()
+        keys, revision = counted(self._migrator.keys, "key"), self._migrator.revision
         source = self._names[0]
         self._note(f"copied {keys} of {source} at revision {revision}; following until Ctrl-C")
 
-    def _tell_reached(self, revision: int) -> None:
-        if time.monotonic() - self._told_s >= LINES_EVERY_S:
-            self._told_s = time.monotonic()
+    def _report_reached(self, revision: int) -> None:
+        if time.monotonic() - self._reported_s >= LINES_EVERY_S:
+            self._reported_s = time.monotonic()
             self._note(f"following {self._names[0]}, up to revision {revision}")
 
     def _conclude(self) -> None:
         """Print the summary, unless the copy never started."""
-        mover = self._mover
-        if mover is None or not (mover.revision or mover.keys):
+        migrator = self._migrator
+        if migrator is None or not (migrator.revision or migrator.keys):
             return
-        self._failures.tell_rest()
+        self._failures.finish()
         say: Callable[[str], None] = self._console.say
         if self._arguments.output == "json":
             failures = [
                 {"key": _shown(key), "error": reason}
-                for key, reason in list(mover.failures.items())[:FAILURES_LISTED]
+                for key, reason in list(migrator.failures.items())[:FAILURES_LISTED]
             ]
-            told = {"revision": mover.revision, "failed": len(mover.failures), "failures": failures}
-            say(json_block(told | ({"sourceRevision": self._present} if self._present else {})))
+            payload = {
+                "revision": migrator.revision,
+                "failed": len(migrator.failures),
+                "failures": failures,
+            }
+            say(json_block(payload | ({"sourceRevision": self._present} if self._present else {})))
             return
-        say(self._last_line(mover))
+        say(self._last_line(migrator))
 
-    def _last_line(self, mover: Mover) -> str:
+    def _last_line(self, migrator: Migrator) -> str:
         source, target = self._names
-        if not mover.revision:
+        if not migrator.revision:
             return (
                 f"{target} may be missing keys from {source}; run the same command again to "
                 "continue"
             )
-        line = f"everything up to revision {mover.revision} of {source} is in {target}"
-        if mover.failures:
-            line += f", except for {counted(len(mover.failures), 'key')}"
+        line = f"everything up to revision {migrator.revision} of {source} is in {target}"
+        if migrator.failures:
+            line += f", except for {counted(len(migrator.failures), 'key')}"
         return line + (f"; {source} is at revision {self._present}" if self._present else "")
 
 
@@ -402,7 +406,7 @@ def _tls_of(arguments: Namespace) -> ssl.SSLContext | None:
     if arguments.etcd.by_tls:
         return tls_context(("https://",), *files)
     if any(files):
-        raise wrong_usage("the etcd certificate options require an https:// address")
+        raise usage_error("the etcd certificate options require an https:// address")
     return None
 
 

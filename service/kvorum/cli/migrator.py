@@ -17,7 +17,7 @@ from uuid import uuid4
 
 from msgspec import Struct
 
-from kvorum.cli.importing import CLAIMS, RECORDS
+from kvorum.cli.importing import INTERNAL_PREFIXES, LOCK_PREFIXES
 from kvorum.cli.output import Progress
 from kvorum.etcd.remote.model import (
     Change,
@@ -34,9 +34,9 @@ from kvorum.etcd.remote.model import (
 
 # --- Planning writes -------------------------------------------------------------------------
 
-MARKS: Final = b"_moves/"
+MARKER_PREFIX: Final = b"_moves/"
 """The prefix of marker keys, by which a migration recognizes its own writes."""
-LEFT_OUT: Final = tuple(name.encode() for name in CLAIMS + RECORDS)
+LEFT_OUT: Final = tuple(name.encode() for name in LOCK_PREFIXES + INTERNAL_PREFIXES)
 BYTES_MAX: Final = 1 << 20
 """The size limit of one write, unless a single entry is larger."""
 
@@ -103,7 +103,7 @@ def is_left_out(entry: Entry) -> bool:
 T = TypeVar("T")
 R = TypeVar("R")
 
-TURN_S: Final = 0.5
+POLL_S: Final = 0.5
 """The interval between checks for leases that are due for renewal."""
 RENEWALS_PER_TTL: Final = 3
 AT_ONCE: Final = 32
@@ -173,7 +173,7 @@ class Leases:
         """Renew leases as they become due, until cancelled."""
         clock = asyncio.get_running_loop().time
         while True:
-            await asyncio.sleep(TURN_S)
+            await asyncio.sleep(POLL_S)
             due = [lease for lease, held in self._held.items() if held.due_s <= clock()]
             with suppress(OutOfReach):  # the copy task reports outages
                 await self._renew_all(due)
@@ -198,10 +198,10 @@ async def _at_once(ask: Callable[[T], Awaitable[R]], about: Sequence[T]) -> Asyn
     """Run ``ask`` on the items in concurrent groups. Raise an error once its group has finished."""
     for start in range(0, len(about), AT_ONCE):
         some = about[start : start + AT_ONCE]
-        for answer in await asyncio.gather(*map(ask, some), return_exceptions=True):
-            if isinstance(answer, BaseException):
-                raise answer
-            yield answer
+        for result in await asyncio.gather(*map(ask, some), return_exceptions=True):
+            if isinstance(result, BaseException):
+                raise result
+            yield result
 
 
 # --- Writing to the target -------------------------------------------------------------------
@@ -211,7 +211,7 @@ async def _at_once(ask: Callable[[T], Awaitable[R]], about: Sequence[T]) -> Asyn
 # retried, a delayed write cannot apply late, and a concurrent migration is detected.
 
 
-class WentBack(Exception):
+class TargetRolledBack(Exception):
     """The target was restored to an earlier state."""
 
 
@@ -219,7 +219,7 @@ class Writer:
     """A buffered writer for the target. ``failures`` maps rejected keys to the reason."""
 
     def __init__(
-        self, target: Store, mark: bytes, leases: Leases, tell: Callable[[bytes, str], None]
+        self, target: Store, mark: bytes, leases: Leases, on_failure: Callable[[bytes, str], None]
     ) -> None:
         self.failures: dict[bytes, str] = {}
         self.marked_revision = 0
@@ -227,7 +227,7 @@ class Writer:
         self._target = target
         self._mark: Final = mark
         self._leases = leases
-        self._tell = tell
+        self._on_failure = on_failure
         self._run = uuid4().hex
         self._is_let_in = False  # until a write succeeds, a rejection may be fatal
         self._number = 0
@@ -254,7 +254,7 @@ class Writer:
         is rejected, because one of the two stores cannot address it.
         """
         if not (is_surplus or is_text(entry.key)):
-            self._refused(entry, "the key is not UTF-8")
+            self._record_rejection(entry, "the key is not UTF-8")
             return
         size = size_of(entry)
         is_full = len(self._waiting) >= self._target.operations_max
@@ -270,10 +270,10 @@ class Writer:
         await self._write_waiting(revision)
 
     async def mark(self) -> Entry:
-        """Read the marker key. Raise :class:`WentBack` if it is older than the last write."""
+        """Read the marker key. Raise :class:`TargetRolledBack` if it predates the last write."""
         found = await self._target.get(self._mark)
         if found is None or found.revision < self.marked_revision:
-            raise WentBack
+            raise TargetRolledBack
         return found
 
     async def _write_waiting(self, revision: int) -> None:
@@ -284,31 +284,29 @@ class Writer:
         """Write entries. If they are rejected, bisect them to find the offending ones."""
         try:
             await self._put(entries, revision)
-        except RefusedWrite as refusal:
+        except RefusedWrite as error:
             if not entries:
                 name = self._target.name
-                raise StoreFailed(
-                    f"{name} rejected the migration's marker key: {refusal}"
-                ) from refusal
+                raise StoreFailed(f"{name} rejected the migration's marker key: {error}") from error
             if len(entries) > 1:
                 middle = len(entries) // 2
                 await self._write(entries[:middle], 0)
                 await self._write(entries[middle:], revision)
                 return
-            self._refused(entries[0], str(refusal))
+            self._record_rejection(entries[0], str(error))
             if revision or not self._is_let_in:
                 await self._write((), revision)
         else:
             for entry in entries:
                 self.failures.pop(entry.key, None)
 
-    def _refused(self, entry: Entry, reason: str) -> None:
+    def _record_rejection(self, entry: Entry, reason: str) -> None:
         is_there = entry.key in self._surplus
         if entry.value is None and not is_there:  # a key that cannot be written needs no deletion
             self.failures.pop(entry.key, None)
             return
         if entry.key not in self.failures:
-            self._tell(entry.key, reason)
+            self._on_failure(entry.key, reason)
         self.failures[entry.key] = reason
 
     async def _put(self, entries: Sequence[Entry], revision: int) -> None:
@@ -338,7 +336,7 @@ PAUSE_S: Final = 0.5
 """The delay between retries."""
 
 
-class Telling(NamedTuple):
+class Callbacks(NamedTuple):
     """The callbacks through which a migration reports its progress."""
 
     note: Callable[[str], None]
@@ -349,18 +347,18 @@ class Telling(NamedTuple):
     """Called with each source revision that the target has reached."""
 
 
-class Mover:
+class Migrator:
     """One migration. The target is complete up to source revision ``revision`` (0: not yet)."""
 
-    def __init__(self, source: Store, target: Store, mark: bytes, telling: Telling) -> None:
+    def __init__(self, source: Store, target: Store, mark: bytes, callbacks: Callbacks) -> None:
         self.revision = 0
         self.keys = 0
         """The number of source keys read by the latest copy."""
         self._source = source
         self._target = target
-        self._telling = telling
+        self._callbacks = callbacks
         self._leases = Leases(source, target)
-        self._writer = Writer(target, mark, self._leases, telling.failure)
+        self._writer = Writer(target, mark, self._leases, callbacks.failure)
 
     @property
     def failures(self) -> dict[bytes, str]:
@@ -377,7 +375,7 @@ class Mover:
         revision, self.revision = self.revision, 0
         if self._leases.may_have_lapsed():
             return
-        with suppress(WentBack):
+        with suppress(TargetRolledBack):
             await self._writer.mark()
             self.revision = revision
 
@@ -389,19 +387,19 @@ class Mover:
             copies += 1
             try:
                 copy = partial(self._copy, replaces=replaces)
-                await (self._patiently(copy) if was_copied else copy())
+                await (self._with_retries(copy) if was_copied else copy())
                 if not self._leases.lapsed.is_set():
                     if not follows:
                         return
                     copies, was_copied = 0, True
-                    self._telling.copied()
-                    following = asyncio.create_task(self._patiently(self._follow))
+                    self._callbacks.copied()
+                    following = asyncio.create_task(self._with_retries(self._follow))
                     lapsed = asyncio.create_task(self._leases.lapsed.wait())
                     await _first_of(following, lapsed)
                 reason = f"a lease expired in {self._target.name} only"
             except Forgotten:
                 reason = f"{self._source.name} compacted revisions that are still needed"
-            except WentBack:
+            except TargetRolledBack:
                 reason = f"{self._target.name} has lost migrated data"
             except LeaseEnded:
                 self._leases.forget()
@@ -409,19 +407,19 @@ class Mover:
             if copies >= COPIES_MAX:
                 raise StoreFailed(f"{reason}; giving up after {copies} incomplete copies")
             replaces = False
-            self._telling.note(f"{reason}: comparing all keys again")
+            self._callbacks.note(f"{reason}: comparing all keys again")
 
     async def _copy(self, *, replaces: bool) -> None:
         self.revision = 0
         await self._writer.begin()
         if not replaces:
-            await self._refuse_other_keys()
+            await self._reject_foreign_keys()
         total = await self._source.count()
         first = await self._source.page()
         self.keys = 0
         leased: dict[bytes, str] = {}
-        with self._telling.copying(total) as told:
-            ours, theirs = self._copied(first, told), _present(self._target)
+        with self._callbacks.copying(total) as on_progress:
+            ours, theirs = self._copied(first, on_progress), _present(self._target)
             async for entry in differences(ours, theirs):
                 await self._writer.add(entry, is_surplus=entry.value is None)
                 if entry.lease and is_text(entry.key):
@@ -438,7 +436,7 @@ class Mover:
                 leased[entry.key] = entry.lease
             await self._writer.flush(revision)
 
-    async def _refuse_other_keys(self) -> None:
+    async def _reject_foreign_keys(self) -> None:
         """Fail if the target has keys written by another client, which a copy would overwrite."""
         async for entry in _present(self._target, keys_only=True):
             if entry.revision > self._writer.marked_revision:
@@ -451,10 +449,10 @@ class Mover:
                     f"{self._source.name} does not have"
                 )
 
-    async def _copied(self, first: Page, told: Progress) -> AsyncIterator[Entry]:
+    async def _copied(self, first: Page, on_progress: Progress) -> AsyncIterator[Entry]:
         async for entry in _entries(self._source, first, revision=first.revision):
             self.keys += 1
-            told(self.keys)
+            on_progress(self.keys)
             yield entry
 
     async def _follow(self) -> None:
@@ -464,9 +462,9 @@ class Mover:
                     if (
                         change.entries
                     ):  # skip marker-only changes, or opposite migrations would loop
-                        await self._patiently(partial(self._apply, change))
+                        await self._with_retries(partial(self._apply, change))
                     self.revision = change.revision
-                    self._telling.reached(change.revision)
+                    self._callbacks.reached(change.revision)
 
     async def _apply(self, change: Change) -> None:
         self._writer.clear()
@@ -474,7 +472,7 @@ class Mover:
             await self._writer.add(entry)
         await self._writer.flush(change.revision)
 
-    async def _patiently(self, step: Callable[[], Awaitable[None]]) -> None:
+    async def _with_retries(self, step: Callable[[], Awaitable[None]]) -> None:
         """Run a step, retrying for as long as a store is unreachable."""
         is_lost = False
         while True:
@@ -482,7 +480,7 @@ class Mover:
                 await step()
             except OutOfReach as error:
                 if not is_lost:
-                    self._telling.note(f"{error}; retrying")
+                    self._callbacks.note(f"{error}; retrying")
                 is_lost = True
                 await asyncio.sleep(PAUSE_S)
             else:

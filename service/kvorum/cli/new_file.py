@@ -48,7 +48,7 @@ def written(
             raise
 
 
-def behind_links(path: Path) -> Path:
+def resolve_links(path: Path) -> Path:
     """Resolve symbolic links, so that the rename replaces the target. Raise OSError on a loop."""
     with suppress(FileNotFoundError):
         path.stat()

@@ -130,11 +130,11 @@ def value_text(item: KeyValue) -> str:
 
 # --- Interruptible waits ---------------------------------------------------------------------
 
-_TURN_S: Final = 0.2
+_POLL_S: Final = 0.2
 """The longest single wait. A signal that arrives just before a wait is handled after it."""
 
 
-class Notice:
+class InterruptibleEvent:
     """A replacement for ``threading.Event`` whose wait is safe to interrupt with Ctrl-C.
 
     If a signal arrives just before ``Event.wait`` blocks, it can fail with "release unlocked lock"
@@ -142,12 +142,12 @@ class Notice:
     """
 
     def __init__(self) -> None:
-        self.is_given = False
+        self.is_set = False
         self._waits = SimpleQueue[None]()
 
-    def give(self) -> None:
+    def set(self) -> None:
         """Set the flag and end one wait. Any thread may call this."""
-        self.is_given = True
+        self.is_set = True
         self._waits.put(None)
 
     def wait(self, timeout_s: float | None = None) -> bool:
@@ -156,9 +156,9 @@ class Notice:
         while True:
             left_s = max(0.0, end_s - monotonic())
             try:
-                self._waits.get(timeout=min(left_s, _TURN_S))
+                self._waits.get(timeout=min(left_s, _POLL_S))
             except Empty:
-                if left_s <= _TURN_S:
+                if left_s <= _POLL_S:
                     return False
             else:
                 return True
@@ -167,7 +167,7 @@ class Notice:
 # --- Progress and failure reports on stderr --------------------------------------------------
 
 LINES_EVERY_S = 5.0
-FAILURES_TOLD = 100
+FAILURES_SHOWN_MAX = 100
 
 T = TypeVar("T")
 
@@ -191,7 +191,7 @@ def progress(console: Console, what: str, total: int | None) -> Iterator[Progres
 
 
 @contextmanager
-def made_by_node(console: Console, backup: AbstractContextManager[T]) -> Iterator[T]:
+def opening_backup(console: Console, backup: AbstractContextManager[T]) -> Iterator[T]:
     """Enter a backup download, showing a progress bar while the node takes its snapshot."""
     with ExitStack() as stack:
         with progress(console, "taking a snapshot", None):
@@ -207,16 +207,16 @@ class _Lines:
         self._what = what
         self._of = "" if total is None else f" of {total}"
         self._clock = clock
-        self._told_s = clock()
+        self._reported_s = clock()
 
     def __call__(self, done: int) -> None:
         now_s = self._clock()
-        if now_s - self._told_s >= LINES_EVERY_S:
-            self._told_s = now_s
+        if now_s - self._reported_s >= LINES_EVERY_S:
+            self._reported_s = now_s
             self._console.warn(f"kvorum: {self._what}: {done}{self._of}")
 
 
-class FailureLines:
+class FailureReporter:
     """A reporter that prints one line per failure, up to a limit."""
 
     def __init__(self, console: Console, *, as_json: bool) -> None:
@@ -224,13 +224,13 @@ class FailureLines:
         self._as_json = as_json
         self._count = 0
 
-    def tell(self, fields: object, text: str) -> None:
+    def add(self, fields: object, text: str) -> None:
         """Print a failure: ``fields`` in JSON mode, otherwise ``text``."""
         self._count += 1
-        if self._count <= FAILURES_TOLD:
+        if self._count <= FAILURES_SHOWN_MAX:
             self._console.warn(json_line(fields) if self._as_json else f"kvorum: {text}")
 
-    def tell_rest(self) -> None:
+    def finish(self) -> None:
         """Print how many failures were not shown."""
-        if self._count > FAILURES_TOLD and not self._as_json:
-            self._console.warn(f"kvorum: and {self._count - FAILURES_TOLD} more")
+        if self._count > FAILURES_SHOWN_MAX and not self._as_json:
+            self._console.warn(f"kvorum: and {self._count - FAILURES_SHOWN_MAX} more")

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from kvorum.app.restore_backup import Restored, RestoreId, new_restore_id, restore_backup
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.errors import wrong_usage
+from kvorum.cli.errors import usage_error
 from kvorum.cli.node_setup import node_settings
 from kvorum.cli.output import counted, json_block, progress
 from kvorum.cli.parsers.node import BUMP
@@ -54,7 +54,7 @@ def run_restore(arguments: Namespace, console: Console) -> int:
             now_us, secrets.randbits(_CHANCE_BITS)
         )
     except (ConfigurationError, ValueError) as error:
-        raise wrong_usage(str(error)) from error
+        raise usage_error(str(error)) from error
     age_us = now_us - restore_id.time_us
     if age_us > _SAME_RESTORE_US:
         console.warn(
@@ -79,15 +79,15 @@ def run_restore(arguments: Namespace, console: Console) -> int:
     console.say(
         json_block(_fields(restored, settings))
         if arguments.output == "json"
-        else _words(restored, settings, _command(backup, arguments, restore_id))
+        else _summary(restored, settings, _command(backup, arguments, restore_id))
     )
     return Exit.DONE
 
 
 def _environ(arguments: Namespace, environ: Mapping[str, str]) -> dict[str, str]:
     """Return the environment with the settings given as options applied."""
-    told = {name: getattr(arguments, option) for name, option in _OPTIONS.items()}
-    given = {name: value for name, value in told.items() if value is not None}
+    options = {name: getattr(arguments, option) for name, option in _OPTIONS.items()}
+    given = {name: value for name, value in options.items() if value is not None}
     if arguments.data_dir is not None:
         given["DATA_DIR"] = str(arguments.data_dir.absolute())
     return {**environ, **given}
@@ -101,7 +101,7 @@ def _restored(
     console: Console,
 ) -> Restored:
     """Restore the backup into the data directory. After a failure, no node can start from it."""
-    with backup.reading(), progress(console, "loading", 100) as tell:
+    with backup.reading(), progress(console, "loading", 100) as on_progress:
         return restore_backup(
             OwnersFileSystem(),
             backup.path,
@@ -115,7 +115,7 @@ def _restored(
             restore_id=restore_id,
             with_users=not arguments.without_users,
             segment_bytes=settings.wal_segment_bytes,
-            progress=lambda done, total: tell(done * 100 // total),
+            progress=lambda done, total: on_progress(done * 100 // total),
         )
 
 
@@ -143,7 +143,7 @@ def _fields(restored: Restored, settings: Settings) -> Mapping[str, object]:
     }
 
 
-def _words(restored: Restored, settings: Settings, command: str) -> str:
+def _summary(restored: Restored, settings: Settings, command: str) -> str:
     whose = f"{settings.data_dir} now holds the data of {settings.self_id}"
     was, now = restored.former_revision, restored.revision
     lines = [

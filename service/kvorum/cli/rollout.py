@@ -15,29 +15,29 @@ from typing import TypeVar, assert_never
 from msgspec import Struct
 
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.errors import CommandFailed, failed, wrong_usage
+from kvorum.cli.errors import CommandFailed, failed, usage_error
 from kvorum.cli.members import Cluster, status_call, voters_of
-from kvorum.cli.output import Notice, json_line, printable, shortened
+from kvorum.cli.output import InterruptibleEvent, json_line, printable, shortened
 from kvorum.cli.rollout_plan import (
     AGAIN,
     NO_CLUSTER,
     NO_HOOKS,
+    NO_QUORUM,
     NO_SUCH_NAME,
-    NOBODY,
     REPLICAS_MAX,
+    Abort,
     AddMember,
     Finished,
-    Lead,
-    LetVote,
     Ordinals,
-    Refuse,
+    PromoteMember,
     RemoveMember,
-    Seat,
+    Replica,
     Step,
+    TransferLeadership,
     View,
     Wait,
     beginning,
-    looking_at,
+    kubectl_hints,
     next_after,
     next_before,
     next_of_readers,
@@ -71,7 +71,7 @@ class LeaderView:
     def change(self, call: Call[T]) -> T:
         return self._cluster.ask(call)[1]
 
-    def look(self) -> Members:
+    def read_members(self) -> Members:
         """Return the leader's own member list. An UNAVAILABLE error can be retried."""
         _, members = self._cluster.members()
         if members.is_leader:
@@ -85,26 +85,26 @@ class LeaderView:
         try:
             _, own = Cluster(endpoints, self._access, _DIRECT_S).members()
         except CommandFailed as error:
-            told = f"the leader is not responding: {error}"
-            raise CommandFailed(Exit.UNAVAILABLE, told) from error
+            message = f"the leader is not responding: {error}"
+            raise CommandFailed(Exit.UNAVAILABLE, message) from error
         if own.cluster_id != members.cluster_id or not own.is_leader:
             raise CommandFailed(Exit.UNAVAILABLE, f"{endpoints[0]} is not the leader")
         return own
 
-    def troubles(self) -> Mapping[str, str]:
+    def problems(self) -> Mapping[str, str]:
         """Return the problems that members report about themselves, by member ID.
 
         The leader's member list does not show these. Releases without ``/cluster/status`` report
         none.
         """
         _, status = self._cluster.ask(status_call())
-        told = {}
+        found = {}
         for member in status.members if status else ():
             if member.refusal:
-                told[member.id] = f"rejects requests: {member.refusal}"
+                found[member.id] = f"rejects requests: {member.refusal}"
             elif member.is_disk_stalled:
-                told[member.id] = "has a stalled disk"
-        return told
+                found[member.id] = "has a stalled disk"
+        return found
 
     def format_level(self) -> int:
         """Return the cluster's format version, or 0 if its release does not report one."""
@@ -152,13 +152,13 @@ class ProgressLines:
         self._clock = clock
         self._begun_s = clock()
 
-    def tell(self, step: str, text: str, **fields: object) -> None:
+    def report(self, step: str, text: str, **fields: object) -> None:
         """Print one step. ``step`` and ``fields`` appear only in JSON output."""
         if self._as_json:
-            self._console.tell(json_line({**self._times(), "step": step, "text": text, **fields}))
+            self._console.log(json_line({**self._times(), "step": step, "text": text, **fields}))
         else:
             at = self._now().astimezone().isoformat(sep=" ", timespec="milliseconds")[11:23]
-            self._console.tell(f"{at}  {printable(text)}")
+            self._console.log(f"{at}  {printable(text)}")
 
     def _times(self) -> dict[str, object]:
         at = self._now().isoformat(timespec="milliseconds").replace("+00:00", "Z")
@@ -167,23 +167,23 @@ class ProgressLines:
 
 # --- The reconciliation loop -----------------------------------------------------------------
 
-REFUSED = "refused"
+REJECTED = "refused"
 _PAUSE_S = 0.3
 _QUIET_S = 1.0
 """Problems that last less than this are not reported, such as those just after an election."""
-_TELL_EVERY_S = 5.0
+_REPORT_EVERY_S = 5.0
 _SHOWN_MAX = 400
 _DRAINED_FOR_S = 60.0
 """How long a drain outlasts the wait. A node that is not removed by then becomes ready again."""
 
 Plan = Callable[[View], Step]
-Action = Lead | RemoveMember | AddMember | LetVote
+Action = TransferLeadership | RemoveMember | AddMember | PromoteMember
 
 
 class Limits(Struct, frozen=True):
     """The time limits of a rollout, and the advice to print when one is exceeded.
 
-    ``patience_s`` limits problems that are unlikely to resolve themselves, and ``unreached_s`` an
+    ``wait_s`` limits problems that are unlikely to resolve themselves, and ``unreached_s`` an
     unreachable cluster. ``way_out`` is printed after a timeout, followed by ``no_cluster`` if the
     cluster was unreachable.
 
@@ -193,7 +193,7 @@ class Limits(Struct, frozen=True):
     """
 
     timeout_s: float
-    patience_s: float
+    wait_s: float
     unreached_s: float
     way_out: str
     no_cluster: str = ""
@@ -201,12 +201,12 @@ class Limits(Struct, frozen=True):
     drain_s: float = 0.0
 
 
-class _Trouble(Struct):
+class _Blocker(Struct):
     """The problem that currently blocks the rollout, when it began, and when it was reported."""
 
     kind: str
     since_s: float
-    told_s: float
+    reported_s: float
 
 
 class Rollout:
@@ -231,37 +231,39 @@ class Rollout:
         self._limits = limits
         self._progress = progress
         self._clock = clock
-        self._pause = pause or Notice().wait
+        self._pause = pause or InterruptibleEvent().wait
         self._end_s = clock() + limits.timeout_s
         self._steady_s = clock() + limits.steady_s
-        self._trouble: _Trouble | None = None
+        self._blocker: _Blocker | None = None
         self._changes = 0
         self._drained: set[str] = set()  # members for which a drain was attempted
 
     def carry_out(self, plan: Plan, *, removes: bool) -> None:
         """Take the plan's steps until it finishes. Raise CommandFailed if it cannot."""
-        view = self._look()
-        self._progress.tell("begin", beginning(view))
+        view = self._read_view()
+        self._progress.report("begin", beginning(view))
         for remark in remarks(view, removes=removes):
-            self._progress.tell("note", remark)
+            self._progress.report("note", remark)
         while not (isinstance(step := plan(view), Finished) and self._is_steady):
-            if not isinstance(step, Wait) and self._trouble and self._trouble.kind != REFUSED:
-                self._trouble = None  # resolved, so the next problem gets its own timeout
+            if not isinstance(step, Wait) and self._blocker and self._blocker.kind != REJECTED:
+                self._blocker = None  # resolved, so the next problem gets its own timeout
             match step:
-                case Refuse():
+                case Abort():
                     raise failed(step.why)
                 case Wait():
                     self._settle(self._limits.steady_s)
                     self._wait(step)
                 case RemoveMember() if self._is_steady and self._drain(view.leaving):
                     self._settle(self._limits.drain_s)
-                case Lead() | RemoveMember() | AddMember() | LetVote() if self._is_steady:
+                case TransferLeadership() | RemoveMember() | AddMember() | PromoteMember() if (
+                    self._is_steady
+                ):
                     self._do(step)
                 case _:
                     self._pause(_PAUSE_S)
-            view = self._look()
+            view = self._read_view()
         assert isinstance(step, Finished), "the loop exits only when finished"
-        self._progress.tell("done", step.told)
+        self._progress.report("done", step.message)
 
     @property
     def _is_steady(self) -> bool:
@@ -273,47 +275,47 @@ class Rollout:
 
     # --- Polling and waiting -----------------------------------------------------------------
 
-    def _look(self) -> View:
+    def _read_view(self) -> View:
         while True:
             try:
-                answer, troubles = self._cluster.look(), self._cluster.troubles()
+                members, problems = self._cluster.read_members(), self._cluster.problems()
                 level = self._cluster.format_level()
-                return View(self._ordinals, self._replicas, answer, self._beside, troubles, level)
+                return View(self._ordinals, self._replicas, members, self._beside, problems, level)
             except CommandFailed as error:
                 if error.code != Exit.UNAVAILABLE:
                     raise
-                told = paragraphs(
+                message = paragraphs(
                     f"the cluster is unavailable: {error}",
-                    NOBODY,
+                    NO_QUORUM,
                     NO_SUCH_NAME,
                     self._so_far(),
                     self._limits.way_out,
                     self._limits.no_cluster,
                 )
-                failure = CommandFailed(Exit.UNAVAILABLE, told)
+                failure = CommandFailed(Exit.UNAVAILABLE, message)
                 self._hold("unreached", str(error), self._limits.unreached_s, failure)
 
     def _wait(self, step: Wait) -> None:
-        told = paragraphs(
+        message = paragraphs(
             f"not ready in time: {step.why}",
-            looking_at(step.pods),
+            kubectl_hints(step.pods),
             self._so_far(),
             self._limits.way_out,
         )
-        patience_s = self._limits.timeout_s if step.is_patient else self._limits.patience_s
-        self._hold("waiting", step.why, patience_s, failed(told))
+        wait_s = self._limits.timeout_s if step.is_patient else self._limits.wait_s
+        self._hold("waiting", step.why, wait_s, failed(message))
 
-    def _hold(self, kind: str, why: str, patience_s: float, failure: CommandFailed) -> None:
+    def _hold(self, kind: str, why: str, wait_s: float, failure: CommandFailed) -> None:
         """Pause and periodically report why. Raise ``failure`` once the time limit is reached."""
         now_s = self._clock()
-        if self._trouble is None or self._trouble.kind != kind:
-            self._trouble = _Trouble(kind, now_s, now_s + _QUIET_S - _TELL_EVERY_S)
-        trouble = self._trouble
-        if now_s >= min(self._end_s, trouble.since_s + patience_s):
+        if self._blocker is None or self._blocker.kind != kind:
+            self._blocker = _Blocker(kind, now_s, now_s + _QUIET_S - _REPORT_EVERY_S)
+        blocker = self._blocker
+        if now_s >= min(self._end_s, blocker.since_s + wait_s):
             raise failure
-        if now_s >= trouble.told_s + _TELL_EVERY_S:
-            trouble.told_s = now_s
-            self._progress.tell("wait", f"waiting: {_on_one_line(why)}")
+        if now_s >= blocker.reported_s + _REPORT_EVERY_S:
+            blocker.reported_s = now_s
+            self._progress.report("wait", f"waiting: {_on_one_line(why)}")
         self._pause(_PAUSE_S)
 
     def _so_far(self) -> str:
@@ -326,58 +328,66 @@ class Rollout:
     def _do(self, step: Action) -> None:
         """Take a step. After a failure, the loop retries it if the plan still calls for it."""
         try:
-            kind, told, member = self._change(step)
+            kind, message, member = self._change(step)
         except CommandFailed as error:
             failure = CommandFailed(error.code, paragraphs(str(error), self._so_far()))
-            self._hold(REFUSED, str(error), self._limits.timeout_s, failure)
+            self._hold(REJECTED, str(error), self._limits.timeout_s, failure)
             return
-        self._progress.tell(kind, told, member=member)
+        self._progress.report(kind, message, member=member)
         self._changes += 1
-        self._trouble = None
+        self._blocker = None
 
     def _change(self, step: Action) -> tuple[str, str, str]:
         """Send a membership change, and return its step name, description and member ID."""
         match step:
-            case Lead(seat):
-                self._cluster.change(calls.transfer_leadership(seat.member.id))
-                return "lead", (f"{seat.name} is now the leader"), seat.member.id
-            case RemoveMember(seat):
-                members = self._cluster.change(calls.remove_member(seat.member.id))
-                return "remove", (f"removed {seat.name}: {voters_of(members)}"), seat.member.id
+            case TransferLeadership(replica):
+                self._cluster.change(calls.transfer_leadership(replica.member.id))
+                return "lead", (f"{replica.name} is now the leader"), replica.member.id
+            case RemoveMember(replica):
+                members = self._cluster.change(calls.remove_member(replica.member.id))
+                return (
+                    "remove",
+                    (f"removed {replica.name}: {voters_of(members)}"),
+                    replica.member.id,
+                )
             case AddMember(address):
                 added = self._cluster.change(calls.add_member(address)).member
                 named = added.id if added else address
                 return "add", (f"added {short_name(address)} as a learner: {named}"), named
-            case LetVote(seat):
-                members = self._cluster.change(calls.promote_member(seat.member.id))
+            case PromoteMember(replica):
+                members = self._cluster.change(calls.promote_member(replica.member.id))
                 return (
                     "promote",
-                    (f"promoted {seat.name} to voter: {voters_of(members)}"),
-                    seat.member.id,
+                    (f"promoted {replica.name} to voter: {voters_of(members)}"),
+                    replica.member.id,
                 )
             case _:
                 assert_never(step)
 
-    def _drain(self, seats: Sequence[Seat]) -> bool:
+    def _drain(self, leaving: Sequence[Replica]) -> bool:
         """Drain the active members not yet drained. Return True if the caller must now wait."""
         if not self._limits.drain_s:
             return False
-        new = [seat for seat in seats if seat.member.active and seat.member.id not in self._drained]
-        told = []
-        for seat in new:
-            self._drained.add(seat.member.id)
+        new = [
+            replica
+            for replica in leaving
+            if replica.member.active and replica.member.id not in self._drained
+        ]
+        drained = []
+        for replica in new:
+            self._drained.add(replica.member.id)
             try:
-                address, member = seat.member.address, seat.member.id
+                address, member = replica.member.address, replica.member.id
                 self._cluster.drain(address, member, self._limits.drain_s + _DRAINED_FOR_S)
             except CommandFailed as error:
                 why = _on_one_line(str(error))
-                self._progress.tell("note", f"{seat.name} could not be drained: {why}")
+                self._progress.report("note", f"{replica.name} could not be drained: {why}")
             else:
-                told.append(seat.name)
-        if told:
+                drained.append(replica.name)
+        if drained:
             wait = f"waiting {self._limits.drain_s:g} s for clients to move away"
-            self._progress.tell("drain", f"draining {', '.join(told)}; {wait}")
-        return bool(told)
+            self._progress.report("drain", f"draining {', '.join(drained)}; {wait}")
+        return bool(drained)
 
 
 def _on_one_line(text: str) -> str:
@@ -389,7 +399,7 @@ def _on_one_line(text: str) -> str:
 BEFORE_S, AFTER_S = 60.0, 240.0
 """The default timeouts. They stay below Helm's default of five minutes per hook."""
 
-_PATIENCE_S = 10.0
+_UNHEALTHY_S = 10.0
 """How long to wait for an unhealthy voter. It is enough for a restart."""
 _UNREACHED_S = 15.0
 """How long to wait for an unavailable cluster. An election takes a second or two."""
@@ -404,7 +414,7 @@ def run_before(arguments: Namespace, console: Console) -> int:
     timeout_s = arguments.timeout or BEFORE_S
     limits = Limits(
         timeout_s=timeout_s,
-        patience_s=_PATIENCE_S,
+        wait_s=_UNHEALTHY_S,
         unreached_s=_UNREACHED_S,
         steady_s=_STEADY_S,
         drain_s=arguments.drain,
@@ -418,7 +428,7 @@ def run_before(arguments: Namespace, console: Console) -> int:
 def run_after(arguments: Namespace, console: Console) -> int:
     """Wait until all nodes are voters that have caught up, promoting learners as needed."""
     timeout_s = arguments.timeout or AFTER_S
-    limits = Limits(timeout_s, patience_s=timeout_s, unreached_s=timeout_s, way_out=AGAIN)
+    limits = Limits(timeout_s, wait_s=timeout_s, unreached_s=timeout_s, way_out=AGAIN)
     return _run(arguments, console, next_after, limits, removes=False)
 
 
@@ -442,7 +452,7 @@ def _run(
 
 def _checked(arguments: Namespace) -> Ordinals:
     if not 1 <= arguments.replicas <= REPLICAS_MAX:
-        raise wrong_usage(
+        raise usage_error(
             f"--replicas {arguments.replicas}: give a number from 1 to {REPLICAS_MAX}; to delete "
             "a cluster, uninstall it without removing its members"
         )
@@ -452,11 +462,11 @@ def _checked(arguments: Namespace) -> Ordinals:
 def _checked_readers(arguments: Namespace) -> Ordinals | None:
     """Validate the read replica options and return their pattern, or None if not given."""
     if (arguments.read_members is None) != (arguments.read_replicas is None):
-        raise wrong_usage("--read-replicas and --read-members must be given together")
+        raise usage_error("--read-replicas and --read-members must be given together")
     if arguments.read_members is None:
         return None
     if not 0 <= arguments.read_replicas <= REPLICAS_MAX:
-        raise wrong_usage(
+        raise usage_error(
             f"--read-replicas {arguments.read_replicas}: give a number from 0 to {REPLICAS_MAX}"
         )
     return _pattern("--read-members", arguments.read_members, max(arguments.read_replicas, 1))
@@ -467,7 +477,7 @@ def _pattern(option: str, pattern: str, replicas: int) -> Ordinals:
         ordinals = Ordinals.of(pattern)
         ordinals.address(replicas - 1)  # may be invalid even if node 0's is valid
     except ValueError as error:
-        raise wrong_usage(
+        raise usage_error(
             f"{option} {error}; an example: 'kv-{{}}.kv-headless.default.svc.cluster.local:8001'"
         ) from error
     return ordinals

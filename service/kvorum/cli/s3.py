@@ -1,6 +1,6 @@
 """A small S3 client on top of minio: put, read, list and delete objects under one path.
 
-All errors are raised as :class:`StoreTrouble`, whose messages never contain secrets. An object
+All errors are raised as :class:`ObjectStoreError`, whose messages never contain secrets. An object
 appears only when its upload is complete, and failed uploads are aborted.
 """
 
@@ -100,7 +100,7 @@ _BROKEN: tuple[tuple[type[Exception], str], ...] = (
 _MESSAGE_MAX = 200
 
 
-class StoreTrouble(CommandFailed):
+class ObjectStoreError(CommandFailed):
     """An object store error. ``store_code`` is the S3 error code, or "" if there is none."""
 
     def __init__(self, text: str, code: str = "") -> None:
@@ -109,20 +109,20 @@ class StoreTrouble(CommandFailed):
 
 
 @contextmanager
-def telling(where: str, action: str, permission: str) -> Iterator[None]:
-    """Convert minio errors to :class:`StoreTrouble`. ``permission`` is what ``action`` needs."""
+def translate_errors(where: str, action: str, permission: str) -> Iterator[None]:
+    """Convert minio errors to :class:`ObjectStoreError`. ``action`` needs ``permission``."""
     try:
         yield
     except S3Error as error:
         code = error.code or ""
-        raise StoreTrouble(
-            f"cannot {action} {where}: {_refusal(error, permission)}", code
+        raise ObjectStoreError(
+            f"cannot {action} {where}: {_s3_reason(error, permission)}", code
         ) from None
     except (MinioException, HTTPError, NoCredentials) as error:
-        raise StoreTrouble(f"cannot {action} {where}: {_reason(error)}") from None
+        raise ObjectStoreError(f"cannot {action} {where}: {_reason(error)}") from None
 
 
-def _refusal(error: S3Error, permission: str) -> str:
+def _s3_reason(error: S3Error, permission: str) -> str:
     code = error.code or "no code"
     if code == "AccessDenied":
         return f"access denied; the credentials need {permission}"
@@ -186,14 +186,14 @@ class Bucket:
     def names(self, prefix: str) -> list[str]:
         """List the objects whose names start with ``prefix``, relative to the path."""
         full = self._location.within(prefix)
-        with self._telling("list", "", "s3:ListBucket"):
+        with self._translate_errors("list", "", "s3:ListBucket"):
             objects = self._client.list_objects(self._location.bucket, full)
             found = [object_.object_name or "" for object_ in objects]
         return [name.removeprefix(self._location.within("")) for name in found]
 
     def put(self, name: str, reading: Reading) -> str:
         """Upload a stream and return its ETag, or "" if KMS encryption makes that no checksum."""
-        with self._telling("store", name, "s3:PutObject"):
+        with self._translate_errors("store", name, "s3:PutObject"):
             result = self._client.put_object(
                 self._location.bucket,
                 self._location.within(name),
@@ -208,33 +208,35 @@ class Bucket:
     def size_bytes(self, name: str) -> int | None:
         """Return an object's size, or None if it does not exist."""
         try:
-            with self._telling("stat", name, "s3:GetObject"):
+            with self._translate_errors("stat", name, "s3:GetObject"):
                 found = self._client.stat_object(self._location.bucket, self._location.within(name))
-        except StoreTrouble as trouble:
-            if trouble.store_code == "NoSuchKey":
+        except ObjectStoreError as error:
+            if error.store_code == "NoSuchKey":
                 return None
             raise
         return found.size
 
     def read(self, name: str) -> Iterator[bytes]:
         """Download an object in chunks."""
-        with self._telling("read", name, "s3:GetObject"):
-            answer = self._client.get_object(self._location.bucket, self._location.within(name))
+        with self._translate_errors("read", name, "s3:GetObject"):
+            response = self._client.get_object(self._location.bucket, self._location.within(name))
             try:
-                yield from answer.stream(CHUNK_BYTES)
+                yield from response.stream(CHUNK_BYTES)
             finally:
-                answer.close()
+                response.close()
 
     def remove(self, name: str) -> None:
-        with self._telling("remove", name, "s3:DeleteObject"):
+        with self._translate_errors("remove", name, "s3:DeleteObject"):
             self._client.remove_object(self._location.bucket, self._location.within(name))
 
     def shown(self, name: str = "") -> str:
         """Return the s3:// URL of an object, for display."""
         return f"{self._location}/{name}".removesuffix("/")
 
-    def _telling(self, action: str, name: str, permission: str) -> AbstractContextManager[None]:
-        return telling(f"{self.shown(name)} at {self._endpoint}", action, permission)
+    def _translate_errors(
+        self, action: str, name: str, permission: str
+    ) -> AbstractContextManager[None]:
+        return translate_errors(f"{self.shown(name)} at {self._endpoint}", action, permission)
 
 
 def _client(access: Access) -> Minio:

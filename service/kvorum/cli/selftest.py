@@ -13,7 +13,7 @@ from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import CommandFailed, failed
 from kvorum.cli.output import json_line, printable
 from kvorum.cli.session import access_of, reports_errors, timeout_of
-from kvorum.cli.signals import ending_in_order
+from kvorum.cli.signals import graceful_termination
 from kvorum.client import AsyncClient
 from kvorum.client.aio.streams import Watch
 from kvorum.client.errors import ClientError, NotFound, ValueMismatch
@@ -24,17 +24,17 @@ _MARGIN_S = 30.0
 """The time added to the lease TTL, so that the keys outlive all steps."""
 _FIRST, _SECOND, _THIRD = "first", "second", "third"
 
-Tell = Callable[[str, str, float], None]
+OnStep = Callable[[str, str, float], None]
 """A callback that receives a step's name, result text and duration in seconds."""
 
 
-class Trial:
+class SmokeTest:
     """One run of the smoke test. ``step_s`` is the timeout of each step."""
 
-    def __init__(self, client: AsyncClient, step_s: float, tell: Tell) -> None:
+    def __init__(self, client: AsyncClient, step_s: float, on_step: OnStep) -> None:
         self._client = client
         self._step_s = step_s
-        self._tell = tell
+        self._on_step = on_step
         self._prefix = f"{PREFIX}/{token_hex(8)}/"
         self._key = f"{self._prefix}key"
         self._lease = ""
@@ -63,11 +63,11 @@ class Trial:
         begun = perf_counter()
         try:
             async with asyncio.timeout(self._step_s):
-                told = await step()
+                message = await step()
         except TimeoutError:
             why = f"{name}: timed out after {self._step_s:g} s"
             raise CommandFailed(Exit.UNAVAILABLE, why, step=name) from None
-        self._tell(name, told, perf_counter() - begun)
+        self._on_step(name, message, perf_counter() - begun)
 
     # --- Steps -------------------------------------------------------------------------------
 
@@ -140,7 +140,7 @@ class Trial:
             async with asyncio.timeout(self._step_s):
                 await self._end()
         except (ClientError, TimeoutError) as error:
-            self._tell(
+            self._on_step(
                 "clean up",
                 f"revoke failed, so the lease will expire instead: {str(error) or 'no response'}",
                 0.0,
@@ -168,21 +168,21 @@ def run_selftest(arguments: Namespace, console: Console) -> int:
     as_json = arguments.output == "json"
     begun = perf_counter()
 
-    def tell(step: str, text: str, seconds: float) -> None:
+    def on_step(step: str, text: str, seconds: float) -> None:
         if as_json:
-            console.tell(json_line({"step": step, "text": text, "ms": round(seconds * 1000, 3)}))
+            console.log(json_line({"step": step, "text": text, "ms": round(seconds * 1000, 3)}))
         else:
             time = milliseconds_text(seconds).rjust(_TIME_WIDTH)
-            console.tell(f"{step.ljust(_NAME_WIDTH)}  {time}  {printable(text)}")
+            console.log(f"{step.ljust(_NAME_WIDTH)}  {time}  {printable(text)}")
 
-    with ending_in_order():  # revoke the lease on SIGTERM too
-        asyncio.run(_try(arguments, tell))
-    tell("passed", "all steps succeeded", perf_counter() - begun)
+    with graceful_termination():  # revoke the lease on SIGTERM too
+        asyncio.run(_try(arguments, on_step))
+    on_step("passed", "all steps succeeded", perf_counter() - begun)
     return Exit.DONE
 
 
-async def _try(arguments: Namespace, tell: Tell) -> None:
+async def _try(arguments: Namespace, on_step: OnStep) -> None:
     step_s = timeout_of(arguments)
     access = access_of(arguments)
     async with AsyncClient(arguments.endpoint, timeout_s=step_s, **access) as client:
-        await Trial(client, step_s, tell).run()
+        await SmokeTest(client, step_s, on_step).run()

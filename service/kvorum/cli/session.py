@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from kvorum.cli.console import Console
 from kvorum.cli.credentials import Credentials, credentials_of
-from kvorum.cli.errors import CommandFailed, report, wrong_usage
+from kvorum.cli.errors import CommandFailed, report, usage_error
 from kvorum.client import Client
 from kvorum.client.errors import ClientError
 
@@ -19,7 +19,7 @@ UNREACHED_S = 3.0
 """The default time after which a request fails if no endpoint has been reachable."""
 
 
-class _Answer(Protocol):
+class _WriteResult(Protocol):
     """The result or error of a write, which may be a replay of an earlier request's outcome."""
 
     @property
@@ -29,7 +29,7 @@ class _Answer(Protocol):
 Run = Callable[[Namespace, Console], int]
 
 
-def asks(work: Callable[[Client, Namespace, Console], int]) -> Run:
+def with_client(work: Callable[[Client, Namespace, Console], int]) -> Run:
     """Decorate a command so that it receives a connected client and its errors are reported."""
 
     @wraps(work)
@@ -52,26 +52,26 @@ def reports_errors(work: Run) -> Run:
         try:
             return work(arguments, console)
         except (ClientError, CommandFailed) as error:
-            refusal = error if isinstance(error, ClientError) else error.__cause__
-            if isinstance(refusal, ClientError):
-                warn_of_replay(refusal, arguments, console)
+            cause = error if isinstance(error, ClientError) else error.__cause__
+            if isinstance(cause, ClientError):
+                warn_of_replay(cause, arguments, console)
             has_id = hasattr(arguments, "request_id")
             return report(error, console, as_json=as_json, takes_request_id=has_id)
         except UnicodeEncodeError:  # raised when a non-UTF-8 argument is put into a request
-            unreadable = wrong_usage("keys, names and IDs must be valid UTF-8")
+            unreadable = usage_error("keys, names and IDs must be valid UTF-8")
             return report(unreadable, console, as_json=as_json)
 
     return run
 
 
-def warn_of_replay(answer: _Answer, arguments: Namespace, console: Console) -> None:
+def warn_of_replay(result: _WriteResult, arguments: Namespace, console: Console) -> None:
     """Warn if --request-id matched an earlier request, so that nothing was applied this time.
 
     The warning is omitted for a JSON error, which must be the only output on stderr.
     """
     request_id = getattr(arguments, "request_id", "")
-    is_json_alone = isinstance(answer, ClientError) and arguments.output == "json"
-    if request_id and answer.replayed and not is_json_alone:
+    is_json_alone = isinstance(result, ClientError) and arguments.output == "json"
+    if request_id and result.replayed and not is_json_alone:
         console.warn(
             f"kvorum: request ID {request_id} was already used: this is the result of the earlier "
             "request, and nothing was changed now"

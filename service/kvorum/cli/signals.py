@@ -45,20 +45,20 @@ def reap(child: int = 0) -> bool:
     return True
 
 
-def end_all() -> None:
+def terminate_descendants() -> None:
     """Send SIGTERM to all descendants, and SIGKILL to those left after :data:`GRACE_S`.
 
     Return when :func:`reap` finds no children. Scanning ``/proc`` alone could miss a new process.
     """
-    told: set[int] = set()
+    signalled: set[int] = set()
     pause = threading.Event()
     deadline_s = time.monotonic() + GRACE_S
     while reap():
         left = set(_descendants())
         is_late = time.monotonic() > deadline_s
-        for process in left if is_late else left - told:
+        for process in left if is_late else left - signalled:
             _send(process, signal.SIGKILL if is_late else signal.SIGTERM)
-        told |= left
+        signalled |= left
         pause.wait(0.02)
 
 
@@ -152,7 +152,7 @@ def waiting() -> Iterator[Wait]:
 
 
 @contextmanager
-def ending_in_order() -> Iterator[None]:
+def graceful_termination() -> Iterator[None]:
     """Raise :class:`Interrupted` on SIGTERM and SIGHUP, so that cleanup code runs."""
 
     def interrupt(number: int, _frame: FrameType | None) -> None:

@@ -13,11 +13,11 @@ from msgspec import Struct, structs
 from kvorum.app.restore_backup import Backup, load_backup
 from kvorum.cli.backup_location import S3Location, access_of
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.errors import CommandFailed, failed, is_nobody_there, no_directory, wrong_usage
-from kvorum.cli.new_file import behind_links, cannot_write, written
-from kvorum.cli.output import Progress, columns, json_block, made_by_node, progress
-from kvorum.cli.session import asks, reports_errors
-from kvorum.cli.signals import ending_in_order
+from kvorum.cli.errors import CommandFailed, failed, is_unreachable, no_directory, usage_error
+from kvorum.cli.new_file import cannot_write, resolve_links, written
+from kvorum.cli.output import Progress, columns, json_block, opening_backup, progress
+from kvorum.cli.session import reports_errors, with_client
+from kvorum.cli.signals import graceful_termination
 from kvorum.client import Client, calls
 from kvorum.client.errors import ClientError, DeadlineExceeded
 from kvorum.client.feeds import BACKUP_START_TIMEOUT_S
@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 
 # --- snapshot save ---------------------------------------------------------------------------
 
-_ANSWER_S = 2.0
+_PROBE_S = 2.0
 """The timeout of the liveness probe before a download. A shorter --timeout overrides it."""
 
 
@@ -51,15 +51,15 @@ class Saved(Struct, frozen=True, rename="camel"):
     leases: int
 
 
-@asks
+@with_client
 def run_save(client: Client, arguments: Namespace, console: Console) -> int:
     given = _path(arguments.file)
-    _refuse_early(given, force=arguments.force)
-    with ending_in_order(), _download(client, arguments.timeout, console) as backup:
+    _check_destination(given, force=arguments.force)
+    with graceful_termination(), _download(client, arguments.timeout, console) as backup:
         path = _target(given, backup.head.name, force=arguments.force)
-        with progress(console, "downloading", backup.head.size_bytes) as tell:
+        with progress(console, "downloading", backup.head.size_bytes) as on_progress:
             try:
-                saved = save(OsFileSystem(), behind_links(path), backup, tell)
+                saved = save(OsFileSystem(), resolve_links(path), backup, on_progress)
             except OSError as error:
                 raise cannot_write(path, error) from error
             except SnapshotDamaged as damage:
@@ -78,16 +78,16 @@ def run_save(client: Client, arguments: Namespace, console: Console) -> int:
 @contextmanager
 def _download(client: Client, timeout_s: float | None, console: Console) -> Iterator[SavedBackup]:
     """Open a backup download. Without a leader, fall back to a node's possibly stale state."""
-    _pass_over_silent(client, min(timeout_s or _ANSWER_S, _ANSWER_S))
+    _avoid_unresponsive(client, min(timeout_s or _PROBE_S, _PROBE_S))
     with ExitStack() as stack:
         newest = client.cluster.snapshot(timeout_s=timeout_s)
         try:
-            backup = stack.enter_context(made_by_node(console, newest))
+            backup = stack.enter_context(opening_backup(console, newest))
         except DeadlineExceeded as error:
-            if is_nobody_there(error):
+            if is_unreachable(error):
                 raise
             there = client.cluster.snapshot(timeout_s=timeout_s, stale=True)
-            backup = stack.enter_context(made_by_node(console, there))
+            backup = stack.enter_context(opening_backup(console, there))
             console.warn(
                 f"kvorum: could not confirm the latest revision ({error}). Saving the local state "
                 f"of {backup.head.endpoint}; other nodes may have later changes"
@@ -103,7 +103,7 @@ def _path(name: str) -> Path:
     return path
 
 
-def _pass_over_silent(client: Client, answer_s: float) -> None:
+def _avoid_unresponsive(client: Client, probe_s: float) -> None:
     """Probe all endpoints, and make the client avoid those that do not respond.
 
     A backup can take minutes to start, so a frozen node would otherwise block for that long.
@@ -111,7 +111,7 @@ def _pass_over_silent(client: Client, answer_s: float) -> None:
 
     def is_silent(endpoint: str) -> bool:
         try:
-            client.run(calls.node_status(), answer_s, router=single_endpoint_router(endpoint))
+            client.run(calls.node_status(), probe_s, router=single_endpoint_router(endpoint))
         except DeadlineExceeded as error:
             return not error.reasons.get(endpoint, "").startswith("503 ")
         except ClientError:
@@ -120,9 +120,9 @@ def _pass_over_silent(client: Client, answer_s: float) -> None:
 
     usual, endpoints = client.limits, client.router.endpoints
     client.limits = structs.replace(usual, one_round=True)
-    answers = zip(endpoints, client.each(is_silent, endpoints), strict=True)
+    probes = zip(endpoints, client.each(is_silent, endpoints), strict=True)
     client.limits = usual
-    silent = [endpoint for endpoint, is_so in answers if is_so]
+    silent = [endpoint for endpoint, is_so in probes if is_so]
     if len(silent) == len(endpoints):
         client.run(calls.node_status())  # retry in case one was slow, or raise the reason
         return
@@ -130,7 +130,7 @@ def _pass_over_silent(client: Client, answer_s: float) -> None:
         client.router.failed(endpoint, client.clock(), BACKUP_START_TIMEOUT_S)
 
 
-def _refuse_early(path: Path, *, force: bool) -> None:
+def _check_destination(path: Path, *, force: bool) -> None:
     """Reject an unusable destination before anything is downloaded."""
     if path.is_file() and not force:
         raise CommandFailed(Exit.CONFLICT, f"{path} already exists; use --force to replace it")
@@ -146,22 +146,22 @@ def _target(path: Path, proposed: str, *, force: bool) -> Path:
     if not path.is_dir():
         return path
     within = path / (Path(proposed).name or "kvorum.snapshot")
-    _refuse_early(within, force=force)
+    _check_destination(within, force=force)
     return within
 
 
-def save(fs: FileSystem, path: Path, parts: Iterable[bytes], tell: Progress) -> Saved:
+def save(fs: FileSystem, path: Path, parts: Iterable[bytes], on_progress: Progress) -> Saved:
     """Write, sync and verify a backup, then rename it. Raises OSError or SnapshotDamaged."""
-    with written(fs, path, _counted(parts, tell)) as unfinished:
+    with written(fs, path, _counted(parts, on_progress)) as unfinished:
         return _verified(fs, unfinished, path)
 
 
-def _counted(parts: Iterable[bytes], tell: Progress) -> Iterator[bytes]:
+def _counted(parts: Iterable[bytes], on_progress: Progress) -> Iterator[bytes]:
     size_bytes = 0
     for part in parts:
         yield part
         size_bytes += len(part)
-        tell(size_bytes)
+        on_progress(size_bytes)
 
 
 def _verified(fs: FileSystem, unfinished: Path, path: Path) -> Saved:
@@ -213,7 +213,7 @@ def open_bucket(location: S3Location, environ: Mapping[str, str]) -> "Bucket":
         advice = "pip install 'minio>=7.2,<8'"
         raise failed(f"{location} requires the minio library: {advice}") from missing
     except ValueError as error:
-        raise wrong_usage(str(error)) from error
+        raise usage_error(str(error)) from error
 
 
 class Source(Struct, frozen=True):
@@ -298,15 +298,15 @@ class Download:
 @reports_errors
 def run_status(arguments: Namespace, console: Console) -> int:
     source = source_of(arguments.file, os.environ)
-    with source.reading(), progress(console, "loading", 100) as tell:
+    with source.reading(), progress(console, "loading", 100) as on_progress:
         backup = load_backup(
-            source.opener, source.path, lambda done, total: tell(done * 100 // total)
+            source.opener, source.path, lambda done, total: on_progress(done * 100 // total)
         )
     fields = contents(source.shown, backup)
     if arguments.output == "json":
         console.say(json_block(fields))
     else:
-        for line in columns([(_words(name), _text(name, fields[name])) for name in fields]):
+        for line in columns([(_label(name), _text(name, fields[name])) for name in fields]):
             console.say(line)
         console.say("verified: every block was read and loaded")
     return Exit.DONE
@@ -335,7 +335,7 @@ def contents(file: str, backup: Backup) -> Mapping[str, object]:
     }
 
 
-def _words(name: str) -> str:
+def _label(name: str) -> str:
     return "".join(f" {char.lower()}" if char.isupper() else char for char in name)
 
 

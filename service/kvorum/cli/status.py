@@ -9,8 +9,8 @@ from msgspec import Struct
 from kvorum import health_issues
 from kvorum.cli.cluster_view import ClusterSample, NodeSample, take_sample
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.output import Notice, columns, counted, json_block, printable
-from kvorum.cli.session import asks
+from kvorum.cli.output import InterruptibleEvent, columns, counted, json_block, printable
+from kvorum.cli.session import with_client
 from kvorum.client import Client
 from kvorum.client.http import UNKNOWN_CA
 from kvorum.client.model import Member
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 # --- Matching members with endpoints ---------------------------------------------------------
 
-NOBODY = "?"
+UNKNOWN_NAME = "?"
 """The name shown for an endpoint whose node is unknown."""
 
 
@@ -40,7 +40,7 @@ class Row(Struct, frozen=True):
             return self.node.name
         if self.member is not None:
             return self.member.name or self.member.id
-        return NOBODY
+        return UNKNOWN_NAME
 
     @property
     def state(self) -> Health:
@@ -64,7 +64,7 @@ class Row(Struct, frozen=True):
         node, name, why = self.node, self.name, ""
         if node is not None and node.error:
             where = node.endpoint.removeprefix("http://")
-            name = where if name == NOBODY else f"{name} ({where})"
+            name = where if name == UNKNOWN_NAME else f"{name} ({where})"
             why = node.error.removeprefix("cannot be reached: ")
         elif node is not None:
             why = node.process.refusal
@@ -132,13 +132,13 @@ def alarms_of(sample: ClusterSample, rows: list[Row]) -> list[HealthIssue]:
         advice = (
             "pass their CA certificate with --cacert" if is_unknown else "is a node running there?"
         )
-        is_nobody = all(node.error.startswith("cannot be reached") for node in sample.nodes)
-        nobody = (
+        is_unreachable = all(node.error.startswith("cannot be reached") for node in sample.nodes)
+        text = (
             f"no endpoint can be reached: {advice}"
-            if is_nobody
+            if is_unreachable
             else "no endpoint returned a status"
         )
-        return [HealthIssue(Kind.UNREACHABLE, nobody), *health_issues.check_members(seen)]
+        return [HealthIssue(Kind.UNREACHABLE, text), *health_issues.check_members(seen)]
     stores = [
         StoreUsage(
             node.store.get("sizeBytes", 0),
@@ -162,8 +162,8 @@ def alarms_of(sample: ClusterSample, rows: list[Row]) -> list[HealthIssue]:
 def _of_clusters(sample: ClusterSample) -> Iterator[HealthIssue]:
     clusters = sorted({str(node.info.get("clusterId", "")) for node in sample.reachable})
     if len(clusters) > 1:
-        told = f"the endpoints belong to several clusters: {', '.join(clusters)}"
-        yield HealthIssue(Kind.SEVERAL_CLUSTERS, told)
+        message = f"the endpoints belong to several clusters: {', '.join(clusters)}"
+        yield HealthIssue(Kind.SEVERAL_CLUSTERS, message)
 
 
 def margin(rows: list[Row]) -> tuple[int, int]:
@@ -193,7 +193,7 @@ _STYLES: Mapping[Health, str] = {
 }
 
 
-class Picture(Struct, frozen=True):
+class Overview(Struct, frozen=True):
     """A cluster sample with its table rows and alarms, ready to be rendered."""
 
     sample: ClusterSample
@@ -201,27 +201,26 @@ class Picture(Struct, frozen=True):
     alarms: list[HealthIssue]
 
     @classmethod
-    def of(cls, sample: ClusterSample) -> "Picture":
+    def of(cls, sample: ClusterSample) -> "Overview":
         rows = rows_of(sample)
         return cls(sample, rows, alarms_of(sample, rows))
 
 
-def headline(picture: Picture) -> str:
-    sample = picture.sample
+def headline(overview: Overview) -> str:
+    sample = overview.sample
     if sample.view is None:
         return "no cluster"
     cluster = sample.view.info.get("clusterId", "")
-    voters, well = margin(picture.rows)
+    voters, healthy = margin(overview.rows)
     leader = (f"leader {sample.leader_id}") if sample.leader_id else "no leader"
     term = f"term {sample.view.number('currentTerm')}"
-    if any(row.state is Health.UNKNOWN for row in picture.rows):
+    if any(row.state is Health.UNKNOWN for row in overview.rows):
         return f"cluster {cluster}: {leader}, {term}, {counted(voters, 'voter')}"
     if not sample.leader_id:
-        return f"cluster {cluster}: {leader}, {term}; {well} of {voters} voters responding"
-    spare = max(0, well - (voters // 2 + 1))
-    return (
-        f"cluster {cluster}: {leader}, {term}; {well} of {voters} voters healthy, {spare} may fail"
-    )
+        return f"cluster {cluster}: {leader}, {term}; {healthy} of {voters} voters responding"
+    spare = max(0, healthy - (voters // 2 + 1))
+    health = f"{healthy} of {voters} voters healthy, {spare} may fail"
+    return f"cluster {cluster}: {leader}, {term}; {health}"
 
 
 def store_line(sample: ClusterSample) -> str:
@@ -241,9 +240,9 @@ def store_line(sample: ClusterSample) -> str:
     )
 
 
-def notes(picture: Picture) -> list[str]:
+def notes(overview: Overview) -> list[str]:
     """Return informational notes that are not alarms."""
-    sample = picture.sample
+    sample = overview.sample
     if sample.view is None:
         return []
     found = []
@@ -260,7 +259,7 @@ def notes(picture: Picture) -> list[str]:
             f"the leader, {sample.leader_id}, was not queried, and only it knows the state of all "
             "members; list all nodes in --endpoint"
         )
-    if margin(picture.rows)[0] == 1:
+    if margin(overview.rows)[0] == 1:
         found.append("with a single voter, data is not replicated and is lost if its disk fails")
     found += dict.fromkeys(text for node in sample.reachable for text in node.security_warnings)
     return found
@@ -300,33 +299,33 @@ def _uptime(row: Row) -> str:
 # --- Output formats --------------------------------------------------------------------------
 
 
-def plain(picture: Picture) -> str:
+def plain(overview: Overview) -> str:
     """Render the status as plain text."""
-    table = columns([_HEADS, *(cells(row) for row in picture.rows)]) if picture.rows else []
-    parts = [headline(picture), store_line(picture.sample), "", *table, "", *_remarks(picture)]
+    table = columns([_HEADS, *(cells(row) for row in overview.rows)]) if overview.rows else []
+    parts = [headline(overview), store_line(overview.sample), "", *table, "", *_remarks(overview)]
     return "\n".join(parts).rstrip()
 
 
-def _remarks(picture: Picture) -> list[str]:
+def _remarks(overview: Overview) -> list[str]:
     return [
-        *(f"ALARM {printable(alarm.text)}" for alarm in picture.alarms),
-        *(f"note: {printable(note)}" for note in notes(picture)),
+        *(f"ALARM {printable(alarm.text)}" for alarm in overview.alarms),
+        *(f"note: {printable(note)}" for note in notes(overview)),
     ]
 
 
-def fields(picture: Picture) -> dict[str, object]:
+def fields(overview: Overview) -> dict[str, object]:
     """Return the status as JSON fields."""
-    sample, (voters, well) = picture.sample, margin(picture.rows)
+    sample, (voters, healthy) = overview.sample, margin(overview.rows)
     view = sample.view
     return {
         "clusterId": view.info.get("clusterId", "") if view is not None else "",
         "leaderId": sample.leader_id,
         "voters": voters,
-        "votersWell": well,
+        "votersWell": healthy,
         "store": view.store if view is not None else {},
-        "nodes": [_row_fields(row) for row in picture.rows],
-        "alarms": [_alarm_fields(alarm) for alarm in picture.alarms],
-        "notes": notes(picture),
+        "nodes": [_row_fields(row) for row in overview.rows],
+        "alarms": [_alarm_fields(alarm) for alarm in overview.alarms],
+        "notes": notes(overview),
     }
 
 
@@ -341,7 +340,7 @@ def _alarm_fields(alarm: HealthIssue) -> dict[str, str]:
 
 def _row_fields(row: Row) -> dict[str, object]:
     node, member = row.node, row.member
-    told: dict[str, object] = {
+    payload: dict[str, object] = {
         "name": row.name,
         "member": member.id if member is not None else None,
         "role": _role(row),
@@ -350,8 +349,8 @@ def _row_fields(row: Row) -> dict[str, object]:
         "endpoint": (node.endpoint or None) if node is not None else None,
     }
     if node is None or node.error:
-        return told | ({"error": node.error} if node is not None else {})
-    return told | {
+        return payload | ({"error": node.error} if node is not None else {})
+    return payload | {
         "term": node.number("currentTerm"),
         "commitIndex": node.number("commitIndex"),
         "lastApplied": node.number("lastApplied"),
@@ -373,18 +372,18 @@ def _fitting(table: Sequence[Sequence[str]], width: int) -> list[int]:
     return shown
 
 
-def rich_picture(picture: Picture, width: int = 1 << 16) -> "RenderableType":
+def rich_overview(overview: Overview, width: int = 1 << 16) -> "RenderableType":
     """Render the status in color for a live terminal display of the given width."""
     from rich.console import Group  # noqa: PLC0415  # slow to import
     from rich.table import Table  # noqa: PLC0415
     from rich.text import Text  # noqa: PLC0415
 
     table = Table(box=None, pad_edge=False, header_style="bold")
-    rows = [[printable(cell) for cell in cells(row)] for row in picture.rows]
+    rows = [[printable(cell) for cell in cells(row)] for row in overview.rows]
     shown = _fitting([_HEADS, *rows], width)
     for name in (_HEADS[column] for column in shown):
         table.add_column(name, justify="right" if name in _NUMBERS else "left", no_wrap=True)
-    for row, found in zip(picture.rows, rows, strict=True):
+    for row, found in zip(overview.rows, rows, strict=True):
         texts = [Text(cell) for cell in found]
         texts[2].stylize(_STYLES[row.state])
         if texts[1].plain == "leader":
@@ -392,10 +391,10 @@ def rich_picture(picture: Picture, width: int = 1 << 16) -> "RenderableType":
         table.add_row(*(texts[column] for column in shown))
     remarks = [
         Text(line, "bold red" if line.startswith("ALARM") else "yellow")
-        for line in _remarks(picture)
+        for line in _remarks(overview)
     ]
-    head = Text(headline(picture), "bold")
-    store = Text(store_line(picture.sample))
+    head = Text(headline(overview), "bold")
+    store = Text(store_line(overview.sample))
     return Group(head, store, Text(), table, Text(), *remarks)
 
 
@@ -403,26 +402,26 @@ def rich_picture(picture: Picture, width: int = 1 << 16) -> "RenderableType":
 
 _TIMEOUT_S = 2.0
 """The default timeout of each request to an endpoint."""
-_NOBODY_SERVES = frozenset({Kind.NO_LEADER, Kind.UNREACHABLE})
+_UNAVAILABLE = frozenset({Kind.NO_LEADER, Kind.UNREACHABLE})
 
 
-@asks
+@with_client
 def run_status(client: Client, arguments: Namespace, console: Console) -> int:
     timeout_s = arguments.timeout or _TIMEOUT_S
     is_live = console.stdout.isatty() and not arguments.once and arguments.output in (None, "table")
     if is_live:
         return _follow(client, timeout_s, arguments.interval, console)
-    picture = Picture.of(take_sample(client, timeout_s))
-    console.say(json_block(fields(picture)) if arguments.output == "json" else plain(picture))
-    return exit_of(picture)
+    overview = Overview.of(take_sample(client, timeout_s))
+    console.say(json_block(fields(overview)) if arguments.output == "json" else plain(overview))
+    return exit_of(overview)
 
 
-def exit_of(picture: Picture) -> Exit:
+def exit_of(overview: Overview) -> Exit:
     """Return exit code 0 without alarms, 5 if the cluster is unavailable, and otherwise 4."""
-    is_served = bool(picture.sample.leader_id)
-    if not is_served and any(alarm.kind in _NOBODY_SERVES for alarm in picture.alarms):
+    is_served = bool(overview.sample.leader_id)
+    if not is_served and any(alarm.kind in _UNAVAILABLE for alarm in overview.alarms):
         return Exit.UNAVAILABLE
-    return Exit.CONFLICT if picture.alarms else Exit.DONE
+    return Exit.CONFLICT if overview.alarms else Exit.DONE
 
 
 def _follow(client: Client, timeout_s: float, interval_s: float, console: Console) -> int:
@@ -430,18 +429,18 @@ def _follow(client: Client, timeout_s: float, interval_s: float, console: Consol
     from rich.console import Console as RichConsole  # noqa: PLC0415  # slow to import
     from rich.live import Live  # noqa: PLC0415
 
-    pause = Notice()
+    pause = InterruptibleEvent()
     sample = take_sample(client, timeout_s)
-    picture = Picture.of(sample)
+    overview = Overview.of(sample)
     terminal = RichConsole(file=console.stdout)
     try:
         with Live(
-            rich_picture(picture, terminal.width), console=terminal, auto_refresh=False
+            rich_overview(overview, terminal.width), console=terminal, auto_refresh=False
         ) as live:
             while True:
-                live.update(rich_picture(picture, terminal.width), refresh=True)
+                live.update(rich_overview(overview, terminal.width), refresh=True)
                 pause.wait(interval_s)
                 sample = take_sample(client, timeout_s, sample)
-                picture = Picture.of(sample)
+                overview = Overview.of(sample)
     except KeyboardInterrupt:
-        return exit_of(picture)
+        return exit_of(overview)

@@ -12,10 +12,10 @@ import msgspec
 from msgspec import Raw
 
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.errors import failed, wrong_usage
+from kvorum.cli.errors import failed, usage_error
 from kvorum.cli.output import as_fields, json_block, printable, value_text
 from kvorum.cli.parsers.common import duration_s
-from kvorum.cli.session import asks, warn_of_replay
+from kvorum.cli.session import warn_of_replay, with_client
 from kvorum.cli.values import STANDARD_INPUT, as_string, json_text, lenient
 from kvorum.client import Client
 from kvorum.client.errors import ClientError
@@ -255,7 +255,7 @@ class _Wire(msgspec.Struct, forbid_unknown_fields=True):
     otherwise: list[dict[str, dict[str, msgspec.Raw]]] = msgspec.field(name="else", default=[])
 
 
-@asks
+@with_client
 def run_txn(client: Client, arguments: Namespace, console: Console) -> int:
     fields = _parse(_text(arguments, console))
     then, otherwise = (_operations(fields[branch]) for branch in ("then", "else"))
@@ -276,7 +276,7 @@ def _text(arguments: Namespace, console: Console) -> str:
             return decoded(console.stdin.buffer.read())
         return decoded(arguments.file.read_bytes())
     except UnicodeDecodeError as error:
-        raise wrong_usage(f"byte {error.start} of the transaction is not UTF-8") from error
+        raise usage_error(f"byte {error.start} of the transaction is not UTF-8") from error
     except OSError as error:
         raise failed(f"{arguments.file} cannot be read: {error.strerror}") from error
 
@@ -288,7 +288,7 @@ def _parse(text: str) -> Mapping[str, Any]:
             return parse_txn(text)
         wire = msgspec.json.decode(text.encode(), type=_Wire)
     except (TxnSyntaxError, msgspec.DecodeError) as error:
-        raise wrong_usage(f"invalid transaction: {error}") from error
+        raise usage_error(f"invalid transaction: {error}") from error
     return {"compare": wire.compare, "then": wire.then, "else": wire.otherwise}
 
 
@@ -296,7 +296,7 @@ def _operations(given: Sequence[Mapping[str, Mapping[str, object]]]) -> list[Ope
     for fields in given:
         if len(fields) != 1 or not fields.keys() <= _KINDS.keys():
             named = " and ".join(fields) or "nothing"
-            raise wrong_usage(f"invalid operation: expected one of put, delete or get, not {named}")
+            raise usage_error(f"invalid operation: expected one of put, delete or get, not {named}")
     return [_KINDS[kind](inner) for fields in given for kind, inner in fields.items()]
 
 

@@ -11,7 +11,7 @@ from typing import NamedTuple
 import msgspec
 
 from kvorum.cli.console import Console
-from kvorum.cli.errors import CommandFailed, failed, wrong_usage
+from kvorum.cli.errors import CommandFailed, failed, usage_error
 from kvorum.client.model import JSON_TYPE
 from kvorum.saved_text import decoded
 
@@ -57,7 +57,7 @@ def as_string(text: str) -> bytes:
 
 
 def _no_unicode(error: UnicodeEncodeError) -> CommandFailed:
-    return wrong_usage(
+    return usage_error(
         f"the value is not valid UTF-8 at character {error.start}; use --raw or --file"
     )
 
@@ -67,7 +67,7 @@ def strict(text: str) -> bytes:
     try:
         return json_text(text)
     except ValueError as error:
-        raise wrong_usage(f"the value is not JSON: {error}") from error
+        raise usage_error(f"the value is not JSON: {error}") from error
 
 
 def from_word(word: str, arguments: Namespace) -> bytes:
@@ -80,7 +80,7 @@ def from_word(word: str, arguments: Namespace) -> bytes:
 def given(arguments: Namespace, console: Console) -> Value:
     """Return the value for `kvorum put` from its argument, standard input or --file."""
     if (arguments.value is None) == (arguments.file is None):
-        raise wrong_usage("give exactly one of VALUE, - for standard input, or --file FILE")
+        raise usage_error("give exactly one of VALUE, - for standard input, or --file FILE")
     if arguments.file is not None:
         try:
             return _from_bytes(arguments.file.read_bytes(), arguments)
@@ -121,11 +121,11 @@ def _from_bytes(raw: bytes, arguments: Namespace) -> Value:
     if not arguments.string and not is_json:
         return Value(raw, arguments.content_type or BYTES_TYPE)
     if arguments.content_type not in (None, JSON_TYPE):
-        raise wrong_usage(
+        raise usage_error(
             "--content-type applies to bytes and cannot be combined with --string or --json"
         )
     try:
         text = decoded(raw)
     except UnicodeDecodeError as error:
-        raise wrong_usage(f"byte {error.start} is not UTF-8") from error
+        raise usage_error(f"byte {error.start} is not UTF-8") from error
     return Value(as_string(text) if arguments.string else strict(text))

@@ -130,16 +130,16 @@ def entry_lines(entry: Entry) -> list[str]:
             case EntryKind.COMMANDS:
                 stamp, commands = decode_batch(entry.data)
                 time = f"log time {stamp.time_ms / 1000:.3f} s"
-                told = f"{counted(len(commands), 'command')}, {len(entry.data)} bytes, {time}"
+                message = f"{counted(len(commands), 'command')}, {len(entry.data)} bytes, {time}"
             case EntryKind.MEMBERSHIP:
-                told = f"membership: {decode_membership(entry.data).describe()}"
+                message = f"membership: {decode_membership(entry.data).describe()}"
             case EntryKind.LEVEL:
-                told = f"raises the format level to {decode_level(entry.data)}"
+                message = f"raises the format level to {decode_level(entry.data)}"
             case _:
-                told = "no-op at the start of the term"
+                message = "no-op at the start of the term"
     except ValueError as error:
-        told = f"{entry.kind.name.lower()}, {len(entry.data)} bytes, cannot be read: {error}"
-    head = f"    {entry.index:>8}  term {entry.term}  {told}"
+        message = f"{entry.kind.name.lower()}, {len(entry.data)} bytes, cannot be read: {error}"
+    head = f"    {entry.index:>8}  term {entry.term}  {message}"
     return [head, *(f"{'':14}{command_line(one)}" for one in commands)]
 
 
@@ -163,10 +163,10 @@ Line = tuple[dict[str, object], list[str]]
 """One item of the dump, as JSON fields and as text lines."""
 
 
-def directory_line(path: Path, identity: Identity | FormerIdentity | None, trouble: str) -> Line:
+def directory_line(path: Path, identity: Identity | FormerIdentity | None, problem: str) -> Line:
     fields: dict[str, object] = {"found": "directory", "path": str(path)}
     if identity is None:
-        return fields | {"trouble": trouble}, [f"{path}: {trouble}"]
+        return fields | {"trouble": problem}, [f"{path}: {problem}"]
     formers = ", ".join(identity.members) or "others (this node joined, was restored or recovered)"
     lines = [
         f"{path}",
@@ -294,12 +294,12 @@ def verdict_line(verdict: Verdict) -> Line:
         "lastTerm": last.term,
         "hardState": recovered.hard_state,
     }
-    told = counted(len(recovered.entries), "entry", "entries")
+    message = counted(len(recovered.entries), "entry", "entries")
     if recovered.base.index:
-        told = f"the snapshot at entry {recovered.base.index} and {told} after it"
+        message = f"the snapshot at entry {recovered.base.index} and {message} after it"
     return fields, [
         *(f"start-up warning: {warning}" for warning in recovered.warnings),
-        f"a node would start from {told}, up to entry {last.index} of term {last.term}{wrong}",
+        f"a node would start from {message}, up to entry {last.index} of term {last.term}{wrong}",
         f"  {_state(recovered.hard_state)}",
     ]
 
@@ -344,8 +344,8 @@ def dump(
 
 def _found_in(fs: FileSystem, path: Path, first: int, last: int | None) -> Iterator[Line]:
     """Yield the identity, snapshots and log records in order, followed by the verdict."""
-    identity, trouble = _identity(fs, path)
-    yield directory_line(path, identity, trouble)
+    identity, problem = _identity(fs, path)
+    yield directory_line(path, identity, problem)
     snapshots = list(read_snapshots(fs, path / SNAPSHOTS))
     yield from map(snapshot_line, snapshots)
     end = 0  # index of the last entry read so far
@@ -370,9 +370,9 @@ def _found_in(fs: FileSystem, path: Path, first: int, last: int | None) -> Itera
                 if batch.entries:
                     end = batch.entries[-1].index
     if isinstance(identity, Identity) and identity.restoring:
-        identity, trouble = None, "a backup was not restored completely"
+        identity, problem = None, "a backup was not restored completely"
     yield verdict_line(
-        judge(fs, path, snapshots, identity) if identity else Verdict(None, ORIGIN, trouble)
+        judge(fs, path, snapshots, identity) if identity else Verdict(None, ORIGIN, problem)
     )
 
 

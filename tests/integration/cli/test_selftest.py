@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.cli.selftest import Trial
+from kvorum.cli.selftest import SmokeTest
 from kvorum.client import AsyncClient
 from tests.support.command_line import CommandLine, line_of
 from tests.support.dead_endpoint import dead_endpoint
@@ -65,7 +65,7 @@ async def test_a_store_that_lies_is_found_out(
     async with AsyncClient(f"http://{node.environ['REST_ADDRESS']}") as client:
         lie(client, method, answer)
         with pytest.raises(Exception, match=why.replace("[", r"\[").replace("]", r"\]")):
-            await Trial(client, 5.0, lambda step, _text, _seconds: told.append(step)).run()
+            await SmokeTest(client, 5.0, lambda step, _text, _seconds: told.append(step)).run()
         assert [lease async for lease in client.leases.list()] == []
     assert "delete" not in told
 

@@ -51,8 +51,8 @@ def test_what_an_encoding_lacks_is_written_as_json_has_it() -> None:
     """A value that programs read is refused instead."""
     text = "printed \U0001f600 \xfc"
     program = (
-        "from kvorum.cli.console import Unprintable, console_of_process\n"
-        f"console = console_of_process(); console.say({text!a})\n"
+        "from kvorum.cli.console import Unprintable, process_console\n"
+        f"console = process_console(); console.say({text!a})\n"
         f"try: console.say_exactly({text!a})\n"
         "except Unprintable as error: console.say(str(error))"
     )

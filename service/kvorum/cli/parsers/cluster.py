@@ -3,7 +3,7 @@
 from argparse import ArgumentParser
 from pathlib import Path
 
-from kvorum.cli.parsers.common import Commands, add_asking_command, add_group, duration_s, filled
+from kvorum.cli.parsers.common import Commands, add_client_command, add_group, duration_s, non_empty
 
 
 def add_commands(commands: Commands) -> None:
@@ -98,11 +98,11 @@ _USER_NAME, _ROLE_NAME = "user name", "role name"
 
 
 def _add_auth_commands(commands: Commands) -> None:
-    login = add_asking_command(
+    login = add_client_command(
         commands, "login", "log in and save a token for later commands", LOGIN, ".auth:run_login"
     )
     login.add_argument("name", nargs="?", metavar="NAME", help=_USER_NAME)
-    add_asking_command(
+    add_client_command(
         commands, "logout", "log out and delete the saved token", LOGOUT, ".auth:run_logout"
     )
     _add_auth(commands)
@@ -187,19 +187,23 @@ def _add_token(commands: Commands) -> None:
         "label that describes the token's purpose",
     )
     create.add_argument(
-        "--for", dest="owner", type=filled, metavar="USER", help="owner of the token (default: you)"
+        "--for",
+        dest="owner",
+        type=non_empty,
+        metavar="USER",
+        help="owner of the token (default: you)",
     )
     create.add_argument(
         "--lasts", type=duration_s, metavar="TIME", help="lifetime of the token (default: 90d)"
     )
     listing = _command(of, "token list", "list tokens, without their secrets", "list_tokens")
     listing.add_argument(
-        "--for", dest="owner", type=filled, metavar="USER", help="list only this user's tokens"
+        "--for", dest="owner", type=non_empty, metavar="USER", help="list only this user's tokens"
     )
     revoke = _command(of, "token revoke", "revoke tokens", "revoke_token")
     revoke.add_argument("id", nargs="?", metavar="ID", help="token ID, from `kvorum token list`")
     revoke.add_argument(
-        "--for", dest="owner", type=filled, metavar="USER", help="revoke all tokens of this user"
+        "--for", dest="owner", type=non_empty, metavar="USER", help="revoke all tokens of this user"
     )
     revoke.add_argument("--all", action="store_true", help="revoke all tokens of all users")
     rotate = _command(
@@ -228,7 +232,7 @@ def _command(
     example = f"  kvorum {name} {_EXAMPLES.get(name, '')}".rstrip()
     description = f"{summary[0].upper()}{summary[1:]}.\n\nexamples:\n{example}\n"
     own_name = name.rpartition(" ")[2]
-    parser = add_asking_command(of, own_name, summary, description, f"{_RUN_AUTH}{function}")
+    parser = add_client_command(of, own_name, summary, description, f"{_RUN_AUTH}{function}")
     if named:
         parser.add_argument("name", metavar="NAME", help=named)
     return parser
@@ -242,7 +246,7 @@ def _add_keys(parser: ArgumentParser) -> None:
     )
     keys.add_argument("--start", metavar="KEY", help="first key of a range")
     parser.add_argument(
-        "--end", type=filled, metavar="KEY", help="with --start: end of the range (exclusive)"
+        "--end", type=non_empty, metavar="KEY", help="with --start: end of the range (exclusive)"
     )
 
 
@@ -309,17 +313,17 @@ _RUN_MEMBERS = ".members:run_"
 
 def _add_member_commands(commands: Commands) -> None:
     of = add_group(commands, "member", "list, add, promote and remove members", MEMBER)
-    add_asking_command(of, "list", "list the members", LIST, f"{_RUN_MEMBERS}list")
-    add = add_asking_command(of, "add", "add a node as a learner", ADD, f"{_RUN_MEMBERS}add")
+    add_client_command(of, "list", "list the members", LIST, f"{_RUN_MEMBERS}list")
+    add = add_client_command(of, "add", "add a node as a learner", ADD, f"{_RUN_MEMBERS}add")
     add.add_argument("address", metavar="ADDRESS", help="SELF_ADDRESS of the new node: host:port")
-    promote = add_asking_command(
+    promote = add_client_command(
         of, "promote", "promote a learner to a voter", PROMOTE, f"{_RUN_MEMBERS}promote"
     )
     promote.add_argument("id", metavar="ID", help=_ANY_NAME)
-    remove = add_asking_command(of, "remove", "remove a member", REMOVE, f"{_RUN_MEMBERS}remove")
+    remove = add_client_command(of, "remove", "remove a member", REMOVE, f"{_RUN_MEMBERS}remove")
     remove.add_argument("id", metavar="ID", help=_ANY_NAME)
     remove.add_argument("--yes", action="store_true", help="do not ask for confirmation")
-    transfer = add_asking_command(
+    transfer = add_client_command(
         commands,
         "transfer",
         "transfer leadership to another node",
@@ -384,7 +388,7 @@ def _add_rollout_commands(commands: Commands) -> None:
     of = add_group(
         commands, "rollout", "update membership when a StatefulSet is scaled or upgraded", ROLLOUT
     )
-    before = add_asking_command(
+    before = add_client_command(
         of,
         "before",
         "prepare the cluster for a change of pods",
@@ -410,7 +414,7 @@ def _add_rollout_commands(commands: Commands) -> None:
         help="how long to wait for a Service or load balancer to stop using a node before it is "
         f"removed (default: {_DRAIN_S:g}s; with 0s, its clients may see errors)",
     )
-    after = add_asking_command(
+    after = add_client_command(
         of,
         "after",
         "wait for the nodes and promote them to voters",
@@ -488,7 +492,7 @@ examples:
 
 
 def _add_health_commands(commands: Commands) -> None:
-    status = add_asking_command(
+    status = add_client_command(
         commands,
         "status",
         "show cluster health",
@@ -504,7 +508,7 @@ def _add_health_commands(commands: Commands) -> None:
         metavar="TIME",
         help="refresh interval (default: 1s)",
     )
-    check = add_asking_command(
+    check = add_client_command(
         commands,
         "check",
         "benchmark a cluster or a disk",
@@ -550,7 +554,7 @@ examples:
 
 
 def _add_selftest(commands: Commands) -> None:
-    add_asking_command(
+    add_client_command(
         commands,
         "selftest",
         "run a smoke test against a cluster",

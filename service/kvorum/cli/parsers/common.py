@@ -24,7 +24,7 @@ from pathlib import Path
 from typing import Any, NoReturn, Protocol, cast
 
 from kvorum.cli.console import EXIT_CODES, Console
-from kvorum.cli.errors import tell_failure, wrong_usage
+from kvorum.cli.errors import report_failure, usage_error
 from kvorum.client.errors import InvalidRequest
 from kvorum.client.retry import parse_endpoints
 
@@ -41,12 +41,12 @@ _HAS_PORT = re.compile(r"https:.*|.*:\d+")
 _UNITS_S = {"ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0, "d": 86400.0}
 
 
-def add_asking_options(
+def add_connection_options(
     parser: ArgumentParser, *, default: str | None, timeout: str = "10s"
 ) -> None:
     """Add the options for endpoints, credentials, timeout and output format."""
-    asking = parser.add_argument_group("connection options")
-    asking.add_argument(
+    group = parser.add_argument_group("connection options")
+    group.add_argument(
         "--endpoint",
         type=endpoints,
         default=default,
@@ -54,15 +54,15 @@ def add_asking_options(
         help="comma-separated REST addresses of nodes, tried in order (default: KVORUM_ENDPOINT, "
         f"or {DEFAULT_ENDPOINT})",
     )
-    _add_credentials(asking, default)
-    asking.add_argument(
+    _add_credentials(group, default)
+    group.add_argument(
         "--timeout",
         type=duration_s,
         default=default,
         metavar="TIME",
         help=f"time limit including retries, such as 500ms, 10s or 2m (default: {timeout})",
     )
-    asking.add_argument(
+    group.add_argument(
         "-o",
         "--output",
         choices=OUTPUTS,
@@ -71,30 +71,30 @@ def add_asking_options(
     )
 
 
-def _add_credentials(asking: _ActionsContainer, default: str | None) -> None:
+def _add_credentials(group: _ActionsContainer, default: str | None) -> None:
     """Add the TLS and authentication options."""
-    asking.add_argument(
+    group.add_argument(
         "--cacert",
         default=default,
         metavar="FILE",
         help="PEM file with the CA of https endpoints (default: KVORUM_CACERT, SSL_CERT_FILE, or "
         "the public CAs)",
     )
-    asking.add_argument(
+    group.add_argument(
         "--cert",
         dest="cert_file",
         default=default,
         metavar="FILE",
         help="PEM file with a client certificate (default: KVORUM_CERT)",
     )
-    asking.add_argument(
+    group.add_argument(
         "--key",
         dest="key_file",  # many commands have a KEY argument
         default=default,
         metavar="FILE",
         help="private key of the client certificate (default: KVORUM_KEY)",
     )
-    asking.add_argument(
+    group.add_argument(
         "--user",
         dest="as_user",  # `kvorum certs` has its own --user
         default=default,
@@ -102,7 +102,7 @@ def _add_credentials(asking: _ActionsContainer, default: str | None) -> None:
         help="user to authenticate as; the password is read from KVORUM_PASSWORD_FILE or "
         "prompted for (default: KVORUM_USER, the user of --cert, or the last `kvorum login`)",
     )
-    asking.add_argument(
+    group.add_argument(
         "--token-file",
         default=default,
         metavar="FILE",
@@ -242,7 +242,7 @@ class JsonParser(CommandParser):
     def error(self, message: str) -> NoReturn:
         """Print the error as JSON, without the usage text, and exit with code 2."""
         console = Console(sys.stdin, sys.stdout, sys.stderr)
-        self.exit(tell_failure(wrong_usage(message), console, as_json=True))
+        self.exit(report_failure(usage_error(message), console, as_json=True))
 
 
 def parser_class(words: Sequence[str]) -> type[CommandParser]:
@@ -298,7 +298,7 @@ def add_command(
     return parser
 
 
-def add_asking_command(
+def add_client_command(
     commands: Commands,
     name: str,
     summary: str,
@@ -310,8 +310,8 @@ def add_asking_command(
 ) -> CommandParser:
     """Add a command that connects to a cluster. ``timeout`` is the default shown in its help."""
     parser = add_command(commands, name, summary, description, run=run, epilog=epilog)
-    add_asking_options(parser, default=SUPPRESS, timeout=timeout)
-    parser.set_defaults(asks=True)
+    add_connection_options(parser, default=SUPPRESS, timeout=timeout)
+    parser.set_defaults(needs_cluster=True)
     return parser
 
 
@@ -353,7 +353,7 @@ def named_path(text: str) -> Path:
     return Path(text)
 
 
-def filled(text: str) -> str:
+def non_empty(text: str) -> str:
     """Parse a string. Reject an empty one, which usually comes from an unset shell variable."""
     if not text:
         raise ArgumentTypeError("must not be empty; give a value or omit the option")

@@ -7,13 +7,13 @@ from typing import NamedTuple
 from kvorum.addresses import split_address
 from kvorum.cli.parsers.common import (
     Commands,
-    add_asking_command,
+    add_client_command,
     add_command,
     add_group,
     add_request_id,
     duration_s,
-    filled,
     named_path,
+    non_empty,
     number,
 )
 
@@ -151,7 +151,7 @@ def _add_key_commands(commands: Commands) -> None:
     _add_del(commands)
     _add_cas(commands)
     _add_ls(commands)
-    txn = add_asking_command(
+    txn = add_client_command(
         commands,
         "txn",
         "run several operations atomically",
@@ -167,7 +167,7 @@ def _add_key_commands(commands: Commands) -> None:
     )
     add_request_id(txn)
     _add_watch(commands)
-    compact = add_asking_command(
+    compact = add_client_command(
         commands, "compact", "delete old revisions", COMPACT, ".keys:run_compact"
     )
     until = compact.add_mutually_exclusive_group(required=True)
@@ -185,7 +185,7 @@ def _add_key_commands(commands: Commands) -> None:
 
 
 def _add_get(commands: Commands) -> None:
-    get = add_asking_command(commands, "get", "print the value of a key", GET, ".keys:run_get")
+    get = add_client_command(commands, "get", "print the value of a key", GET, ".keys:run_get")
     get.add_argument("key", nargs="?", metavar="KEY")
     get.add_argument(
         "--prefix",
@@ -196,7 +196,7 @@ def _add_get(commands: Commands) -> None:
 
 
 def _add_put(commands: Commands) -> None:
-    put = add_asking_command(commands, "put", "set a key", PUT, ".keys:run_put")
+    put = add_client_command(commands, "put", "set a key", PUT, ".keys:run_put")
     put.add_argument("key", metavar="KEY")
     put.add_argument(
         "value", nargs="?", metavar="VALUE", help="the value, or `-` for standard input"
@@ -215,7 +215,7 @@ def _add_put(commands: Commands) -> None:
         metavar="TIME",
         help="delete the key after this time, such as 30s or 5m",
     )
-    life.add_argument("--lease", type=filled, metavar="ID", help="attach the key to this lease")
+    life.add_argument("--lease", type=non_empty, metavar="ID", help="attach the key to this lease")
     only = put.add_mutually_exclusive_group()
     _add_if_revision(only)
     only.add_argument(
@@ -247,9 +247,9 @@ def _add_if_revision(parser: _ActionsContainer) -> None:
 
 
 def _add_del(commands: Commands) -> None:
-    delete = add_asking_command(commands, "del", "delete keys", DELETE, ".keys:run_del")
+    delete = add_client_command(commands, "del", "delete keys", DELETE, ".keys:run_del")
     delete.add_argument("keys", nargs="*", metavar="KEY")
-    _add_range(delete, bound=filled)
+    _add_range(delete, bound=non_empty)
     delete.add_argument("--all", action="store_true", help="delete all keys")
     _add_if_revision(delete)
     delete.add_argument("--previous", action="store_true", help="also print the previous values")
@@ -257,7 +257,7 @@ def _add_del(commands: Commands) -> None:
 
 
 def _add_cas(commands: Commands) -> None:
-    cas = add_asking_command(
+    cas = add_client_command(
         commands, "cas", "set a key if it has the expected value", CAS, ".keys:run_cas"
     )
     cas.add_argument("key", metavar="KEY")
@@ -268,7 +268,7 @@ def _add_cas(commands: Commands) -> None:
 
 
 def _add_ls(commands: Commands) -> None:
-    listing = add_asking_command(commands, "ls", "list keys", LS, ".keys:run_ls")
+    listing = add_client_command(commands, "ls", "list keys", LS, ".keys:run_ls")
     listing.add_argument(
         "prefix", nargs="?", metavar="PREFIX", help="key prefix (default: all keys)"
     )
@@ -289,7 +289,7 @@ def _add_ls(commands: Commands) -> None:
 
 
 def _add_watch(commands: Commands) -> None:
-    watch = add_asking_command(
+    watch = add_client_command(
         commands, "watch", "print changes as they happen", WATCH, ".keys:run_watch"
     )
     watch.add_argument("key", nargs="?", metavar="KEY")
@@ -420,13 +420,13 @@ def _add_lease(commands: Commands) -> None:
     of = add_group(
         commands, "lease", "manage leases, which delete their keys when they expire", LEASE
     )
-    grant = add_asking_command(of, "grant", "create a lease", GRANT, ".leases:run_grant")
+    grant = add_client_command(of, "grant", "create a lease", GRANT, ".leases:run_grant")
     grant.add_argument(
         "ttl", type=duration_s, metavar="TTL", help="time to live, such as 30s or 5m"
     )
     grant.add_argument("--id", metavar="ID", default="", help="lease ID (default: generated)")
     add_request_id(grant)
-    keepalive = add_asking_command(
+    keepalive = add_client_command(
         of, "keepalive", "renew a lease", KEEPALIVE, ".leases:run_keepalive"
     )
     keepalive.add_argument("id", metavar="ID")
@@ -434,16 +434,16 @@ def _add_lease(commands: Commands) -> None:
     keepalive.add_argument(
         "--revoke", action="store_true", help="with --forever: revoke the lease on exit"
     )
-    revoke = add_asking_command(of, "revoke", "revoke a lease", REVOKE, ".leases:run_revoke")
+    revoke = add_client_command(of, "revoke", "revoke a lease", REVOKE, ".leases:run_revoke")
     revoke.add_argument("id", metavar="ID")
     add_request_id(revoke)
-    add_asking_command(of, "list", "list leases", LEASES, ".leases:run_list")
-    show = add_asking_command(of, "show", "show a lease and its keys", SHOW, ".leases:run_show")
+    add_client_command(of, "list", "list leases", LEASES, ".leases:run_list")
+    show = add_client_command(of, "show", "show a lease and its keys", SHOW, ".leases:run_show")
     show.add_argument("id", metavar="ID")
 
 
 def _add_lock(commands: Commands) -> None:
-    lock = add_asking_command(
+    lock = add_client_command(
         commands, "lock", "run a command while holding a lock", LOCK, ".leases:run_lock"
     )
     lock.takes_command_line = True
@@ -468,7 +468,7 @@ def _add_lock(commands: Commands) -> None:
 
 
 def _add_elect(commands: Commands) -> None:
-    elect = add_asking_command(
+    elect = add_client_command(
         commands,
         "elect",
         "campaign in an election, or show its leader",
@@ -586,7 +586,7 @@ def _add_completion(commands: Commands) -> None:
 
 
 def _add_import(commands: Commands) -> None:
-    load = add_asking_command(
+    load = add_client_command(
         commands, "import", "import keys from a file or from etcd", IMPORT, ".importing:run_import"
     )
     load.add_argument(
@@ -600,7 +600,7 @@ def _add_import(commands: Commands) -> None:
     _add_move(load, "--from-etcd", "copy the keys of this etcd cluster, then mirror its changes")
     load.add_argument(
         "--only",
-        type=filled,
+        type=non_empty,
         metavar="PREFIX",
         help="with --from-etcd: copy only keys that start with PREFIX",
     )
@@ -628,7 +628,7 @@ def _add_import(commands: Commands) -> None:
 
 
 def _add_export(commands: Commands) -> None:
-    save = add_asking_command(
+    save = add_client_command(
         commands, "export", "export keys to a file or to etcd", EXPORT, ".exporting:run_export"
     )
     save.add_argument(

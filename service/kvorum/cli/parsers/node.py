@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from kvorum.cli.backup_location import PREFIX, S3Location, is_s3, parse_location
 from kvorum.cli.parsers.common import (
     Commands,
-    add_asking_command,
+    add_client_command,
     add_command,
     add_group,
     add_output,
@@ -216,7 +216,7 @@ BUMP_MAX = 10**15
 
 def _add_snapshot_commands(commands: Commands) -> None:
     ones = add_group(commands, "snapshot", "save, verify and restore backups", SNAPSHOT)
-    save = add_asking_command(
+    save = add_client_command(
         ones, "save", "download a backup", SAVE, ".snapshot:run_save", timeout="10m"
     )
     save.add_argument("file", type=_target, metavar="FILE", help="destination file or directory")
@@ -343,7 +343,7 @@ _PREFIX = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
 
 
 def _add_backup(commands: Commands) -> None:
-    backup = add_asking_command(
+    backup = add_client_command(
         commands,
         "backup",
         "back up to a directory or S3, with retention",

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from kvorum.cli.backup_location import Names
-from kvorum.cli.backup_targets import Directory, LoadedStream
+from kvorum.cli.backup_targets import Directory, VerifyingStream
 from kvorum.cli.errors import CommandFailed
 from kvorum.errors import SnapshotDamaged
 from kvorum.testing.memory_fs import MemoryFileSystem
@@ -33,7 +33,7 @@ def fs() -> MemoryFileSystem:
 
 
 def keep(fs: MemoryFileSystem, content: bytes) -> None:
-    with LoadedStream("b", iter([content]), len(content), tell) as stream:
+    with VerifyingStream("b", iter([content]), len(content), tell) as stream:
         Directory(fs, PLACE, UNFINISHED).keep(stream, NAME, tell)
 
 
@@ -107,7 +107,7 @@ def test_ctrl_c_leaves_nothing(fs: MemoryFileSystem, backup: bytes) -> None:
 
     directory = Directory(fs, PLACE, UNFINISHED)
     with pytest.raises(KeyboardInterrupt):
-        directory.keep(LoadedStream("b", parts(), len(backup), tell), NAME, tell)
+        directory.keep(VerifyingStream("b", parts(), len(backup), tell), NAME, tell)
     assert fs.names(PLACE) == []
 
 
@@ -123,5 +123,5 @@ def test_what_was_abandoned_makes_room_before_the_next(fs: MemoryFileSystem) -> 
     old = "kvorum-20200101T000000Z.unfinished"
     fs.replace(PLACE / old, b"")
     fs.replace(PLACE / "kvorum-29990101T000000Z.unfinished", b"")
-    Directory(fs, PLACE, UNFINISHED).refuse_early(NAMES, needs_names=False)
+    Directory(fs, PLACE, UNFINISHED).check_usable(NAMES, needs_names=False)
     assert fs.names(PLACE) == ["kvorum-29990101T000000Z.unfinished"]

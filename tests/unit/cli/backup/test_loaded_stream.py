@@ -5,7 +5,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from kvorum.cli.backup_targets import LoadedStream
+from kvorum.cli.backup_targets import VerifyingStream
 from kvorum.errors import SnapshotDamaged
 from tests.unit.storage.logs import flipped
 
@@ -23,7 +23,7 @@ def passed(
     content: bytes, *, part: int = 64, read: int = 50, announced: int | None = None
 ) -> bytes:
     size_bytes = len(content) if announced is None else announced
-    with LoadedStream("b.snapshot", parts(content, part), size_bytes, tell) as stream:
+    with VerifyingStream("b.snapshot", parts(content, part), size_bytes, tell) as stream:
         found = b""
         while piece := stream.read(read):
             found += piece
@@ -38,7 +38,7 @@ def test_all_bytes_pass_in_order(backup: bytes, part: int, read: int) -> None:
 
 
 def test_what_it_holds(backup: bytes) -> None:
-    with LoadedStream("b.snapshot", parts(backup, 99), len(backup), tell) as stream:
+    with VerifyingStream("b.snapshot", parts(backup, 99), len(backup), tell) as stream:
         assert stream.revision == 5
         while stream.read(99):
             pass
@@ -49,7 +49,7 @@ def test_what_it_holds(backup: bytes) -> None:
 
 def test_every_read_but_the_last_is_full(backup: bytes) -> None:
     """A part of an upload must have the size of all others."""
-    with LoadedStream("b.snapshot", parts(backup, 10), len(backup), tell) as stream:
+    with VerifyingStream("b.snapshot", parts(backup, 10), len(backup), tell) as stream:
         sizes = []
         while piece := stream.read(100):
             sizes.append(len(piece))
@@ -86,6 +86,6 @@ def test_a_download_that_breaks_off_says_so(backup: bytes) -> None:
         yield backup
         raise ConnectionError("the connection was lost after the last byte")
 
-    stream = LoadedStream("b.snapshot", broken(), len(backup), tell)
+    stream = VerifyingStream("b.snapshot", broken(), len(backup), tell)
     with pytest.raises(ConnectionError):
         stream.read(1 << 20)

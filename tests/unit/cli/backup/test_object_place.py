@@ -5,10 +5,10 @@ from typing import cast
 
 import pytest
 
-from kvorum.cli.backup_s3 import ObjectPlace
-from kvorum.cli.backup_targets import LoadedStream
+from kvorum.cli.backup_s3 import S3Target
+from kvorum.cli.backup_targets import VerifyingStream
 from kvorum.cli.errors import CommandFailed
-from kvorum.cli.s3 import Bucket, Reading, StoreTrouble
+from kvorum.cli.s3 import Bucket, ObjectStoreError, Reading
 
 NAME = "kvorum-20261123T030000Z-r5.snapshot"
 
@@ -46,12 +46,12 @@ class FakeBucket:
 
     def _maybe_fail(self, operation: str) -> None:
         if operation in self._fails:
-            raise StoreTrouble(f"cannot {operation} it: the connection was lost")
+            raise ObjectStoreError(f"cannot {operation} it: the connection was lost")
 
 
-def keep(bucket: FakeBucket, content: bytes, *, reads_back: bool = True) -> ObjectPlace:
-    place = ObjectPlace(cast("Bucket", bucket), reads_back=reads_back)
-    with LoadedStream("b", iter([content]), len(content), lambda done: None) as stream:
+def keep(bucket: FakeBucket, content: bytes, *, reads_back: bool = True) -> S3Target:
+    place = S3Target(cast("Bucket", bucket), reads_back=reads_back)
+    with VerifyingStream("b", iter([content]), len(content), lambda done: None) as stream:
         place.keep(stream, NAME, lambda done: None)
     return place
 
@@ -66,7 +66,7 @@ def test_it_is_kept(backup: bytes) -> None:
 def test_an_answer_that_is_lost_leaves_nothing_unverified(backup: bytes, operation: str) -> None:
     """The object may be there all the same: nobody has verified it."""
     bucket = FakeBucket(operation)
-    with pytest.raises(StoreTrouble, match="the connection was lost"):
+    with pytest.raises(ObjectStoreError, match="the connection was lost"):
         keep(bucket, backup)
     assert bucket.objects == {}
 
@@ -97,12 +97,12 @@ def test_a_size_that_may_not_be_read_costs_no_backup(
     backup: bytes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     bucket = FakeBucket("size_bytes")
-    with pytest.raises(StoreTrouble):  # nobody knows why
+    with pytest.raises(ObjectStoreError):  # nobody knows why
         keep(bucket, backup, reads_back=False)
     assert bucket.objects == {}
 
     def refuse(_name: str) -> int:
-        raise StoreTrouble("access denied", "AccessDenied")
+        raise ObjectStoreError("access denied", "AccessDenied")
 
     monkeypatch.setattr(bucket, "size_bytes", refuse)
     place = keep(bucket, backup, reads_back=False)

@@ -35,7 +35,7 @@ class Waiting:
 @pytest.fixture
 def waiting(monkeypatch: pytest.MonkeyPatch) -> Waiting:
     fake = Waiting()
-    monkeypatch.setattr(leases, "Notice", lambda: fake)
+    monkeypatch.setattr(leases, "InterruptibleEvent", lambda: fake)
     monkeypatch.setattr(leasing, "_CLOCK", lambda: fake.now_s)
     return fake
 

@@ -59,7 +59,7 @@ def test_the_file_of_a_user_is_not_sent_for_another_one(
     environ: dict[str, str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """As with the variables of `kvorum dev --users`."""
-    monkeypatch.setattr(credentials, "asked_password", lambda question: f"typed: {question}")
+    monkeypatch.setattr(credentials, "prompt_password", lambda question: f"typed: {question}")
     sent: list[bytes] = []
 
     def handler(request: httpx.Request) -> httpx.Response:

@@ -10,8 +10,8 @@ import pytest
 
 from kvorum.cli.new_file import (
     UNFINISHED,
-    behind_links,
     cannot_write,
+    resolve_links,
     unfinished_name,
     written,
 )
@@ -107,7 +107,7 @@ def test_the_longest_names(name: str, tmp_path: Path) -> None:
 def test_a_link_is_followed_even_to_what_is_not_there_yet(tmp_path: Path) -> None:
     link = tmp_path / "link"
     link.symlink_to("file")
-    assert behind_links(link) == tmp_path / "file"
+    assert resolve_links(link) == tmp_path / "file"
 
 
 @pytest.mark.parametrize(

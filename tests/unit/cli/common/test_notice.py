@@ -8,7 +8,7 @@ from types import FrameType
 
 import pytest
 
-from kvorum.cli.output import Notice
+from kvorum.cli.output import InterruptibleEvent
 
 OVERLOOKED_S = 20.0
 
@@ -36,8 +36,8 @@ def test_an_interrupt_at_any_moment_of_a_wait() -> None:
     has_come = True
     while has_come:
         moment += 1
-        notice, interrupt = Notice(), Interrupt(moment)
-        notice.give()
+        notice, interrupt = InterruptibleEvent(), Interrupt(moment)
+        notice.set()
         error: BaseException | None = None
         sys.setprofile(interrupt)
         try:
@@ -51,8 +51,8 @@ def test_an_interrupt_at_any_moment_of_a_wait() -> None:
 
 
 def test_what_another_thread_gives_ends_one_wait() -> None:
-    notice = Notice()
-    threading.Thread(target=notice.give).start()
+    notice = InterruptibleEvent()
+    threading.Thread(target=notice.set).start()
     assert notice.wait(60)
     assert not notice.wait(0.001)
 
@@ -60,7 +60,7 @@ def test_what_another_thread_gives_ends_one_wait() -> None:
 def test_an_interrupt_right_before_it_blocks() -> None:
     """It is seen soon, not when another signal comes. Some of these hit the moment."""
     for number in range(100):
-        notice, begins = Notice(), threading.Event()
+        notice, begins = InterruptibleEvent(), threading.Event()
 
         def press(begins: threading.Event = begins, steps: int = number) -> None:
             begins.wait()
@@ -77,6 +77,6 @@ def test_an_interrupt_right_before_it_blocks() -> None:
         assert time.monotonic() - began_s < OVERLOOKED_S, "only the end of the wait showed it"
 
 
-def _wait(notice: Notice, begins: threading.Event) -> None:
+def _wait(notice: InterruptibleEvent, begins: threading.Event) -> None:
     begins.set()
     notice.wait(OVERLOOKED_S)

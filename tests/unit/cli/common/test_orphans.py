@@ -9,13 +9,13 @@ pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="only Linux has 
 
 _ENDING = """
 import os, signal, subprocess, sys
-from kvorum.cli import signals as orphans
+from kvorum.cli import signals
 
-orphans.adopt()
+signals.adopt()
 {setting}
 child = subprocess.Popen([sys.executable, "-S", "-c", {command!r}], stdout=subprocess.PIPE)
 child.stdout.readline()
-orphans.end_all()
+signals.terminate_descendants()
 try:
     print("left:", os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT))
 except ChildProcessError:

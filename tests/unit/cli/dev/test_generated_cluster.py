@@ -4,13 +4,13 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.cli.dev import made_up_files, plan_nodes
+from kvorum.cli.dev import generated_files, plan_nodes
 from kvorum.errors import ConfigurationError
 from tests.support.command_line import CommandLine
 
 
 def test_nodes_know_each_other_and_share_nothing(tmp_path: Path) -> None:
-    files, is_new = made_up_files(tmp_path / "dev", 3, lambda _: False)
+    files, is_new = generated_files(tmp_path / "dev", 3, lambda _: False)
     assert is_new
     nodes = plan_nodes(files, {})
     assert [node.name for node in nodes] == ["Node-1", "Node-2", "Node-3"]
@@ -24,7 +24,7 @@ def test_nodes_know_each_other_and_share_nothing(tmp_path: Path) -> None:
 
 
 def test_an_empty_directory_is_as_good_as_none(tmp_path: Path) -> None:
-    files, is_new = made_up_files(tmp_path, 2, lambda _: False)
+    files, is_new = generated_files(tmp_path, 2, lambda _: False)
     assert is_new
     assert [file.parent for file in files] == [tmp_path] * 2
 
@@ -32,88 +32,88 @@ def test_an_empty_directory_is_as_good_as_none(tmp_path: Path) -> None:
 def test_one_may_stand_in_the_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     (tmp_path / ".unfinished").mkdir()  # of one that was killed
-    files, is_new = made_up_files(Path(), 2, lambda _: False, has_users=True)
+    files, is_new = generated_files(Path(), 2, lambda _: False, has_users=True)
     assert is_new
     assert [file.name for file in files] == ["1.env", "2.env"]
     assert {one.name for one in Path.cwd().iterdir()} == {"1.env", "2.env", "users"}
 
 
 def test_one_node_is_alone(tmp_path: Path) -> None:
-    files, _ = made_up_files(tmp_path / "dev", 1, lambda _: False)
+    files, _ = generated_files(tmp_path / "dev", 1, lambda _: False)
     assert plan_nodes(files, {})[0].settings.members == ("localhost:8001",)
 
 
 @pytest.mark.parametrize("taken", ["localhost:8002", "localhost:8083"])
 def test_ports_in_use_are_left_alone(tmp_path: Path, taken: str) -> None:
-    files, _ = made_up_files(tmp_path / "dev", 3, lambda address: address == taken)
+    files, _ = generated_files(tmp_path / "dev", 3, lambda address: address == taken)
     settings = plan_nodes(files, {})[0].settings
     assert (settings.self_address, settings.rest_address) == ("localhost:8101", "localhost:8181")
     assert settings.etcd_address == "localhost:2479"
 
 
 def test_with_users_it_begins_closed(tmp_path: Path) -> None:
-    files, _ = made_up_files(tmp_path / "dev", 3, lambda _: False, has_users=True)
+    files, _ = generated_files(tmp_path / "dev", 3, lambda _: False, has_users=True)
     nodes = plan_nodes(files, {})
     password = tmp_path / "dev" / "users" / "root"
     assert {node.password_file for node in nodes} == {password}
     assert len(password.read_text().strip()) >= 12
     assert password.stat().st_mode & 0o077 == 0
-    made_up_files(tmp_path / "open", 1, lambda _: False)
+    generated_files(tmp_path / "open", 1, lambda _: False)
     with pytest.raises(ConfigurationError, match="a cluster without users"):
-        made_up_files(tmp_path / "open", 1, lambda _: False, has_users=True)
+        generated_files(tmp_path / "open", 1, lambda _: False, has_users=True)
 
 
 def test_without_free_ports_there_is_no_cluster(tmp_path: Path) -> None:
     with pytest.raises(ConfigurationError, match="no ports are free for 2 nodes"):
-        made_up_files(tmp_path / "dev", 2, lambda _: True)
+        generated_files(tmp_path / "dev", 2, lambda _: True)
     assert list(tmp_path.iterdir()) == []
 
 
 def test_the_next_time_nothing_has_changed_even_if_ports_are_in_use(tmp_path: Path) -> None:
     directory = tmp_path / "dev"
-    first, _ = made_up_files(directory, 3, lambda _: False)
+    first, _ = generated_files(directory, 3, lambda _: False)
     (directory / "1.env").write_text((directory / "1.env").read_text() + "LOG_LEVEL=debug\n")
-    again, is_new = made_up_files(directory, 3, lambda _: True)
+    again, is_new = generated_files(directory, 3, lambda _: True)
     assert (again, is_new) == (first, False)
     assert plan_nodes(again, {})[0].settings.log_level == "debug"
 
 
 def test_a_cluster_keeps_its_size(tmp_path: Path) -> None:
-    made_up_files(tmp_path / "dev", 3, lambda _: False)
+    generated_files(tmp_path / "dev", 3, lambda _: False)
     with pytest.raises(
-        ConfigurationError, match="already has a 3-node cluster.*kvorum dev 3.*--dir"
+        ConfigurationError, match=r"already has a 3-node cluster.*kvorum dev 3.*--dir"
     ):
-        made_up_files(tmp_path / "dev", 5, lambda _: False)
+        generated_files(tmp_path / "dev", 5, lambda _: False)
 
 
 def test_what_an_interrupted_run_left_does_no_harm(tmp_path: Path) -> None:
     leftover = tmp_path / "dev.tmp"
     leftover.mkdir()
     (leftover / "4.env").touch()
-    files, _ = made_up_files(tmp_path / "dev", 3, lambda _: False)
+    files, _ = generated_files(tmp_path / "dev", 3, lambda _: False)
     assert [file.name for file in files] == ["1.env", "2.env", "3.env"]
 
 
 def test_a_place_where_nothing_can_be_written(tmp_path: Path) -> None:
     (tmp_path / "file").touch()
     with pytest.raises(ConfigurationError, match="cannot be created: Not a directory"):
-        made_up_files(tmp_path / "file" / "dev", 3, lambda _: False)
+        generated_files(tmp_path / "file" / "dev", 3, lambda _: False)
 
 
 def test_with_tls_there_are_certificates_beside_them(tmp_path: Path) -> None:
-    files, _ = made_up_files(tmp_path / "dev", 2, lambda _: False, by_tls=True)
+    files, _ = generated_files(tmp_path / "dev", 2, lambda _: False, by_tls=True)
     plans = plan_nodes(files, {})
     assert [plan.url for plan in plans] == ["https://localhost:8081", "https://localhost:8082"]
-    assert plans[0].authority == tmp_path / "dev" / "ca.crt"
+    assert plans[0].ca_file == tmp_path / "dev" / "ca.crt"
     assert plans[0].settings.peer_tls_mode == "required"
     assert plans[0].settings.tls_cert_file == tmp_path / "dev" / "tls.crt"
-    assert made_up_files(tmp_path / "dev", 2, lambda _: True, by_tls=True) == (files, False)
+    assert generated_files(tmp_path / "dev", 2, lambda _: True, by_tls=True) == (files, False)
 
 
 def test_a_cluster_without_certificates_does_not_get_any(tmp_path: Path) -> None:
-    made_up_files(tmp_path / "dev", 2, lambda _: False)
+    generated_files(tmp_path / "dev", 2, lambda _: False)
     with pytest.raises(ConfigurationError, match="without certificates"):
-        made_up_files(tmp_path / "dev", 2, lambda _: False, by_tls=True)
+        generated_files(tmp_path / "dev", 2, lambda _: False, by_tls=True)
 
 
 @pytest.mark.parametrize(

@@ -14,8 +14,8 @@ from kvorum.cli.exporting import lines_of
 from kvorum.cli.file_formats import (
     Content,
     Entry,
+    InvalidEntry,
     Unreadable,
-    Wrong,
     content_of,
     format_of,
     read_entries,
@@ -23,7 +23,7 @@ from kvorum.cli.file_formats import (
 from kvorum.client.model import KeyValue
 
 
-def read(text: str, form: str) -> list[Entry | Wrong]:
+def read(text: str, form: str) -> list[Entry | InvalidEntry]:
     return list(read_entries(io.StringIO(text), form))
 
 
@@ -116,7 +116,7 @@ class TestLines:
     )
     def test_a_wrong_line_does_not_keep_the_others(self, line: str) -> None:
         wrong, entry = read(f'{line}\n{{"key": "b", "value": 2}}\n', "jsonl")
-        assert isinstance(wrong, Wrong)
+        assert isinstance(wrong, InvalidEntry)
         assert (wrong.line, entry) == (1, Entry(2, "b", b"2"))
 
     @pytest.mark.parametrize("form", ["json", "jsonl"])
@@ -139,7 +139,7 @@ class TestLines:
         answer = {"header": {"cluster_id": 1, "revision": 3}, "kvs": kvs, "count": 6}
         found = read(json.dumps(kvs if form == "json" else answer, indent=indent), form)
         wrong = found.pop(3)
-        assert isinstance(wrong, Wrong)
+        assert isinstance(wrong, InvalidEntry)
         assert [entry[1:] for entry in found] == [
             ("a", b"hello", "application/octet-stream", False, False),
             ("é", b'{"a": 1}', "application/json", False, False),
@@ -152,7 +152,7 @@ class TestLines:
         keys = [{"key": "YQ==", "mod_revision": 2}, {"key": "Yg==", "mod_revision": 3}]
         answer = {"header": {"cluster_id": 1, "revision": 3}, "kvs": keys, "count": 2}
         [wrong] = read(json.dumps(answer), "jsonl")
-        assert isinstance(wrong, Wrong)
+        assert isinstance(wrong, InvalidEntry)
         assert "--keys-only" in wrong.reason
 
     def test_etcdctl_has_found_nothing(self) -> None:
@@ -172,7 +172,7 @@ class TestLines:
     )
     def test_what_would_be_lost_is_refused(self, members: str, words: str) -> None:
         [wrong] = read(f'{{"key": "a", {members}}}', "jsonl")
-        assert isinstance(wrong, Wrong)
+        assert isinstance(wrong, InvalidEntry)
         assert words in wrong.reason
 
     def test_what_nodes_answer_is_understood(self) -> None:
@@ -221,7 +221,7 @@ class TestPrinted:
     def test_one_without_an_end_does_not_keep_the_others(self) -> None:
         first, second = (json.dumps(entry, indent=2) for entry in ENTRIES)
         cut, entry = read(f"{first[:-4]}\n{second}", "jsonl")
-        assert isinstance(cut, Wrong)
+        assert isinstance(cut, InvalidEntry)
         assert isinstance(entry, Entry)
         assert (cut.line, entry.key) == (1, "b")
 
@@ -245,7 +245,7 @@ class TestPrinted:
             ('{"key": "a", "valueBase64": ""}', Content.ENTRIES),
             ('{"key": "a", "value": 1, "createRevision": 1}', Content.ENTRIES),
             ('{"key": "a", "keyBase64": "/w==", "value": 1}', Content.ENTRIES),
-            ('{"isLeader": true, "leaderId": "a", "items": []}', Content.ANSWER),
+            ('{"isLeader": true, "leaderId": "a", "items": []}', Content.RESPONSE),
             ('{"header": {"cluster_id": 1, "revision": 3}}', Content.ENTRIES),
             ('{"header": {"title": "a"}, "kvs": []}', Content.KEYS),
             ('{"key": "YQ==", "value": "", "mod_revision": 1}', Content.ENTRIES),
@@ -255,8 +255,8 @@ class TestPrinted:
         assert content_of(text) is content
 
 
-def entries(found: list[Entry | Wrong]) -> list[Entry]:
-    assert not [one for one in found if isinstance(one, Wrong)]
+def entries(found: list[Entry | InvalidEntry]) -> list[Entry]:
+    assert not [one for one in found if isinstance(one, InvalidEntry)]
     return [one for one in found if isinstance(one, Entry)]
 
 
@@ -283,7 +283,7 @@ class TestEnv:
         *found, wrong = read(text, "env")
         values = [msgspec.json.decode(entry.raw) for entry in entries(found)]
         assert values == ["one\ntwo", "one\ntwo$", "\r\n"]
-        assert (wrong.line, isinstance(wrong, Wrong)) == (6, True)
+        assert (wrong.line, isinstance(wrong, InvalidEntry)) == (6, True)
 
     def test_carriage_returns_of_values_stay_as_release_0_4_0_wrote_them(self) -> None:
         text = "A='one\r\ntwo'\nB=1\n"
@@ -299,8 +299,8 @@ class TestEnv:
 
     def test_wrong_lines(self) -> None:
         wrong, entry, bare = read("what is this\nB=2\nC\n", "env")
-        assert isinstance(wrong, Wrong)
-        assert isinstance(bare, Wrong)
+        assert isinstance(wrong, InvalidEntry)
+        assert isinstance(bare, InvalidEntry)
         assert (wrong.line, entry, bare.line) == (1, Entry(2, "B", b'"2"'), 3)
 
 

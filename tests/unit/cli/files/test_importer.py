@@ -104,7 +104,7 @@ class Kit:
             cast("Client", client),
             ImportState(JOB, done=done),
             parallel=parallel,
-            tell=self.told.append,
+            on_failure=self.told.append,
             save=lambda state: self.saved.append(state.done),
         )
 

@@ -15,19 +15,19 @@ from kvorum.cli.check import (
     ROUND,
     ClusterReport,
     DiskReport,
-    Finding,
     Latencies,
     Level,
     NodeReport,
+    Rating,
     cluster_fields,
-    cluster_words,
-    disk_words,
+    cluster_text,
+    disk_text,
     exit_of,
     file_system_of,
-    findings_of,
-    judged,
     measure_disk,
     overall,
+    rated,
+    ratings_of,
     repeat,
 )
 from kvorum.cli.cluster_view import FSYNC, Histogram, parse_metrics
@@ -117,12 +117,12 @@ class TestVerdicts:
     def test_a_number_is_told_with_its_threshold(
         self, seconds: float, level: Level, words: str
     ) -> None:
-        finding = judged(DISK, "disk", seconds)
+        finding = rated(DISK, "disk", seconds)
         assert finding.level is level
         assert words in finding.text
 
     def test_the_worst_decides(self) -> None:
-        fit, slow, unfit = (Finding(level, "", "") for level in Level)
+        fit, slow, unfit = (Rating(level, "", "") for level in Level)
         assert overall([]) is Level.FIT
         assert overall([fit, slow, fit]) is Level.SLOW
         assert overall([slow, unfit, fit]) is Level.UNFIT
@@ -130,7 +130,7 @@ class TestVerdicts:
 
     @pytest.mark.parametrize("threshold", [DISK, ROUND, LOOP])
     def test_thresholds_are_in_order(self, threshold: type) -> None:
-        assert judged(threshold, "", 0.0).level is Level.FIT  # type: ignore[arg-type]  # a Threshold
+        assert rated(threshold, "", 0.0).level is Level.FIT  # type: ignore[arg-type]  # a Threshold
 
 
 class TestDisk:
@@ -146,8 +146,8 @@ class TestDisk:
     def test_every_write_is_timed(self) -> None:
         found = self.report(0.004)
         assert (found.latencies.count, round(found.latencies.quantile(0.99), 3)) == (250, 0.004)
-        assert [each.level for each in found.findings] == [Level.FIT]
-        assert "All checks passed." in disk_words(found)
+        assert [each.level for each in found.ratings] == [Level.FIT]
+        assert "All checks passed." in disk_text(found)
 
     @pytest.mark.parametrize(
         ("step_s", "file_system", "level", "words"),
@@ -164,8 +164,8 @@ class TestDisk:
         self, step_s: float, file_system: str, level: Level, words: str
     ) -> None:
         found = self.report(step_s, file_system, seconds=0.5)
-        assert overall(found.findings) is level
-        assert words in disk_words(found)
+        assert overall(found.ratings) is level
+        assert words in disk_text(found)
 
     def test_a_full_disk_leaves_nothing_behind(self) -> None:
         fs = MemoryFileSystem()
@@ -231,28 +231,28 @@ def report(
 
 class TestCluster:
     def test_all_well(self) -> None:
-        found = findings_of(report())
+        found = ratings_of(report())
         assert [(each.subject, each.level) for each in found] == [
             ("disk of Node-1", Level.FIT),
             ("network between nodes", Level.FIT),
             ("processor of Node-1", Level.FIT),
         ]
         assert "median quorum round trip 2.0 ms" in found[1].text
-        assert cluster_words(report(), found).endswith("\nAll checks passed.")
+        assert cluster_text(report(), found).endswith("\nAll checks passed.")
 
     def test_members_that_were_not_measured_are_named(self) -> None:
         partial = report(missing=("Node-2", "h:3"))
-        assert cluster_words(partial, findings_of(partial)).endswith(
+        assert cluster_text(partial, ratings_of(partial)).endswith(
             "\n"
             "Everything that was measured is fit.\n"
             "Not measured: Node-2, h:3. List every member in --endpoint."
         )
-        told = cluster_fields(partial, findings_of(partial))
+        told = cluster_fields(partial, ratings_of(partial))
         assert (told["level"], told["notMeasured"]) == (Level.FIT, ["Node-2", "h:3"])
 
     def test_an_endpoint_that_was_not_measured_is_not_called_slow(self) -> None:
         silent = report(silent=("http://h:2: refused",))
-        words = cluster_words(silent, findings_of(silent))
+        words = cluster_text(silent, ratings_of(silent))
         assert words.endswith("\nEverything that was measured is fit.")
 
     @pytest.mark.parametrize(
@@ -275,24 +275,24 @@ class TestCluster:
         ],
     )
     def test_what_is_not(self, measured: ClusterReport, level: Level, words: str) -> None:
-        found = findings_of(measured)
+        found = ratings_of(measured)
         assert overall(found) is level
-        assert words in cluster_words(measured, found)
+        assert words in cluster_text(measured, found)
 
     def test_a_node_alone_has_no_network(self) -> None:
-        assert "network" not in cluster_words(report(voters=1), findings_of(report(voters=1)))
+        assert "network" not in cluster_text(report(voters=1), ratings_of(report(voters=1)))
 
     def test_metrics_that_say_nothing_are_not_judged(self) -> None:
         silent = report(sync_s=None, loop_s=None)
-        assert [each.subject for each in findings_of(silent)] == ["network between nodes"]
+        assert [each.subject for each in ratings_of(silent)] == ["network between nodes"]
 
     def test_a_client_that_is_busy_itself_says_so(self) -> None:
-        assert "This client's CPU was the bottleneck" in cluster_words(report(busy=0.9), [])
-        assert "CPU was the bottleneck" not in cluster_words(report(busy=0.5), [])
+        assert "This client's CPU was the bottleneck" in cluster_text(report(busy=0.9), [])
+        assert "CPU was the bottleneck" not in cluster_text(report(busy=0.5), [])
 
     def test_for_programs(self) -> None:
         slow = report(sync_s=INFINITE)
-        told = json.loads(json_block(cluster_fields(slow, findings_of(slow))))
+        told = json.loads(json_block(cluster_fields(slow, ratings_of(slow))))
         assert told["level"] == "unfit"
         assert told["nodes"][0]["syncP99Ms"] is None
         assert told["steps"][READS_STALE]["p50Ms"] == 1.0

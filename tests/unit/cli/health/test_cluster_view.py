@@ -5,9 +5,9 @@ from typing import Any
 import msgspec
 import pytest
 
-from kvorum.cli.cluster_view import ClusterSample, each_once, told_by
+from kvorum.cli.cluster_view import ClusterSample, each_once, samples_of
 from kvorum.cli.members import ClusterStatus, status_call
-from kvorum.cli.status import Picture, plain
+from kvorum.cli.status import Overview, plain
 from kvorum.client.request import Response
 from kvorum.client.retry import error_for
 from kvorum.health_issues import Health, Kind
@@ -32,7 +32,7 @@ def status(**changes: object) -> ClusterStatus:
 
 
 def test_one_endpoint_tells_of_all() -> None:
-    picture = Picture.of(ClusterSample(tuple(told_by(status(), "http://h:8081"))))
+    picture = Overview.of(ClusterSample(tuple(samples_of(status(), "http://h:8081"))))
     assert {row.name: row.state for row in picture.rows} == {
         "Node-1": Health.OK,
         "Node-2": Health.OK,
@@ -46,8 +46,8 @@ def test_one_endpoint_tells_of_all() -> None:
 
 
 def test_whoever_is_asked_speaks_for_himself() -> None:
-    first = told_by(status(), "http://h:8081")
-    second = told_by(status(nodeId="Node-2"), "http://h:8082")
+    first = samples_of(status(), "http://h:8081")
+    second = samples_of(status(nodeId="Node-2"), "http://h:8082")
     nodes = list(each_once([*first, *second, dead(3)]))
     assert sorted(node.endpoint for node in nodes) == [f"http://h:808{n}" for n in (1, 2, 3)]
 
@@ -69,31 +69,33 @@ def told_later(entries: int, **changes: object) -> ClusterStatus:
 
 
 def test_who_was_asked_earlier_is_not_behind() -> None:
-    first = told_by(status(), "http://h:8081")
-    second = told_by(told_later(81), "http://h:8082")
-    picture = Picture.of(ClusterSample(tuple(each_once([*first, *second]))))
+    first = samples_of(status(), "http://h:8081")
+    second = samples_of(told_later(81), "http://h:8082")
+    picture = Overview.of(ClusterSample(tuple(each_once([*first, *second]))))
     assert Kind.LAGGING not in {alarm.kind for alarm in picture.alarms}
 
 
 def test_who_is_behind_by_its_own_account_is_told() -> None:
-    second = told_by(told_later(0, lag=81), "http://h:8082")
-    first = told_by(status(), "http://h:8081")
-    picture = Picture.of(ClusterSample(tuple(each_once([*first, *second]))))
+    second = samples_of(told_later(0, lag=81), "http://h:8082")
+    first = samples_of(status(), "http://h:8081")
+    picture = Overview.of(ClusterSample(tuple(each_once([*first, *second]))))
     assert "Node-2 is 81 entries behind" in {alarm.text for alarm in picture.alarms}
 
 
 def test_a_voter_whose_disk_stands_still_does_not_count_as_well() -> None:
     members = [member | {"isDiskStalled": member["name"] == "Node-2"} for member in told_members()]
-    picture = Picture.of(ClusterSample(tuple(told_by(status(members=members), "http://h:8081"))))
+    picture = Overview.of(
+        ClusterSample(tuple(samples_of(status(members=members), "http://h:8081")))
+    )
     assert picture.rows[1].state is Health.DISK_STALLED
     assert "the disk of Node-2 is stalled" in {alarm.text for alarm in picture.alarms}
     assert "1 of 3 voters healthy, 0 may fail" in plain(picture)
 
 
 def test_a_node_that_was_removed_is_there_and_says_why_it_does_not_serve() -> None:
-    removed = told_by(status(nodeId="Node-9", isLeader=False), "http://h:8089")
-    for others in ([], told_by(status(), "http://h:8081")):
-        picture = Picture.of(ClusterSample(tuple(each_once([*others, *removed]))))
+    removed = samples_of(status(nodeId="Node-9", isLeader=False), "http://h:8089")
+    for others in ([], samples_of(status(), "http://h:8081")):
+        picture = Overview.of(ClusterSample(tuple(each_once([*others, *removed]))))
         [row] = [row for row in picture.rows if row.name == "Node-9"]
         assert row.state is Health.NOT_SERVING
         texts = [alarm.text for alarm in picture.alarms]

@@ -10,7 +10,7 @@ from kvorum.cli.arguments import parse
 from kvorum.cli.cluster_view import ClusterSample, Process
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.parsers.common import load
-from kvorum.cli.status import Picture, exit_of, fields, margin, plain, rich_picture, rows_of
+from kvorum.cli.status import Overview, exit_of, fields, margin, plain, rich_overview, rows_of
 from kvorum.client.model import Member
 from kvorum.health_issues import Health, Kind
 from tests.support.command_line import Terminal
@@ -18,7 +18,7 @@ from tests.unit.cli.health.samples import dead, member, node, three
 
 
 def kinds(sample: ClusterSample) -> list[Kind]:
-    return [alarm.kind for alarm in Picture.of(sample).alarms]
+    return [alarm.kind for alarm in Overview.of(sample).alarms]
 
 
 def states(sample: ClusterSample) -> dict[str, Health]:
@@ -26,7 +26,7 @@ def states(sample: ClusterSample) -> dict[str, Health]:
 
 
 def shown(sample: ClusterSample) -> str:
-    return plain(Picture.of(sample))
+    return plain(Overview.of(sample))
 
 
 def members(**of_three: object) -> list[Member]:
@@ -35,7 +35,7 @@ def members(**of_three: object) -> list[Member]:
 
 class TestWell:
     def test_nothing_is_to_be_done(self) -> None:
-        picture = Picture.of(three())
+        picture = Overview.of(three())
         assert picture.alarms == []
         assert exit_of(picture) is Exit.DONE
         assert set(states(picture.sample).values()) == {Health.OK}
@@ -54,7 +54,7 @@ class TestWell:
         assert len(lines) == 7
 
     def test_for_programs(self) -> None:
-        told = fields(Picture.of(three()))
+        told = fields(Overview.of(three()))
         assert (told["leaderId"], told["voters"], told["votersWell"]) == ("Node-1", 3, 3)
         assert told["alarms"] == []
         nodes = told["nodes"]
@@ -73,7 +73,7 @@ class TestWell:
         out = io.StringIO()
         sample = ClusterSample((*three().nodes[:2], dead(3)))
         console = RichConsole(file=out, width=200, force_terminal=True)
-        console.print(rich_picture(Picture.of(sample)))
+        console.print(rich_overview(Overview.of(sample)))
         assert "Node-1" in out.getvalue()
         assert "ALARM" in out.getvalue()
         assert "\x1b[" in out.getvalue()
@@ -83,7 +83,7 @@ class TestWell:
         out = io.StringIO()
         console = RichConsole(file=out, width=width)
         sample = ClusterSample((*three().nodes[:2], dead(3)))
-        console.print(rich_picture(Picture.of(sample), width))
+        console.print(rich_overview(Overview.of(sample), width))
         table = [line.split() for line in out.getvalue().splitlines() if line.startswith("Node-")]
         assert [line[0] for line in table] == ["Node-1", "Node-2", "Node-3"]
         assert "…" not in out.getvalue()
@@ -95,7 +95,7 @@ class TestAlarms:
     def test_nobody_answers(self) -> None:
         sample = ClusterSample((dead(1), dead(2)))
         assert set(kinds(sample)) == {Kind.UNREACHABLE}
-        assert exit_of(Picture.of(sample)) is Exit.UNAVAILABLE
+        assert exit_of(Overview.of(sample)) is Exit.UNAVAILABLE
         assert shown(sample).startswith("no cluster")
 
     def test_no_leader(self) -> None:
@@ -104,7 +104,7 @@ class TestAlarms:
         assert Kind.NO_LEADER in kinds(sample)
         assert "no leader, term 3" in shown(sample)
         assert "may fail" not in shown(sample)
-        assert exit_of(Picture.of(sample)) is Exit.UNAVAILABLE
+        assert exit_of(Overview.of(sample)) is Exit.UNAVAILABLE
 
     def test_a_silent_member_and_no_margin(self) -> None:
         found = members(active=False, lag=5)
@@ -112,7 +112,7 @@ class TestAlarms:
         assert states(sample)["Node-3"] is Health.SILENT
         assert kinds(sample) == [Kind.NO_MARGIN, Kind.SILENT]
         assert "one more failure would stop the cluster" in shown(sample)
-        assert exit_of(Picture.of(sample)) is Exit.CONFLICT
+        assert exit_of(Overview.of(sample)) is Exit.CONFLICT
 
     def test_five_can_spare_one_more(self) -> None:
         found = [member(n, active=n != 5) for n in range(1, 6)]

@@ -6,7 +6,7 @@ from contextlib import asynccontextmanager, nullcontext
 
 import pytest
 
-from kvorum.cli.migrator import Mover, Telling
+from kvorum.cli.migrator import Callbacks, Migrator
 from kvorum.etcd.remote.model import (
     Entry,
     Mark,
@@ -34,14 +34,14 @@ class Move:
 
     def again(self) -> None:
         """As the same command, started anew."""
-        telling = Telling(
+        telling = Callbacks(
             note=self.notes.append,
             failure=lambda key, reason: self.notes.append(f"{key.decode()}: {reason}"),
             copying=lambda _total: nullcontext(lambda _done: None),
             copied=self.when_copied,
             reached=lambda _revision: None,
         )
-        self.mover = Mover(self.old, self.new, MARK, telling)
+        self.mover = Migrator(self.old, self.new, MARK, telling)
 
     async def copy(self, *, replaces: bool = False) -> None:
         await self.mover.run(follows=False, replaces=replaces)

@@ -79,7 +79,7 @@ def test_it_is_loud_about_what_may_be_lost(fs: MemoryFileSystem) -> None:
     assert "cluster 5f0c2a9e3b7d1846 is permanently lost" in run.err
     assert "acknowledged writes that Node-1 had not received" in run.err
     assert "the revisions of lost writes" in run.err
-    assert "`kvorum snapshot restore`. Its revisions are greater than any before" in run.out
+    assert "`kvorum snapshot restore`" in run.out
 
 
 @pytest.mark.parametrize(

@@ -30,7 +30,7 @@ from tests.unit.cli.rollout.clusters import (
 
 LIMITS = Limits(
     timeout_s=60,
-    patience_s=10,
+    wait_s=10,
     unreached_s=15,
     steady_s=2,
     drain_s=10,
@@ -61,13 +61,13 @@ class FakeCluster:
         self.told: Mapping[str, str] = {}
         self.level = NEWEST_LEVEL
 
-    def look(self) -> Members:
+    def read_members(self) -> Members:
         look = self.at_first.pop(0) if self.at_first else self.states[0]
         if isinstance(look, CommandFailed):
             raise look
         return look
 
-    def troubles(self) -> Mapping[str, str]:
+    def problems(self) -> Mapping[str, str]:
         return self.told
 
     def format_level(self) -> int:

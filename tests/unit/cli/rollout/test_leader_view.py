@@ -40,10 +40,10 @@ def test_by_the_socket_only_the_leader_can_be_asked(
     monkeypatch.setattr(members, "Client", client)
     view = LeaderView(["http://localhost:8081"], 8081, Access(socket_file="kvorum.sock"))
     if leads:
-        assert view.look().is_leader
+        assert view.read_members().is_leader
     else:
         with pytest.raises(CommandFailed, match=r"^kv-2 is the leader, .*--user") as caught:
-            view.look()
+            view.read_members()
         assert caught.value.code == Exit.FAILED
         with pytest.raises(CommandFailed, match=r"^kv-2.* must be drained, .*--user"):
             view.drain("kv-2.kv:8001", "m2", 10)
@@ -71,7 +71,7 @@ def test_members_say_themselves_what_is_wrong(
     status["store"]["formatLevel"] = 99
     view = LeaderView(["http://localhost:8081"], 8081, Access())
     assert view.format_level() == (99 if knows_status else 0)
-    assert view.troubles() == (
+    assert view.problems() == (
         {
             refuses["id"]: "rejects requests: its state differs",
             stalled["id"]: "has a stalled disk",

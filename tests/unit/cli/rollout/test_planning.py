@@ -4,14 +4,14 @@ import pytest
 from msgspec.structs import replace
 
 from kvorum.cli.rollout_plan import (
+    Abort,
     AddMember,
     Finished,
-    Lead,
-    LetVote,
     Ordinals,
-    Refuse,
+    PromoteMember,
     RemoveMember,
     Step,
+    TransferLeadership,
     View,
     Wait,
     next_after,
@@ -48,11 +48,11 @@ def before(view: View, *, may_move_lead: bool = True, force: bool = False) -> St
 
 def brief(step: Step) -> str:
     match step:
-        case Lead(seat) | RemoveMember(seat) | LetVote(seat):
+        case TransferLeadership(seat) | RemoveMember(seat) | PromoteMember(seat):
             return f"{type(step).__name__} {seat.name}"
         case AddMember(address):
             return f"AddMember {address.partition('.')[0]}"
-        case Wait(why) | Refuse(why):
+        case Wait(why) | Abort(why):
             return f"{type(step).__name__}: {why}"
         case Finished():
             return "Finished"
@@ -65,12 +65,12 @@ def brief(step: Step) -> str:
     ("what", "replicas", "members", "expected"),
     [
         ("nothing changes", 3, voters(0, 1, 2), "Finished"),
-        ("another one leads", 3, voters(0, 1, 2, leader=2), "Lead kv-0"),
+        ("another one leads", 3, voters(0, 1, 2, leader=2), "TransferLeadership kv-0"),
         ("more are wanted", 5, voters(0, 1, 2), "AddMember kv-3"),
         ("one of them is there", 5, [*voters(0, 1, 2), to_come(3)], "AddMember kv-4"),
         ("all are there", 5, [*voters(0, 1, 2), to_come(3), to_come(4)], "Finished"),
         ("fewer are wanted", 3, voters(0, 1, 2, 3, 4), "RemoveMember kv-4"),
-        ("their leader is to go", 3, voters(0, 1, 2, 3, leader=3), "Lead kv-0"),
+        ("their leader is to go", 3, voters(0, 1, 2, 3, leader=3), "TransferLeadership kv-0"),
         ("one of those to go is down", 3, [*voters(0, 1, 2), silent(3)], "RemoveMember kv-3"),
         ("one of those that is down", 1, [*voters(0, 2), silent(1)], "RemoveMember kv-1"),
         ("a learner is to go", 3, [*voters(0, 1, 2), to_come(3)], "RemoveMember kv-3"),
@@ -80,7 +80,7 @@ def brief(step: Step) -> str:
             "the first is no voter",
             3,
             [a_learner(0), *voters(1, 2, 3, leader=3)],
-            "LetVote kv-0",
+            "PromoteMember kv-0",
         ),
         ("two are all that is wanted", 2, voters(0, 1), "Finished"),
     ],
@@ -96,11 +96,11 @@ def test_leadership_stays_if_that_is_asked_for() -> None:
 
 def test_but_not_with_a_leader_that_has_to_go() -> None:
     view = a_view(2, *voters(0, 1, 2, leader=2))
-    assert brief(before(view, may_move_lead=False)) == "Lead kv-0"
+    assert brief(before(view, may_move_lead=False)) == "TransferLeadership kv-0"
 
 
 @pytest.mark.parametrize(
-    ("what", "member", "ailment"),
+    ("what", "member", "problem"),
     [
         ("down", silent(2), "kv-2 is not responding"),
         (
@@ -111,20 +111,20 @@ def test_but_not_with_a_leader_that_has_to_go() -> None:
         ("behind", a_member(2, lag=1065), "kv-2 is 1,065 entries behind"),
     ],
 )
-def test_a_voter_that_stays_has_to_be_well(what: str, member: Member, ailment: str) -> None:
+def test_a_voter_that_stays_has_to_be_well(what: str, member: Member, problem: str) -> None:
     step = before(a_view(3, *voters(0, 1), member))
     assert isinstance(step, Wait), what
-    assert ailment in step.why
+    assert problem in step.why
     assert [seat.name for seat in step.pods] == ["kv-2"]
     assert not step.is_patient
     forced = before(a_view(3, *voters(0, 1), member), force=True)
     assert isinstance(forced, Finished)
-    assert f"once all are healthy; {ailment}" in forced.told
+    assert f"once all are healthy; {problem}" in forced.message
 
 
 def test_a_voter_that_is_in_trouble_is_not_well() -> None:
     view = replace(
-        a_view(3, *voters(0, 1, 2, leader=1)), troubles={ORDINALS.address(0): "rejects requests"}
+        a_view(3, *voters(0, 1, 2, leader=1)), problems={ORDINALS.address(0): "rejects requests"}
     )
     assert "kv-0 rejects requests" in brief(before(view))
     assert brief(before(view, force=True)) == "Finished", "nobody else would lead any better"
@@ -148,14 +148,14 @@ def test_one_that_runs_is_waited_for_if_nobody_could_be_spared_otherwise() -> No
     assert brief(step) == (
         "Wait: no voter can be restarted until there is a third; kv-2 is 500 entries behind"
     )
-    assert brief(before(a_view(3, *voters(0, 1), a_learner(2)))) == "LetVote kv-2"
+    assert brief(before(a_view(3, *voters(0, 1), a_learner(2)))) == "PromoteMember kv-2"
     assert brief(before(a_view(4, *voters(0, 1, 2), a_learner(3, lag=500)))) == "Finished"
 
 
 def test_voters_leave_only_after_those_that_stay_can_vote() -> None:
     """Else the only voter's disk would be the only one that counts."""
     view = a_view(3, *voters(0, 3, 4), a_learner(1), a_learner(2, lag=500))
-    assert brief(before(view)) == "LetVote kv-1"
+    assert brief(before(view)) == "PromoteMember kv-1"
     view = a_view(3, *voters(0, 3, 4), a_learner(1, lag=500), a_learner(2, lag=500))
     assert brief(before(view)).startswith(
         "Wait: no voter can be restarted until there is a third; kv-1"
@@ -171,7 +171,7 @@ def test_a_change_under_way_is_waited_for() -> None:
 
 def test_no_voter_would_be_left() -> None:
     step = before(a_view(1, a_learner(0), *voters(1, 2, leader=1)))
-    assert brief(step).startswith("Refuse: with 1 replicas no voter would be left; the voters are")
+    assert brief(step).startswith("Abort: with 1 replicas no voter would be left; the voters are")
 
 
 def test_members_elsewhere_stay() -> None:
@@ -185,7 +185,7 @@ def test_members_elsewhere_stay() -> None:
 def test_a_pattern_that_fits_nobody_is_a_slip() -> None:
     elsewhere = replace(a_member(0), id="vm:8001", address="vm:8001")
     for step in (before(a_view(3, elsewhere)), next_after(a_view(3, elsewhere))):
-        assert brief(step).startswith("Refuse: no member of this cluster has an address matching")
+        assert brief(step).startswith("Abort: no member of this cluster has an address matching")
 
 
 # --- after -----------------------------------------------------------------------------
@@ -197,8 +197,13 @@ def test_a_pattern_that_fits_nobody_is_a_slip() -> None:
         ("all vote", 3, voters(0, 1, 2), "Finished"),
         ("whoever leads", 3, voters(0, 1, 2, leader=2), "Finished"),
         ("nobody ran it before", 4, voters(0, 1, 2), "AddMember kv-3"),
-        ("one has caught up", 5, [*voters(0, 1, 2), to_come(3), a_learner(4)], "LetVote kv-4"),
-        ("in order", 5, [a_learner(4), *voters(0, 1, 2), a_learner(3)], "LetVote kv-3"),
+        (
+            "one has caught up",
+            5,
+            [*voters(0, 1, 2), to_come(3), a_learner(4)],
+            "PromoteMember kv-4",
+        ),
+        ("in order", 5, [a_learner(4), *voters(0, 1, 2), a_learner(3)], "PromoteMember kv-3"),
         ("a voter restarts", 3, [*voters(0, 1), silent(2)], "Wait: kv-2 is not responding"),
         ("one is to go", 2, [*voters(0, 1), silent(2)], "Finished"),
     ],
@@ -242,7 +247,7 @@ class Model:
 
     def do(self, step: Step) -> None:
         match step:
-            case Lead(seat):
+            case TransferLeadership(seat):
                 assert seat.member.id in self.membership.voters
                 self.leader = NodeId(seat.member.id)
             case AddMember(address):
@@ -250,7 +255,7 @@ class Model:
             case RemoveMember(seat):
                 assert seat.member.id != self.leader
                 self._change(Remove(NodeId(seat.member.id)))
-            case LetVote(seat):
+            case PromoteMember(seat):
                 self._change(Promote(NodeId(seat.member.id)))
             case _:
                 raise AssertionError(f"not expected: {step}")
