@@ -573,7 +573,8 @@ def _record_failure(state: _RetryState[Any], endpoint: str, failure: NoResponse)
 
 def _unconfirmed(what: str, problem: Problem | None = None) -> OutcomeUnknown:
     """Return the error for a write that has no request ID and therefore cannot be retried."""
-    return OutcomeUnknown(f"{what}. The change may or may not have been made", problem=problem)
+    detail = f"{what.removesuffix('.')}. The change may or may not have been made"
+    return OutcomeUnknown(detail, problem=problem)
 
 
 def _result(state: _RetryState[T], response: Response) -> T:

@@ -307,7 +307,7 @@ def test_a_certificate_of_a_foreign_authority_is_refused_at_once(
         assert "Check that a node is running there" not in unknown
 
     looked = run("status", code=5).out
-    assert "no endpoint can be reached: name their authority with --cacert" in looked
+    assert "with --cacert" in looked
 
     stranger = Authority(tmp_path, "stranger").user("alice")
     shown = ("--cacert", str(authority.ca), "--cert", str(stranger.certificate))

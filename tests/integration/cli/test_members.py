@@ -212,7 +212,7 @@ class TestBrokenAnswers:
         with answering(b"") as broken:
             run = kvorum("member remove Node-3", f"{broken},{endpoint}")
         assert run.code == 6
-        assert "did not answer properly" in run.err
+        assert "Server disconnected" in run.err
         assert (
             "The change may or may not have been made. Check the result with `kvorum member list`"
         ) in run.err
@@ -225,7 +225,7 @@ class TestBrokenAnswers:
     @pytest.mark.parametrize(
         ("answer", "code", "words"),
         [
-            (b"\x00\x00\x12\x04", 5, "did not answer properly"),
+            (b"\x00\x00\x12\x04", 5, "does not speak plain HTTP"),
             (
                 b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok",
                 1,

@@ -107,7 +107,7 @@ class TestPutAndGet:
 
     def test_a_word_that_is_no_unicode(self, kvorum: CommandLine, own: str) -> None:
         assert "; use --raw or --file" in kvorum("put", own, "\udcff", code=2).err
-        assert "not Unicode" in kvorum("get", "\udcff", code=None).err
+        assert "not valid Unicode" in kvorum("get", "\udcff", code=None).err
 
     @pytest.mark.parametrize(
         "words", [[], ["a", "--file", "b"], ["-", "--content-type", "a/b", "--json"]]

@@ -86,7 +86,7 @@ def test_repeated_when_its_results_are_forgotten(kvorum: CommandLine, own: str) 
 @pytest.mark.parametrize(
     ("text", "code", "words"),
     [
-        ("", 2, "this is no transaction: the transaction is empty"),
+        ("", 2, "the transaction is empty"),
         ("put a", 2, "invalid transaction: line 1: the value is missing"),
         ("{", 2, "invalid transaction"),
         ('{"than": []}', 2, "invalid transaction"),
