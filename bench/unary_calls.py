@@ -24,8 +24,8 @@ import uvloop
 
 from bench.generators import parse_h2load
 from kvorum.http2.calls import Handlers, UnaryCall
-from kvorum.http2.messages import framed
 from kvorum.http2.server import Server
+from kvorum.http2.stream import framed
 
 ECHO = "/bench.Calls/Echo"
 SPENT = "/bench.Calls/Spent"

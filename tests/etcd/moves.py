@@ -12,9 +12,7 @@ import pytest
 
 from kvorum.addresses import split_address
 from kvorum.client import Client
-from kvorum.etcd.remote.calls import Calls
-from kvorum.etcd.remote.model import Entry, Forgotten, LeaseEnded, Mark, RefusedWrite
-from kvorum.etcd.remote.store import EtcdStore
+from kvorum.etcd.remote import Calls, Entry, EtcdStore, Forgotten, LeaseEnded, Mark, RefusedWrite
 from tests.support.command_line import CommandLine, ended
 from tests.support.nodes import NodeProcess
 from tests.support.plain_http import NO_TLS

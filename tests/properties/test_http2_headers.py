@@ -7,7 +7,7 @@ from hpack.huffman_constants import REQUEST_CODES, REQUEST_CODES_LENGTH
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kvorum.http2 import hpack, huffman
+from kvorum.http2 import hpack
 from kvorum.http2.frames import ConnectionFailed
 
 NAMES = st.one_of(
@@ -64,14 +64,14 @@ def test_any_bytes_are_refused_or_mean_the_same(blocks: list[bytes]) -> None:
 
 @given(st.binary(max_size=400))
 def test_huffman_texts(text: bytes) -> None:
-    assert huffman.decode(HUFFMAN.encode(text)) == text.decode("latin-1")
+    assert hpack.decode(HUFFMAN.encode(text)) == text.decode("latin-1")
 
 
 @given(st.binary(max_size=8))
 def test_any_bytes_as_huffman_texts(data: bytes) -> None:
     """Each text has one code: what can be read is what would be written."""
     try:
-        text = huffman.decode(data)
+        text = hpack.decode(data)
     except ValueError:
         return
     assert HUFFMAN.encode(text.encode("latin-1")) == data
@@ -80,4 +80,4 @@ def test_any_bytes_as_huffman_texts(data: bytes) -> None:
 @pytest.mark.parametrize("data", [b"\xff\xff\xff\xff", b"\xff", b"\x00"], ids=["end", "8", "zeros"])
 def test_codes_that_must_not_be_there(data: bytes) -> None:
     with pytest.raises(ValueError, match="Huffman"):
-        huffman.decode(data)
+        hpack.decode(data)

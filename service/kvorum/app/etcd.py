@@ -13,13 +13,12 @@ from kvorum.app.connected_node import Node
 from kvorum.app.options import page_rules
 from kvorum.app.web import WebServer
 from kvorum.etcd.api import METHODS, STREAMS
-from kvorum.etcd.call_counts import CallCounts
-from kvorum.etcd.http.app import EtcdHttp
-from kvorum.etcd.promotions import Promotions
-from kvorum.etcd.services import services
+from kvorum.etcd.cluster import Promotions
+from kvorum.etcd.gateway import EtcdHttp
+from kvorum.etcd.metrics import CallCounts
+from kvorum.etcd.server import services
 from kvorum.http2.calls import Handlers
-from kvorum.http2.refusing import Refusing
-from kvorum.http2.server import Handshakes, Server
+from kvorum.http2.server import Handshakes, Refusing, Server
 from kvorum.node.health.availability import Serving
 from kvorum.rest.http.asgi import ASGIApp, HTTPScope
 from kvorum.settings import Settings

@@ -36,7 +36,7 @@ from kvorum.app.tracing import open_tracing
 from kvorum.app.web import WebServer, allow_descriptors, bind
 from kvorum.compiling import is_compiled
 from kvorum.errors import StartError
-from kvorum.etcd.http.metrics import TwiceNamed
+from kvorum.etcd.gateway import TwiceNamed
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.audit.telling import Audit
 from kvorum.node.cluster.own_facts import Assignment

@@ -43,11 +43,12 @@ from kvorum.client.errors import (
 from kvorum.client.http import tls_context
 from kvorum.client.model import JSON_TYPE, Event, KeyValue
 from kvorum.client.txn import Write, delete, key, put
-from kvorum.etcd.pairs import content_type_of
-from kvorum.etcd.remote.calls import Calls
-from kvorum.etcd.remote.model import (
+from kvorum.etcd.convert import content_type_of
+from kvorum.etcd.remote import (
+    Calls,
     Change,
     Entry,
+    EtcdStore,
     Forgotten,
     LeaseEnded,
     Mark,
@@ -57,7 +58,6 @@ from kvorum.etcd.remote.model import (
     Store,
     StoreFailed,
 )
-from kvorum.etcd.remote.store import EtcdStore
 
 # --- kvorum as a source or target ------------------------------------------------------------
 

@@ -19,7 +19,7 @@ from msgspec import Struct
 
 from kvorum.cli.importing import INTERNAL_PREFIXES, LOCK_PREFIXES
 from kvorum.cli.output import Progress
-from kvorum.etcd.remote.model import (
+from kvorum.etcd.remote import (
     Change,
     Entry,
     Forgotten,

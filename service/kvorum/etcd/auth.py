@@ -1,5 +1,11 @@
 """``etcdserverpb.Auth``: signing in, and whether that is needed."""
 
+from collections.abc import Callable
+from functools import partial
+from typing import Any, Final
+
+from google.protobuf.message import Message
+
 from kvorum.errors import (
     NoLeader,
     OutcomeUnknown,
@@ -9,18 +15,112 @@ from kvorum.errors import (
     Unauthenticated,
     UserChangeRefused,
 )
+from kvorum.etcd.api import Headers, Messages, service, steps, stream
+from kvorum.etcd.convert import key_range
 from kvorum.etcd.errors import Refusal, send_on
-from kvorum.etcd.header import Headers
-from kvorum.etcd.methods import Messages, service, steps, stream
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.etcd.users import changing
-from kvorum.http2.calls import Handlers, host_of
-from kvorum.mvcc.auth import ROOT
-from kvorum.mvcc.commands import Mode, SetMode
+from kvorum.http2.calls import CallFailed, Handlers, StreamHandler, host_of
+from kvorum.mvcc.auth import FIXED_ROLES, ROOT
+from kvorum.mvcc.commands import (
+    Access,
+    AddRole,
+    AddUser,
+    Change,
+    DeleteRole,
+    DeleteUser,
+    GrantPermission,
+    GrantRole,
+    Mode,
+    Permission,
+    RevokePermission,
+    RevokeRole,
+    SetMode,
+    SetPassword,
+)
+from kvorum.mvcc.types import EVERYTHING, KeyRange, single_key
 from kvorum.node.asked import Asked
 from kvorum.node.guard import Guard
 from kvorum.node.service import KvService
 from kvorum.security import NAME_CHARACTERS_MAX
+
+# --- users:
+# The part of ``etcdserverpb.Auth`` that is about users, who are those of all front ends.
+
+
+def changing(
+    node: KvService, headers: Headers, request_type: type[Message], form: Callable[[Any], Change]
+) -> StreamHandler:
+    """A method that makes one change, which ``form`` finds in its request; only ``root`` may."""
+
+    async def handle(request: Message) -> pb.HeaderResponse:
+        try:
+            change = form(request)
+        except CallFailed:  # only who may make a change is told what is wrong with it
+            node.check_role(ROOT, Asked("changeUsers"))
+            raise
+        node.check_role(ROOT, Asked(change=change))
+        await node.users.change(change)
+        return pb.HeaderResponse(header=headers.now())
+
+    return steps(request_type, handle)
+
+
+class Users:
+    """On behalf of ``node``. Without a password a user cannot sign in here."""
+
+    def __init__(self, node: KvService, headers: Headers) -> None:
+        self._node = node
+        self._headers = headers
+
+    def handlers(self) -> Handlers:
+        change = partial(changing, self._node, self._headers)
+        return service(
+            "etcdserverpb.Auth",
+            stream={
+                "UserAdd": steps(pb.AuthUserAddRequest, self._add),
+                "UserGet": steps(pb.AuthUserGetRequest, self._get),
+                "UserList": steps(pb.EmptyRequest, self._list),
+                "UserChangePassword": steps(pb.AuthUserChangePasswordRequest, self._set_password),
+                "UserDelete": change(
+                    pb.AuthUserDeleteRequest, lambda asked: DeleteUser(asked.name)
+                ),
+                "UserGrantRole": change(
+                    pb.AuthUserGrantRoleRequest, lambda asked: GrantRole(asked.user, asked.role)
+                ),
+                "UserRevokeRole": change(
+                    pb.AuthUserRevokeRoleRequest, lambda asked: RevokeRole(asked.name, asked.role)
+                ),
+            },
+        )
+
+    async def _add(self, request: pb.AuthUserAddRequest) -> pb.HeaderResponse:
+        self._node.check_role(ROOT, Asked(change=AddUser(request.name)))
+        password = None if request.options.no_password else request.password or None
+        await self._node.users.add_user(request.name, password, characters_min=1)
+        return pb.HeaderResponse(header=self._headers.now())
+
+    async def _set_password(self, request: pb.AuthUserChangePasswordRequest) -> pb.HeaderResponse:
+        """An empty one takes it away, but not from ``root`` while users count or are optional."""
+        self._node.check_role(ROOT, Asked(change=SetPassword(request.name, "")))
+        users = self._node.users
+        if request.password:
+            await users.set_password(request.name, request.password, characters_min=1)
+        elif request.name == ROOT and (await users.status()).mode is not Mode.OFF:
+            raise Refusal.INVALID_AUTH.error()
+        else:
+            await users.change(SetPassword(request.name, ""))
+        return pb.HeaderResponse(header=self._headers.now())
+
+    async def _get(self, request: pb.AuthUserGetRequest) -> pb.AuthUserGetResponse:
+        user = await self._node.users.user(request.name)
+        return pb.AuthUserGetResponse(header=self._headers.now(), roles=user.roles)
+
+    async def _list(self, _request: pb.EmptyRequest) -> pb.AuthUserListResponse:
+        names = [user.name for user in await self._node.users.users()]
+        return pb.AuthUserListResponse(header=self._headers.now(), users=names)
+
+
+# --- auth
 
 
 class Auth:
@@ -111,3 +211,75 @@ class Logins:
                 raise
             raise Refusal.AUTH_FAILED.error() from error
         await messages.send(pb.AuthenticateResponse(header=self._headers.now(), token=token.text))
+
+
+# --- roles:
+# The part of ``etcdserverpb.Auth`` that is about roles and what they allow.
+
+_ALL: Final = pb.Permission(permType=pb.Permission.READWRITE, range_end=b"\0")
+"""What the role ``root`` allows, which has no permissions of its own."""
+
+
+class Roles:
+    """On behalf of ``node``. The fixed roles can be granted and looked at, but are not listed."""
+
+    def __init__(self, node: KvService, headers: Headers) -> None:
+        self._node = node
+        self._headers = headers
+
+    def handlers(self) -> Handlers:
+        change = partial(changing, self._node, self._headers)
+        return service(
+            "etcdserverpb.Auth",
+            stream={
+                "RoleAdd": change(pb.AuthRoleAddRequest, lambda asked: AddRole(asked.name)),
+                "RoleGet": steps(pb.AuthRoleGetRequest, self._get),
+                "RoleList": steps(pb.EmptyRequest, self._list),
+                "RoleDelete": change(
+                    pb.AuthRoleDeleteRequest, lambda asked: DeleteRole(asked.role)
+                ),
+                "RoleGrantPermission": change(pb.AuthRoleGrantPermissionRequest, _granted),
+                "RoleRevokePermission": change(pb.AuthRoleRevokePermissionRequest, _revoked),
+            },
+        )
+
+    async def _get(self, request: pb.AuthRoleGetRequest) -> pb.AuthRoleGetResponse:
+        role = await self._node.users.role(request.role)
+        permissions = (_ALL,) if role.name == ROOT else map(_shown, role.permissions)
+        return pb.AuthRoleGetResponse(header=self._headers.now(), perm=permissions)
+
+    async def _list(self, _request: pb.EmptyRequest) -> pb.AuthRoleListResponse:
+        names = [role.name for role in await self._node.users.roles()]
+        added = [name for name in names if name not in FIXED_ROLES]
+        return pb.AuthRoleListResponse(header=self._headers.now(), roles=added)
+
+
+def _granted(request: pb.AuthRoleGrantPermissionRequest) -> GrantPermission:
+    """Raises ``CallFailed``."""
+    if not request.HasField("perm") or request.perm.permType not in pb.Permission.Type.values():
+        raise Refusal.NO_PERMISSION_GIVEN.error()
+    key, end = request.perm.key, request.perm.range_end
+    if end not in (b"", b"\0") and not b"" < key < end:
+        raise Refusal.INVALID_AUTH.error()
+    keys = key_range(key, end)
+    return GrantPermission(request.name, Permission(Access(request.perm.permType), keys))
+
+
+def _revoked(request: pb.AuthRoleRevokePermissionRequest) -> RevokePermission:
+    return RevokePermission(request.role, key_range(request.key, request.range_end))
+
+
+def _shown(permission: Permission) -> pb.Permission:
+    """All keys as etcd's clients ask for them."""
+    keys = permission.keys
+    return pb.Permission(
+        permType=pb.Permission.Type.ValueType(permission.access),
+        key=b"\0" if keys == EVERYTHING else keys.start,
+        range_end=_range_end(keys),
+    )
+
+
+def _range_end(keys: KeyRange) -> bytes:
+    if keys == single_key(keys.start):
+        return b""
+    return b"\0" if keys.end is None else keys.end

@@ -1,21 +1,116 @@
 """``etcdserverpb.Maintenance``: where a node stands, and what operators do."""
 
+import asyncio
 import re
 from collections.abc import Collection
-from typing import Final
+from hashlib import sha256
+from typing import Final, NamedTuple
+from zlib import crc32
 
-from kvorum.errors import Conflict, NoLeader, Rejected, Stopped
+from kvorum.errors import Conflict, FutureRevision, NoLeader, Rejected, Stopped
+from kvorum.etcd.api import (
+    Headers,
+    Messages,
+    find_member,
+    member_named,
+    member_number,
+    service,
+    steps,
+    stream,
+    unary,
+)
 from kvorum.etcd.errors import Refusal, check
-from kvorum.etcd.header import Headers, find_member, member_named, member_number
-from kvorum.etcd.key_hash import hash_keys
-from kvorum.etcd.methods import Messages, service, steps, stream, unary
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.etcd.snapshots import send_snapshot
 from kvorum.http2.calls import CallFailed, Handlers, Status, UnaryCall
 from kvorum.mvcc.auth import OPERATOR
+from kvorum.mvcc.types import KeyRange, Record
 from kvorum.node.asked import Asked
 from kvorum.node.service import KvService
+from kvorum.node.watches.beginning import is_present
 from kvorum.raft.types import NodeId
+
+# --- key_hash:
+# A checksum of all keys at one revision: the same on every member that has the same data.
+
+PAGE_KEYS = 1000
+"""What is read at once: others want the event loop, too."""
+
+
+class Hashed(NamedTuple):
+    checksum: int
+    revision: int
+
+
+async def hash_keys(node: KvService, revision: int) -> Hashed:
+    """Of this node's own state; ``revision`` 0: now. Raises ``Compacted``, ``FutureRevision``."""
+    if revision > node.revision:  # a read would wait for it
+        raise FutureRevision(f"revision {revision} is still to come on this node")
+    revision = revision or node.revision
+    checksum, start = 0, b""
+    while True:
+        keys = KeyRange(start, None)
+        request_id = node.new_request_id()
+        read = await node.range(request_id, keys, revision=revision, limit=PAGE_KEYS, stale=True)
+        for key, record in read.page.items:
+            checksum = crc32(_digest(key, record), checksum)
+        if not read.page.more or read.page.last is None:
+            return Hashed(checksum or 1, revision)  # clients do not see a 0
+        start = read.page.last + b"\0"
+        await asyncio.sleep(0)  # reading from memory leaves no turn to others
+
+
+def _digest(key: bytes, record: Record) -> bytes:
+    """Lengths keep a key and its value apart."""
+    numbers = record.create_revision, record.mod_revision, record.version, len(key)
+    return b"%d %d %d %d %b%b%b" % (*numbers, key, record.value, record.lease.encode())
+
+
+# --- snapshots:
+# The whole store for ``etcdctl snapshot save``: kvorum's own file, in parts as etcd sends them.
+
+PART_BYTES = 32 << 10
+_BLOCK_BYTES = 512
+"""etcd's files consist of these, and its clients refuse others."""
+
+
+async def send_snapshot(
+    node: KvService, headers: Headers, messages: Messages[pb.EmptyRequest], version: str
+) -> None:
+    """Parts, and behind them the hash of them all. Raises ``Rejected``, ``OSError``.
+
+    Clients ask the member that they want to save: without a leader it gives what it has, as etcd's.
+    But nothing that may be old, while this node catches up after its start.
+    """
+    try:
+        backup = await node.open_backup()
+    except NoLeader:
+        if not is_present(node):
+            raise
+        backup = await node.open_backup(stale=True)
+    try:
+        padding = -backup.size_bytes % _BLOCK_BYTES
+        size_bytes, offset, digest = backup.size_bytes + padding, 0, sha256()
+        while offset < size_bytes:
+            part = await backup.read(offset, PART_BYTES)
+            if len(part) < PART_BYTES:
+                part += bytes(min(padding, size_bytes - offset - len(part)))
+            if not part:
+                raise OSError(f"{backup.name} ends at byte {offset} of {backup.size_bytes}")
+            offset += len(part)
+            digest.update(part)
+            await messages.send(_part(headers, part, size_bytes - offset, version))
+        await messages.send(_part(headers, digest.digest(), 0, version))
+    finally:
+        backup.close()
+
+
+def _part(headers: Headers, data: bytes, remaining: int, version: str) -> pb.SnapshotResponse:
+    return pb.SnapshotResponse(
+        header=headers.now(), blob=data, remaining_bytes=remaining, version=version
+    )
+
+
+# --- maintenance
 
 VERSION, STORAGE_VERSION = "3.6.0", "3.6"
 _VERSION_BEFORE: Final = "3.5"
@@ -162,3 +257,44 @@ class Maintenance:
     async def _snapshot(self, messages: Messages[pb.EmptyRequest]) -> None:
         await messages.receive()
         await send_snapshot(self._node, self._headers, messages, VERSION)
+
+
+# --- health:
+# ``grpc.health.v1.Health``: what load balancers and clients ask.
+
+INTERVAL_S = 0.5
+
+
+class Health:
+    """One answer for the whole server, whatever service is asked for."""
+
+    def __init__(self, node: KvService, *, interval_s: float = INTERVAL_S) -> None:
+        self._node = node
+        self._interval_s = interval_s
+
+    def handlers(self) -> Handlers:
+        return service(
+            "grpc.health.v1.Health",
+            unary={"Check": unary(pb.HealthCheckRequest, self._check)},
+            stream={"Watch": stream(pb.HealthCheckRequest, self._watch)},
+        )
+
+    def _check(self, call: UnaryCall, _request: pb.HealthCheckRequest) -> None:
+        call.answer(_answer(self._node).SerializeToString())
+
+    async def _watch(self, messages: Messages[pb.HealthCheckRequest]) -> None:
+        """The present state, then each other one."""
+        await messages.receive()
+        told = None
+        while True:
+            now = _answer(self._node)
+            if now != told:
+                told = now
+                await messages.send(now)
+            await asyncio.sleep(self._interval_s)  # a poll: nothing tells of readiness
+
+
+def _answer(node: KvService) -> pb.HealthCheckResponse:
+    is_ready, _reason = node.is_ready()
+    status = pb.HealthCheckResponse.SERVING if is_ready else pb.HealthCheckResponse.NOT_SERVING
+    return pb.HealthCheckResponse(status=status)

@@ -13,12 +13,9 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Final
 
-from kvorum.http2.calls import CallFailed, Metadata, Status
-from kvorum.http2.client_calls import ClientCall
-from kvorum.http2.client_connection import ClientConnection
-from kvorum.http2.keepalive import Patience
-from kvorum.http2.limits import Limits
-from kvorum.http2.protocol import ConnectionProtocol
+from kvorum.http2.calls import CallFailed, Limits, Metadata, Patience, Status
+from kvorum.http2.client_calls import ClientCall, ClientConnection
+from kvorum.http2.connection import ConnectionProtocol
 
 _LIMITS: Final = Limits(message_bytes_max=1 << 30, held_bytes_max=1 << 30)
 """Answers may be long: whoever wants less asks the server for less."""

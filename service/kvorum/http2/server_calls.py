@@ -2,31 +2,213 @@
 
 import asyncio
 import logging
+import re
 from collections.abc import Callable, Mapping
-from math import inf
+from functools import lru_cache
+from math import ceil, inf
 from struct import Struct
-from typing import Final, Protocol
+from typing import Final, NamedTuple, Protocol
+from urllib.parse import unquote
 
-from kvorum.http2 import frames, statuses
-from kvorum.http2.calls import CallFailed, Metadata, ResponseMemory, Status, UnaryHandler
-from kvorum.http2.frames import END_HEADERS, END_STREAM, FRAME_BYTES, NUMBER, ErrorCode
-from kvorum.http2.limits import CUT_OFF_FACTOR
-from kvorum.http2.messages import PREFIX_BYTES
-from kvorum.http2.request_heads import RequestHead
-from kvorum.http2.stream import Host, Stream
+from kvorum.http2 import frames, hpack
+from kvorum.http2.calls import (
+    CUT_OFF_FACTOR,
+    HEADER_BLOCK_BYTES,
+    CallFailed,
+    Metadata,
+    ResponseMemory,
+    Status,
+    StreamHandler,
+    UnaryHandler,
+)
+from kvorum.http2.frames import (
+    END_HEADERS,
+    END_STREAM,
+    FRAME_BYTES,
+    NUMBER,
+    ConnectionFailed,
+    ErrorCode,
+)
+from kvorum.http2.hpack import NO_TABLE, Field
+from kvorum.http2.stream import PREFIX_BYTES, Departure, Host, MessageQueue, Stream
 from kvorum.tls.peer_certificate import PeerCertificate
+
+# --- statuses:
+# How calls end on the wire: ``grpc-status`` and ``grpc-message``, and the blocks that say so.
+
+TEXT_BYTES_MAX: Final = 4096
+"""Of a ``grpc-message``: clients do not take header blocks of any size."""
+
+_ESCAPED: Final = re.compile(rb"[^\x20-\x24\x26-\x7e]")
+
+_OPENING: Final = (
+    (":status", "200"),
+    ("content-type", "application/grpc"),
+    ("grpc-accept-encoding", "identity,gzip"),
+)
+OPENING: Final = NO_TABLE + hpack.encode(_OPENING[:2])
+"""Header block before the first message."""
+SUCCESS: Final = NO_TABLE + hpack.encode([("grpc-status", "0")])
+"""Trailers of a call that went well."""
+
+
+def escaped(text: str) -> str:
+    """``text`` as a header: UTF-8, percent-encoded where it is not plain ASCII."""
+    data = text.encode("utf-8", "replace")[:TEXT_BYTES_MAX]
+    return _ESCAPED.sub(lambda found: b"%%%02X" % found[0][0], data).decode("ascii")
+
+
+def unescaped(text: str) -> str:
+    return unquote(text, errors="replace")
+
+
+@lru_cache(maxsize=256)
+def failure(status: Status, text: str, metadata: Metadata = (), *, opened: bool) -> bytes:
+    """Trailers that end a call, or (not ``opened``) header and trailers in one."""
+    fields = [("grpc-status", str(int(status)))]
+    if text:
+        fields.append(("grpc-message", escaped(text)))
+    fields += metadata
+    return NO_TABLE + hpack.encode(fields if opened else [*_OPENING, *fields])
+
+
+def refusal(http_status: int) -> bytes:
+    """Header block for a request that is none of gRPC."""
+    return NO_TABLE + hpack.encode([(":status", str(http_status)), ("content-length", "0")])
+
+
+_OF_RESETS: Final = {
+    ErrorCode.REFUSED_STREAM: Status.UNAVAILABLE,
+    ErrorCode.CANCEL: Status.CANCELLED,
+    ErrorCode.ENHANCE_YOUR_CALM: Status.RESOURCE_EXHAUSTED,
+    ErrorCode.INADEQUATE_SECURITY: Status.PERMISSION_DENIED,
+}
+
+
+def status_of_reset(code: ErrorCode) -> Status:
+    """What a call ended with whose stream was reset."""
+    return _OF_RESETS.get(code, Status.INTERNAL)
+
+
+def status_of(number: str) -> Status:
+    """UNKNOWN for what gRPC does not know."""
+    try:
+        return Status(int(number))
+    except ValueError:
+        return Status.UNKNOWN
+
+
+# --- request_heads:
+# What the header block of a request says.
+
+_REQUIRED: Final = frozenset({":method", ":scheme", ":path"})
+_PSEUDO: Final = _REQUIRED | {":authority"}
+_OF_HTTP_1: Final = frozenset(
+    {"connection", "keep-alive", "proxy-connection", "transfer-encoding", "upgrade"}
+)
+_SECONDS: Final = {"H": 3600.0, "M": 60.0, "S": 1.0, "m": 1e-3, "u": 1e-6, "n": 1e-9}
+
+_METHOD_NOT_ALLOWED: Final = refusal(405)
+_UNSUPPORTED_MEDIA_TYPE: Final = refusal(415)
+
+
+class RequestHead(NamedTuple):
+    """``timeout_s`` is infinite if the client waits for ever.
+
+    ``malformed`` says what breaks HTTP's rules, ``refusal`` is the answer to what is not gRPC.
+    """
+
+    path: str
+    metadata: Mapping[str, str]
+    timeout_s: float = inf
+    malformed: str = ""
+    refusal: bytes = b""
+
+
+def read_request(fields: list[Field]) -> RequestHead:
+    headers = dict(fields)
+    if len(headers) == len(fields):
+        problem = _problem(tuple(headers))
+    else:
+        headers = joined(fields)
+        problem = _problem(tuple([name for name, _ in fields]))
+    if not problem and headers.get("te", "trailers") != "trailers":
+        problem = "te other than trailers (RFC 9113 §8.2.2)"
+    if problem:
+        return RequestHead("", {}, malformed=problem)
+    method = headers.pop(":method")
+    path = headers.pop(":path")
+    del headers[":scheme"]
+    headers.pop(":authority", None)
+    if method != "POST":
+        return RequestHead(path, headers, refusal=_METHOD_NOT_ALLOWED)
+    if not headers.get("content-type", "").startswith("application/grpc"):
+        return RequestHead(path, headers, refusal=_UNSUPPORTED_MEDIA_TYPE)
+    timeout = headers.get("grpc-timeout")
+    return RequestHead(path, headers, inf if timeout is None else read_timeout(timeout))
+
+
+def read_timeout(text: str) -> float:
+    """Seconds; what cannot be read is over at once, as nobody would wait for the answer."""
+    number, unit_s = text[:-1], _SECONDS.get(text[-1:])
+    if unit_s is None or not number.isdecimal() or len(number) > 8:
+        return 0.0
+    return int(number) * unit_s
+
+
+def write_timeout(timeout_s: float) -> str:
+    """Rounded up to what fits: a server should not give up before its client."""
+    for unit, per_s in (("n", 1e9), ("u", 1e6), ("m", 1e3), ("S", 1.0), ("M", 1 / 60)):
+        number = ceil(timeout_s * per_s)
+        if number < 10**8:
+            return f"{max(number, 0)}{unit}"
+    return "99999999M"
+
+
+@lru_cache(maxsize=256)
+def _problem(names: tuple[str, ...]) -> str:
+    """What is wrong with these fields in this order (§8.2, §8.3), if anything is."""
+    pseudo = [name for name in names if name.startswith(":")]
+    if not _REQUIRED.issubset(pseudo) or not _PSEUDO.issuperset(pseudo):
+        return "not the pseudo-headers of a request (RFC 9113 §8.3.1)"
+    if len(set(pseudo)) != len(pseudo) or any(name in _PSEUDO for name in names[len(pseudo) :]):
+        return "pseudo-headers twice, or behind others (RFC 9113 §8.3)"
+    if not _OF_HTTP_1.isdisjoint(names):
+        return "a header that only HTTP/1.1 has (RFC 9113 §8.2.2)"
+    return ""
+
+
+def joined(fields: list[Field]) -> dict[str, str]:
+    """By name; several values of one in their order, with commas between them.
+
+    Raises:
+        ConnectionFailed: They grow too long by that: each may have come as a single byte.
+    """
+    headers = dict(fields)
+    if len(headers) == len(fields):
+        return headers
+    values: dict[str, list[str]] = {}
+    for name, value in fields:
+        values.setdefault(name, []).append(value)
+    if sum(len(value) for _, value in fields) > HEADER_BLOCK_BYTES:
+        text = f"headers of more than {HEADER_BLOCK_BYTES} bytes"
+        raise ConnectionFailed(ErrorCode.ENHANCE_YOUR_CALM, text)
+    return {name: ",".join(each) for name, each in values.items()}
+
+
+# --- server_calls
 
 TOO_MUCH_UNREAD: Final = "too many bytes of answers wait to be read"
 
 _log = logging.getLogger(__name__)
 
 _BEFORE_ID: Final = 5  # bytes of a frame before the stream's number
-_OPENING_START: Final = frames.frame(frames.HEADERS, END_HEADERS, 0, statuses.OPENING)[:_BEFORE_ID]
-_SUCCESS_START: Final = frames.frame(frames.HEADERS, END_HEADERS | END_STREAM, 0, statuses.SUCCESS)[
+_OPENING_START: Final = frames.frame(frames.HEADERS, END_HEADERS, 0, OPENING)[:_BEFORE_ID]
+_SUCCESS_START: Final = frames.frame(frames.HEADERS, END_HEADERS | END_STREAM, 0, SUCCESS)[
     :_BEFORE_ID
 ]
-_SUCCESS: Final = Struct(f">{_BEFORE_ID}sL{len(statuses.SUCCESS)}s")
-_ANSWER: Final = Struct(f">{_BEFORE_ID}sL{len(statuses.OPENING)}sxHxxLxL")
+_SUCCESS: Final = Struct(f">{_BEFORE_ID}sL{len(SUCCESS)}s")
+_ANSWER: Final = Struct(f">{_BEFORE_ID}sL{len(OPENING)}sxHxxLxL")
 """HEADERS, then what stands before a message that fits into one DATA: the length of that frame,
 its type and flags (all 0), the stream's number, the flag for compression (0), its own length."""
 
@@ -88,7 +270,7 @@ class ServerCall(Stream[ServerHost]):
 
     def fail(self, status: Status, text: str, metadata: Metadata = ()) -> None:
         if not self.is_over:
-            self.finish(statuses.failure(status, text, metadata, opened=self._is_open))
+            self.finish(failure(status, text, metadata, opened=self._is_open))
 
     def call_failed(self, failed: CallFailed) -> None:
         self.fail(failed.status, failed.text, failed.metadata)
@@ -103,7 +285,7 @@ class ServerCall(Stream[ServerHost]):
         """Send the headers that come before the first message."""
         if not self._is_open:
             self._is_open = True
-            opening = frames.frame(frames.HEADERS, END_HEADERS, self.stream_id, statuses.OPENING)
+            opening = frames.frame(frames.HEADERS, END_HEADERS, self.stream_id, OPENING)
             self.connection.outgoing.add(opening)
 
     def finish(self, block: bytes) -> None:
@@ -230,11 +412,11 @@ class UnaryServerCall(ServerCall):
             self.is_over = True
             outgoing.window_bytes -= all_bytes
             stream_id = self.stream_id
-            opening = statuses.OPENING
+            opening = OPENING
             outgoing.frames += (
                 _ANSWER.pack(_OPENING_START, stream_id, opening, all_bytes, stream_id, size),
                 message,
-                _SUCCESS.pack(_SUCCESS_START, stream_id, statuses.SUCCESS),
+                _SUCCESS.pack(_SUCCESS_START, stream_id, SUCCESS),
             )
             self.connection.streams.pop(stream_id, None)
             if self._held_bytes:  # by long headers
@@ -248,4 +430,108 @@ class UnaryServerCall(ServerCall):
             return
         self.open()
         outgoing.send(self, message)
-        self.finish(statuses.SUCCESS)
+        self.finish(SUCCESS)
+
+
+# --- server_streams:
+# Calls with messages in both directions: a coroutine for each.
+
+
+class StreamServerCall(ServerCall):
+    """A :class:`~kvorum.http2.calls.StreamCall`. One task at a time may receive."""
+
+    __slots__ = ("_departure", "_messages", "_take", "_taking_failed", "_task", "failed_with")
+
+    def __init__(
+        self,
+        connection: ServerHost,
+        stream_id: int,
+        head: RequestHead,
+        handler: StreamHandler,
+    ) -> None:
+        super().__init__(connection, stream_id, head)
+        self._messages = MessageQueue()
+        self._departure = Departure()
+        self.failed_with: Status | None = None
+        self._take: Callable[[bytes], None] | None = None
+        self._taking_failed: Exception | None = None
+        self._task = asyncio.get_running_loop().create_task(self._run(handler))
+        connection.tasks.add(self._task)
+        self._task.add_done_callback(connection.tasks.discard)
+
+    async def _run(self, handler: StreamHandler) -> None:
+        try:
+            await handler(self)
+        except CallFailed as failed:
+            self.call_failed(failed)
+        except asyncio.CancelledError:
+            self.fail(Status.CANCELLED, "the call was cancelled")
+            raise
+        except Exception:  # noqa: BLE001 - logged, and one call's affair
+            self.broke()
+        else:
+            if not self.is_over:
+                self.open()
+                self.finish(SUCCESS)
+
+    async def receive(self) -> bytes | None:
+        message = await self._messages.get()
+        if not self.is_over:
+            self.account()
+        return message
+
+    async def receive_all(self, take: Callable[[bytes], None]) -> None:
+        """Have ``take`` called with each message as soon as it is there, until the last one.
+
+        That spares turns of the event loop. What ``take`` raises is raised here.
+        """
+        while self._messages.unread_bytes:
+            take(await self._messages.get() or b"")
+        self.account()
+        self._take = take
+        await self._messages.get()
+        if self._taking_failed is not None:
+            raise self._taking_failed
+
+    async def send(self, message: bytes) -> None:
+        if self.is_over:
+            raise CallFailed(Status.CANCELLED, "nobody waits for this message any longer")
+        self.open()
+        if not self.connection.outgoing.send(self, message):
+            await self._departure.wait()
+
+    def message(self, message: bytes) -> None:
+        if self._take is None:
+            self._messages.put(message)
+        elif self._taking_failed is None and not self.is_over:
+            try:
+                self._take(message)
+            except Exception as error:  # noqa: BLE001 - whoever waits for the end gets it
+                self._taking_failed = error
+                self._messages.end()
+
+    def unread_bytes(self) -> int:
+        return self._messages.unread_bytes
+
+    def other_side_ended(self) -> None:
+        super().other_side_ended()
+        self._messages.end()
+
+    def sent(self) -> None:
+        self._departure.tell()
+        super().sent()
+
+    def fail(self, status: Status, text: str, metadata: Metadata = ()) -> None:
+        """Also from outside: then the handler is cancelled."""
+        if not self.is_over:
+            self.failed_with = status
+        super().fail(status, text, metadata)
+        self._cancel()
+
+    def give_up(self) -> None:
+        super().give_up()
+        self._cancel()
+
+    def _cancel(self) -> None:
+        if self._task is not asyncio.current_task() and not self._task.cancelling():
+            self._task.cancel()

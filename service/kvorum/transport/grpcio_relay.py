@@ -10,8 +10,7 @@ from pathlib import Path
 from typing import Final, cast
 
 from kvorum.errors import StartError
-from kvorum.http2.refusing import Refusing
-from kvorum.http2.server import name_of
+from kvorum.http2.server import Refusing, name_of
 from kvorum.tls.peer_certificate import PeerCertificate, certificate_of
 
 _QUEUE_FULL_S: Final = 0.01

@@ -2,8 +2,7 @@
 
 from msgspec import Struct
 
-from kvorum.http2.keepalive import Patience
-from kvorum.http2.limits import Limits
+from kvorum.http2.calls import Limits, Patience
 from kvorum.mvcc.format_level import NEWEST_LEVEL
 from kvorum.node.options import COMMAND_BYTES_MAX
 from kvorum.raft.types import NodeId

@@ -16,9 +16,8 @@ from grpc_health.v1 import health, health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection
 
 from kvorum.http2.calls import CallFailed, Handlers, Status, StreamCall, StreamHandler
-from kvorum.http2.refusing import Refusing
-from kvorum.http2.server import Server
-from kvorum.http2.server_streams import StreamServerCall
+from kvorum.http2.server import Refusing, Server
+from kvorum.http2.server_calls import StreamServerCall
 from kvorum.transport.binding import bind
 from kvorum.transport.call_counter import CallCounter
 from kvorum.transport.client_watches.service import WATCH_SERVICE, WatchService

@@ -19,7 +19,7 @@ from grpc_reflection.v1alpha import reflection_pb2
 
 from kvorum.etcd.api import METHODS as ETCD
 from kvorum.etcd.api import STREAMS
-from kvorum.etcd.http.routes import ROUTES as GATEWAY
+from kvorum.etcd.gateway import ROUTES as GATEWAY
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed, Status
 from kvorum.http2.client import Client, connect

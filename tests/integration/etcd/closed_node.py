@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager
 from google.protobuf.message import Message
 
 from kvorum.etcd.api import METHODS
-from kvorum.etcd.lease_numbers import lease_id
+from kvorum.etcd.convert import lease_id
 from kvorum.mvcc.commands import (
     Access,
     AddRole,

@@ -8,8 +8,7 @@ from itertools import pairwise
 import pytest
 
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.etcd.remote.calls import Calls
-from kvorum.etcd.remote.store import GROWTH, PAGE_BYTES, PAGE_KEYS, EtcdStore
+from kvorum.etcd.remote import GROWTH, PAGE_BYTES, PAGE_KEYS, Calls, EtcdStore
 from kvorum.http2.calls import CallFailed, Handlers, Status, UnaryCall
 from kvorum.http2.server import Server
 

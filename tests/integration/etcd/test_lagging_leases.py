@@ -5,7 +5,7 @@ import asyncio
 import pytest
 from google.protobuf.message import Message
 
-from kvorum.etcd.lease_numbers import lease_id
+from kvorum.etcd.convert import lease_id
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed, Status
 from tests.integration.etcd.closed_node import LEASE, ClosedNode

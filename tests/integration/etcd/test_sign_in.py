@@ -6,7 +6,7 @@ import pytest
 from prometheus_client import CollectorRegistry
 
 from kvorum.errors import KvorumError, NoLeader, PasswordsWait
-from kvorum.etcd.http.app import EtcdHttp
+from kvorum.etcd.gateway import EtcdHttp
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed, Status
 from kvorum.mvcc.commands import (
@@ -27,8 +27,8 @@ from kvorum.security import NAME_CHARACTERS_MAX
 from kvorum.telemetry.audit import Event
 from tests.integration.etcd.closed_node import LEASE, ClosedNode, closed_node
 from tests.support.virtual_time import in_virtual_time
+from tests.unit.etcd.asgi_client import Client
 from tests.unit.etcd.fake_calls import FakeStreamCall
-from tests.unit.etcd.http.one_request import Client
 
 JOBS = Permission(Access.BOTH, prefix_range(b"jobs/"))
 PUT = pb.PutRequest(key=b"jobs/1", value=b"1")

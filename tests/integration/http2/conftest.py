@@ -9,9 +9,7 @@ from typing import NamedTuple
 import pytest
 import uvloop
 
-from kvorum.http2.calls import CallFailed, Handlers, Status, StreamCall, UnaryCall
-from kvorum.http2.keepalive import Patience
-from kvorum.http2.limits import Limits
+from kvorum.http2.calls import CallFailed, Handlers, Limits, Patience, Status, StreamCall, UnaryCall
 from kvorum.http2.server import Server
 
 

@@ -6,10 +6,8 @@ from contextlib import suppress
 import pytest
 
 from kvorum.http2 import frames
-from kvorum.http2.calls import CallFailed, Status
+from kvorum.http2.calls import CallFailed, Limits, Patience, Status
 from kvorum.http2.client import Client
-from kvorum.http2.keepalive import Patience
-from kvorum.http2.limits import Limits
 from tests.integration.http2.conftest import Running, running
 from tests.support.wait import soon
 

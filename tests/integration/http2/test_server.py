@@ -10,9 +10,9 @@ from typing import cast
 import grpc
 import pytest
 
-from kvorum.http2 import frames, server, statuses
+from kvorum.http2 import frames, server, server_calls
+from kvorum.http2.calls import Limits
 from kvorum.http2.frames import PREFACE, ErrorCode, Setting
-from kvorum.http2.limits import Limits
 from tests.integration.http2.conftest import Running, running
 from tests.integration.http2.test_grpc_client import unary
 from tests.support.tls_proxy import make_certificate
@@ -114,7 +114,7 @@ async def test_a_client_that_does_not_read_is_not_read_either(server: Running) -
         await soon(lambda: any(not each.is_read for each in server.server.connections))
         (connection,) = server.server.connections
         assert connection.transport.get_write_buffer_size() < 1 << 20
-        end = frames.header_frames(2 * count - 1, statuses.SUCCESS, end_stream=True)
+        end = frames.header_frames(2 * count - 1, server_calls.SUCCESS, end_stream=True)
         answer = bytearray()
         while not answer.endswith(end):
             answer += await reader.read(1 << 20)

@@ -14,7 +14,7 @@ from prometheus_client import CollectorRegistry
 from kvorum.app import first_users
 from kvorum.app.first_users import set_up_users
 from kvorum.errors import Conflict, Rejected
-from kvorum.etcd.http.app import EtcdHttp
+from kvorum.etcd.gateway import EtcdHttp
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed, Status
 from kvorum.mvcc.commands import Mode
@@ -30,7 +30,7 @@ from tests.integration.etcd.closed_node import ClosedNode
 from tests.integration.node.clients import write
 from tests.support.node_cluster import NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
-from tests.unit.etcd.http.one_request import Client
+from tests.unit.etcd.asgi_client import Client
 from tests.unit.rest.asgi import call
 
 USERS = (NewUser("root", "correct horse", ("root",)), NewUser("jobs", "battery staple"))

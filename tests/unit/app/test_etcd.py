@@ -10,8 +10,8 @@ from google.protobuf.message import Message
 from prometheus_client import CollectorRegistry
 
 from kvorum.app.etcd import EtcdServer, ttl_s_min
+from kvorum.etcd import slicing
 from kvorum.etcd.api import METHODS
-from kvorum.etcd.keys import turns
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed
 from kvorum.http2.client import connect
@@ -220,8 +220,8 @@ async def test_large_responses_count_against_the_budget_of_their_connection(
         assert memory.building_bytes == 0
         await client.unary(METHODS["Put"].path, put.SerializeToString())
         memory.waiting_bytes += 1
-        monkeypatch.setattr(turns, "SMALL_BUDGET_BYTES", 0)
-        monkeypatch.setattr(turns, "STALLED_S", 0)
+        monkeypatch.setattr(slicing, "SMALL_BUDGET_BYTES", 0)
+        monkeypatch.setattr(slicing, "STALLED_S", 0)
         with pytest.raises(CallFailed, match="UNAVAILABLE: too many bytes"):
             await client.unary(METHODS[method].path, message.SerializeToString())
     await etcd.stop(grace_s=5)

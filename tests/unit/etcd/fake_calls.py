@@ -6,7 +6,7 @@ from typing import TypeVar
 
 from google.protobuf.message import Message
 
-from kvorum.etcd.http.calls import GatewayMemory
+from kvorum.etcd.gateway import GatewayMemory
 from kvorum.http2.calls import CallFailed, Handlers, Status
 from kvorum.tls.peer_certificate import PeerCertificate
 

@@ -1,7 +1,7 @@
 """All services of a node in memory."""
 
-from kvorum.etcd.promotions import Promotions
-from kvorum.etcd.services import services
+from kvorum.etcd.cluster import Promotions
+from kvorum.etcd.server import services
 from kvorum.http2.calls import Handlers
 from kvorum.node.guard import Guard
 from kvorum.node.service import KvService

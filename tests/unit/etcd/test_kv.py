@@ -1,22 +1,27 @@
 """``etcdserverpb.KV`` on a node in memory; what etcd answers stands in ``tests/etcd``."""
 
 import asyncio
+from asyncio import Future
 from collections.abc import Iterable
+from functools import partial
 
 import pytest
 from google.protobuf.message import Message
 
-from kvorum.errors import NoLeader, OutcomeUnknown
-from kvorum.etcd.keys.local_state import SLICE_KEYS
-from kvorum.etcd.keys.txn_checks import REQUEST_BYTES_MAX
-from kvorum.etcd.lease_numbers import lease_id
+from kvorum.errors import NoLeader, OutcomeUnknown, Rejected
+from kvorum.etcd.convert import lease_id
+from kvorum.etcd.kv import ATTEMPTS, WAITING_MAX, Lines, Place
 from kvorum.etcd.pb import etcd_pb2 as pb
+from kvorum.etcd.ranges import SLICE_KEYS
+from kvorum.etcd.txn import REQUEST_BYTES_MAX
 from kvorum.http2.calls import CallFailed, Handlers, Status
-from kvorum.mvcc.commands import Begin, Compact, Delete, LeaseGrant, LeaseRevoke, Put
-from kvorum.mvcc.types import KeyRange
+from kvorum.mvcc.commands import Begin, Command, Compact, Delete, LeaseGrant, LeaseRevoke, Put
+from kvorum.mvcc.types import KeyRange, Outcome
 from tests.unit.etcd.fake_calls import FakeUnaryCall, ask
 from tests.unit.etcd.node_services import node_services
 from tests.unit.rest.fake_service import INTERNAL_KEY, FakeService
+
+# --- test_kv
 
 MANY = 3 * SLICE_KEYS + 7
 
@@ -75,7 +80,7 @@ def keys_of(pairs: Iterable[pb.KeyValue]) -> list[bytes]:
 async def test_a_long_answer_is_whole_and_of_one_revision(
     node: FakeService, client: Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("kvorum.etcd.keys.turns.TURN_S", 0)
+    monkeypatch.setattr("kvorum.etcd.slicing.TURN_S", 0)
     fill(node)
     call = client.begin("Range", pb.RangeRequest(key=b"k", range_end=b"l"))
     turns = 0
@@ -170,7 +175,7 @@ async def test_a_read_without_a_leader(node: FakeService, client: Client) -> Non
 async def test_keys_of_the_past_are_counted_in_slices(
     node: FakeService, client: Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("kvorum.etcd.keys.local_state.SLICE_EVENTS", 3)
+    monkeypatch.setattr("kvorum.etcd.ranges.SLICE_EVENTS", 3)
     for number in range(12):
         key = b"%d" % (number % 5)
         node.append(Put(f"p{number}", key, b"1"))
@@ -366,7 +371,7 @@ async def test_reads_see_the_writes_before_them_and_no_others(
 async def test_a_transaction_that_reads_too_much_for_an_answer_fails(
     client: Client, monkeypatch: pytest.MonkeyPatch, keys: tuple[bytes, bytes]
 ) -> None:
-    monkeypatch.setattr("kvorum.etcd.keys.txn_answers.RESULTS_BYTES_MAX", 150)
+    monkeypatch.setattr("kvorum.etcd.txn.RESULTS_BYTES_MAX", 150)
     await client.put(b"a", bytes(60))
     inner = pb.RequestOp(request_txn=pb.TxnRequest(success=[range_op(*keys)]))
     assert len((await client.txn(pb.TxnRequest(success=[inner]))).responses) == 1
@@ -377,7 +382,7 @@ async def test_a_transaction_that_reads_too_much_for_an_answer_fails(
 async def test_who_is_not_told_what_was_overwritten_knows_that_it_was(
     client: Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("kvorum.etcd.keys.txn_answers.RESULTS_BYTES_MAX", 100)
+    monkeypatch.setattr("kvorum.etcd.txn.RESULTS_BYTES_MAX", 100)
     await client.put(b"a", bytes(60))
     await client.put(b"b", bytes(60))
     with pytest.raises(CallFailed, match=r"RESOURCE_EXHAUSTED: .* was applied"):
@@ -407,3 +412,193 @@ async def test_a_new_store_can_be_compacted_to_its_first_revision(
     assert answer.header.revision == 1
     assert (await client.put(b"a", b"1")).header.revision == 2
     assert not (await client.get(b"a", revision=1)).kvs
+
+
+# --- test_guarded_txns:
+# Transactions worked out by the front end, while others write.
+
+
+class Contended(FakeService):
+    """``rivals`` are quicker: each is applied just before a command that a front end proposes."""
+
+    def __init__(self, *rivals: Command) -> None:
+        super().__init__()
+        self.rivals = list(rivals)
+        self.failures: list[Exception | None] = []
+        """Of the commands that are proposed, in order."""
+
+    def submit(self, encoded: bytes) -> "Future[Outcome]":
+        if self.rivals:
+            self.append(self.rivals.pop(0))
+        self.failure = self.failures.pop(0) if self.failures else None
+        return super().submit(encoded)
+
+
+def by_value(end: bytes = b"") -> pb.Compare:
+    return pb.Compare(key=b"a", range_end=end, target=pb.Compare.VALUE, value=b"1")
+
+
+def put(key: bytes, value: bytes = b"mine") -> pb.RequestOp:
+    return pb.RequestOp(request_put=pb.PutRequest(key=key, value=value))
+
+
+def get(key: bytes) -> pb.RequestOp:
+    return pb.RequestOp(request_range=pb.RangeRequest(key=key))
+
+
+async def carried_out(node: FakeService, request: pb.TxnRequest) -> pb.TxnResponse:
+    return await ask(node_services(node), "/etcdserverpb.KV/Txn", request, pb.TxnResponse)
+
+
+async def test_what_was_compared_has_changed_meanwhile() -> None:
+    node = Contended(Put("r", b"a", b"2"))
+    node.append(Put("1", b"a", b"1"))
+    request = pb.TxnRequest(compare=[by_value()], success=[put(b"a")], failure=[get(b"a")])
+    answer = await carried_out(node, request)
+    assert not answer.succeeded
+    assert answer.responses[0].response_range.kvs[0].value == b"2"
+    assert node.value(b"a") == b"2"
+    assert node.revision == answer.header.revision == 2
+
+
+async def test_what_else_changed_does_not_matter() -> None:
+    node = Contended(Put("r", b"b", b"2"))
+    node.append(Put("1", b"a", b"1"))
+    entries = len(node.log)
+    answer = await carried_out(node, pb.TxnRequest(compare=[by_value()], success=[put(b"a")]))
+    assert answer.succeeded
+    assert len(node.log) == entries + 2, "the rival's and one of its own"
+
+
+@pytest.mark.parametrize(
+    "rival", [Put("r", b"b", b"2"), Put("r", b"a", b"2"), Delete("r", b"a")], ids=str
+)
+async def test_a_range_that_was_compared_has_changed(rival: Command) -> None:
+    """All keys had the value; now there is another one, or one less, so that none is left."""
+    node = Contended(rival)
+    node.append(Put("1", b"a", b"1"))
+    request = pb.TxnRequest(compare=[by_value(b"c")], success=[put(b"d")])
+    assert not (await carried_out(node, request)).succeeded
+    assert node.value(b"d") is None
+
+
+async def test_a_range_without_keys_has_one_by_now() -> None:
+    node = Contended(Put("r", b"b", b"1"))
+    node.append(Put("1", b"z", b"1"))
+    there = pb.Compare(key=b"a", range_end=b"c", result=pb.Compare.GREATER)  # version > 0
+    request = pb.TxnRequest(compare=[there], success=[put(b"d")], failure=[put(b"e")])
+    assert (await carried_out(node, request)).succeeded
+    assert (node.value(b"d"), node.value(b"e")) == (b"mine", None)
+
+
+async def test_a_put_keeps_the_value_that_is_there_when_it_is_applied() -> None:
+    node = Contended(Put("r", b"a", b"newer", content_type="text/plain"))
+    node.append(Put("1", b"a", b"1"))
+    request = pb.PutRequest(key=b"a", ignore_value=True, prev_kv=True)
+    answer = await ask(node_services(node), "/etcdserverpb.KV/Put", request, pb.PutResponse)
+    assert answer.prev_kv.value == b"newer"
+    assert answer.header.revision == 3
+    record = node.machine.get(b"a")
+    assert record is not None
+    assert (record.value, record.content_type, record.lease) == (b"newer", "text/plain", "")
+
+
+async def test_a_put_keeps_the_lease_of_another_front_end() -> None:
+    node = FakeService()
+    node.append(Put("1", b"a", b"1", ttl_ms=60_000))
+    request = pb.PutRequest(key=b"a", value=b"2", ignore_lease=True)
+    await ask(node_services(node), "/etcdserverpb.KV/Put", request, pb.PutResponse)
+    assert node.value(b"a") == b"2"
+    assert node.machine.lease_count == 1
+    node.pass_time(61)
+    assert node.value(b"a") is None
+
+
+async def test_rivals_without_end_are_too_many_requests() -> None:
+    rivals = 1 + ATTEMPTS  # before it stands in line, and then
+    node = Contended(*(Put(f"r{number}", b"a", b"%d" % number) for number in range(rivals)))
+    node.append(Put("1", b"a", b"1"))
+    request = pb.PutRequest(key=b"a", ignore_value=True)
+    with pytest.raises(CallFailed, match="too many requests"):
+        await ask(node_services(node), "/etcdserverpb.KV/Put", request, pb.PutResponse)
+    assert node.revision == 1 + rivals, "nothing of it was applied"
+
+
+@pytest.mark.parametrize(("count", "limit"), [(10, 512), (69, 4096)])
+async def test_more_than_one_command_may_hold(count: int, limit: int) -> None:
+    node = FakeService()
+    inner = [
+        pb.RequestOp(
+            request_txn=pb.TxnRequest(success=[put(b"%d-%d" % (one, n)) for n in range(59)])
+        )
+        for one in range(count)
+    ]
+    with pytest.raises(CallFailed, match=f"request is too large: at most {limit} "):
+        await carried_out(node, pb.TxnRequest(success=inner))
+    assert not node.machine.key_count
+
+
+async def test_whoever_fails_in_a_line_lets_the_others_go_on() -> None:
+    """Both have lost a race; the write of the first one then fails."""
+    node = Contended(Put("r1", b"a", b"2"), Put("r2", b"a", b"3"))
+    node.append(Put("1", b"a", b"1"))
+    node.failures = [None, None, Rejected("x")]
+    request = pb.PutRequest(key=b"a", ignore_value=True)
+    path = "/etcdserverpb.KV/Put"
+    handlers = node_services(node)
+    answers = await asyncio.gather(
+        *(ask(handlers, path, request, pb.PutResponse) for _ in range(2)), return_exceptions=True
+    )
+    assert [type(answer) for answer in answers] == [CallFailed, pb.PutResponse]
+
+
+async def test_whoever_gives_up_in_a_line_tries_no_more(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Both have lost a race; then the second one's client goes away."""
+    monkeypatch.setattr("kvorum.etcd.slicing.TURN_S", 60)  # both lose in the same one
+    node = Contended(Put("r1", b"a", b"2"), Put("r2", b"a", b"3"))
+    node.append(Put("1", b"a", b"1"))
+    handlers, path = node_services(node), "/etcdserverpb.KV/Put"
+    request = pb.PutRequest(key=b"a", ignore_value=True).SerializeToString()
+    calls = [FakeUnaryCall(path) for _ in range(2)]
+    for call in calls:
+        handlers.unary[path](call, request)
+    while node.rivals:  # noqa: ASYNC110 - nobody tells when they have lost
+        await asyncio.sleep(0)
+    calls[1].give_up()
+    await calls[0].result
+    entries = len(node.log)
+    for _ in range(20):
+        await asyncio.sleep(0)
+    assert not calls[1].result.done()
+    assert len(node.log) == entries
+
+
+# --- test_lines:
+# Who waits for whom.
+
+
+async def test_one_after_the_other_and_each_key_by_itself() -> None:
+    lines, places = Lines(), dict[str, Place]()
+    for name in ("a1", "a2", "a3", "b1"):
+        lines.join(name[:1].encode(), partial(places.__setitem__, name))
+    assert not places, "nobody begins at once"
+    await asyncio.sleep(0)
+    assert list(places) == ["a1", "b1"]
+    for _ in range(2):
+        places["a1"].leave()
+        await asyncio.sleep(0)
+        assert list(places) == ["a1", "b1", "a2"], "who leaves twice lets one go on"
+    places["a2"].leave()
+    await asyncio.sleep(0)
+    places["a3"].leave()
+    assert b"a" not in lines
+    assert b"b" in lines
+
+
+async def test_a_line_has_an_end() -> None:
+    lines, places = Lines(), list[Place]()
+    for _ in range(1 + WAITING_MAX):
+        lines.join(b"a", places.append)
+    with pytest.raises(CallFailed, match="too many requests"):
+        lines.join(b"a", places.append)
+    lines.join(b"b", places.append)

@@ -5,9 +5,9 @@ import asyncio
 import pytest
 
 from kvorum.errors import NoLeader
-from kvorum.etcd import known_leases
-from kvorum.etcd.known_leases import LEASES_PER_TURN, KnownLeases
-from kvorum.etcd.lease_numbers import lease_number
+from kvorum.etcd import lease as known_leases
+from kvorum.etcd.convert import lease_number
+from kvorum.etcd.lease import LEASES_PER_TURN, KnownLeases
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed
 from kvorum.mvcc.commands import LeaseGrant, LeaseRevoke, Put

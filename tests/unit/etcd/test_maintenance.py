@@ -5,14 +5,16 @@ import asyncio
 import pytest
 
 from kvorum.errors import FutureRevision, NoLeader
-from kvorum.etcd.header import member_number
-from kvorum.etcd.key_hash import PAGE_KEYS, hash_keys
+from kvorum.etcd.api import member_number
+from kvorum.etcd.maintenance import PAGE_KEYS, Health, hash_keys
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed
 from kvorum.mvcc.commands import Put
-from tests.unit.etcd.fake_calls import ask
+from tests.unit.etcd.fake_calls import FakeStreamCall, ask
 from tests.unit.etcd.node_services import node_services
 from tests.unit.rest.fake_service import FakeService
+
+# --- test_maintenance
 
 PATH = "/etcdserverpb.Maintenance/"
 
@@ -109,3 +111,41 @@ async def test_the_hash_of_a_revision_that_is_still_to_come_asks_no_other_member
     node.failure = NoLeader("none")
     with pytest.raises(FutureRevision):
         await hash_keys(node, 2)
+
+
+# --- test_health:
+# ``grpc.health.v1.Health``.
+
+
+async def test_a_node_serves_while_it_is_ready() -> None:
+    node = FakeService()
+
+    async def status() -> pb.HealthCheckResponse.ServingStatus.ValueType:
+        answer = await ask(
+            Health(node).handlers(),
+            "/grpc.health.v1.Health/Check",
+            pb.HealthCheckRequest(service="any"),
+            pb.HealthCheckResponse,
+        )
+        return answer.status
+
+    assert await status() == pb.HealthCheckResponse.SERVING
+    node.ready = (False, "no leader is known")
+    assert await status() == pb.HealthCheckResponse.NOT_SERVING
+
+
+async def test_a_client_that_watches_hears_of_changes_alone() -> None:
+    node, call = FakeService(), FakeStreamCall()
+    [watch] = Health(node, interval_s=0).handlers().stream.values()
+    call.request(pb.HealthCheckRequest())
+    watching = asyncio.ensure_future(watch(call))
+    try:
+        first = await call.answered(pb.HealthCheckResponse)
+        node.ready = (False, "leaving")
+        second = await call.answered(pb.HealthCheckResponse)
+    finally:
+        watching.cancel()
+    assert [first.status, second.status] == [
+        pb.HealthCheckResponse.SERVING,
+        pb.HealthCheckResponse.NOT_SERVING,
+    ]

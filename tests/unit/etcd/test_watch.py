@@ -8,9 +8,9 @@ from itertools import count
 import pytest
 
 from kvorum.errors import Rejected
-from kvorum.etcd.pairs import pair
+from kvorum.etcd.convert import pair
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.etcd.watches.conversation import NO_WATCH
+from kvorum.etcd.watch import NO_WATCH
 from kvorum.http2.calls import CallFailed, Handlers, Status
 from kvorum.mvcc.commands import Compact, DeleteOp, Put, Txn
 from kvorum.mvcc.types import Record
@@ -310,7 +310,7 @@ async def test_history_for_clients_that_take_parts_comes_together(
     gathered_max: int,
     answers: int,
 ) -> None:
-    monkeypatch.setattr("kvorum.etcd.watches.client_watch._GATHERED_MAX", gathered_max)
+    monkeypatch.setattr("kvorum.etcd.watch._GATHERED_MAX", gathered_max)
     put(node, 900)
     put(node, 50, b"other")
     await client.create(start_revision=2, fragment=True)
@@ -441,7 +441,7 @@ async def test_a_change_is_encoded_once_for_all_who_watch_alike(
     client = Client(node)
     for _ in range(50):
         await client.create()
-    monkeypatch.setattr("kvorum.etcd.watches.event_bytes.pair", counted)
+    monkeypatch.setattr("kvorum.etcd.watch.pair", counted)
     put(node)
     assert await client.revisions(50) == [2] * 50
     assert encoded == [b"k"]
@@ -452,7 +452,7 @@ async def test_a_change_is_encoded_once_for_all_who_watch_alike(
 async def test_a_deleted_folder_is_told_with_turns_for_others(
     node: FakeService, client: Client, monkeypatch: pytest.MonkeyPatch, *, takes_parts: bool
 ) -> None:
-    monkeypatch.setattr("kvorum.etcd.watches.event_bytes.TURN_S", 0)
+    monkeypatch.setattr("kvorum.etcd.watch.TURN_S", 0)
     keys = [b"folder/%03d" % number for number in range(600)]
     for key in keys:
         node.append(Put(node.new_request_id(), key, b"x" * 20_000))

@@ -3,14 +3,11 @@
 import pytest
 
 from kvorum.http2 import frames, hpack
-from kvorum.http2.calls import CallFailed, Status
-from kvorum.http2.client_calls import ClientCall
-from kvorum.http2.client_connection import ClientConnection
+from kvorum.http2.calls import CallFailed, Limits, Status
+from kvorum.http2.client_calls import ClientCall, ClientConnection
 from kvorum.http2.frames import PREFACE, ErrorCode, frame
-from kvorum.http2.limits import Limits
-from kvorum.http2.messages import framed
-from kvorum.http2.outgoing import Outgoing
-from kvorum.http2.request_heads import write_timeout
+from kvorum.http2.server_calls import write_timeout
+from kvorum.http2.stream import Outgoing, framed
 from tests.unit.http2.wire import Frame, data, fields, settings, split, taken
 
 ALL = frames.END_HEADERS | frames.END_STREAM

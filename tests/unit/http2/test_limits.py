@@ -7,10 +7,16 @@ from collections.abc import Callable, Iterator
 import pytest
 
 from kvorum.http2 import frames
-from kvorum.http2.calls import Handlers, StreamCall, UnaryCall
+from kvorum.http2.calls import (
+    HEADER_BLOCK_BYTES,
+    HEADER_BLOCK_FRAMES,
+    Handlers,
+    Limits,
+    StreamCall,
+    UnaryCall,
+)
 from kvorum.http2.frames import ConnectionFailed, ErrorCode, frame
-from kvorum.http2.limits import HEADER_BLOCK_BYTES, HEADER_BLOCK_FRAMES, Limits
-from kvorum.http2.messages import framed
+from kvorum.http2.stream import framed
 from tests.unit.http2.wire import (
     Wire,
     data,

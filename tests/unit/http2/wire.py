@@ -4,12 +4,10 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from kvorum.http2 import frames, hpack
-from kvorum.http2.calls import Handlers, StreamCall, UnaryCall
+from kvorum.http2.calls import Handlers, Limits, StreamCall, UnaryCall
 from kvorum.http2.frames import ErrorCode
-from kvorum.http2.limits import Limits
-from kvorum.http2.messages import framed
-from kvorum.http2.outgoing import Outgoing
-from kvorum.http2.server_connection import ServerConnection
+from kvorum.http2.server import ServerConnection
+from kvorum.http2.stream import Outgoing, framed
 
 HEADERS = (
     (":method", "POST"),

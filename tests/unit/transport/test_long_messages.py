@@ -4,10 +4,10 @@ import asyncio
 import time
 
 from kvorum.http2.calls import Handlers, StreamCall
-from kvorum.http2.client_connection import ClientConnection
+from kvorum.http2.client_calls import ClientConnection
 from kvorum.http2.frames import PREFACE
-from kvorum.http2.outgoing import Outgoing
-from kvorum.http2.server_connection import ServerConnection
+from kvorum.http2.server import ServerConnection
+from kvorum.http2.stream import Outgoing
 from kvorum.raft.types import NodeId
 from kvorum.transport.options import TransportOptions, stream_limits
 

@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import AsyncGenerator, Sequence
 
-from kvorum.etcd.remote.model import (
+from kvorum.etcd.remote import (
     Change,
     Entry,
     Forgotten,

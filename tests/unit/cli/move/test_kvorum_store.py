@@ -5,7 +5,7 @@ import pytest
 
 from kvorum.cli.migration import KvorumStore
 from kvorum.client.errors import NotSignedIn
-from kvorum.etcd.remote.model import Entry, Mark, RefusedWrite
+from kvorum.etcd.remote import Entry, Mark, RefusedWrite
 from tests.unit.client.scripted import make_client, refusal
 
 

@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager, nullcontext
 import pytest
 
 from kvorum.cli.migrator import Callbacks, Migrator
-from kvorum.etcd.remote.model import (
+from kvorum.etcd.remote import (
     Entry,
     Mark,
     OutOfReach,

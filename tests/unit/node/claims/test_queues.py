@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from kvorum.etcd.lease_numbers import lease_id
+from kvorum.etcd.convert import lease_id
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed, Status
 from kvorum.mvcc.commands import Begin, Command, Delete, LeaseGrant, LeaseRevoke, Put

@@ -1,0 +1,735 @@
+"""The ASGI application for clients on etcd's port that speak HTTP/1.1."""
+
+import asyncio
+import json
+import re
+from collections.abc import (
+    AsyncIterator,
+    Awaitable,
+    Callable,
+    Iterable,
+    Iterator,
+    Mapping,
+    Sequence,
+)
+from contextlib import asynccontextmanager
+from http.client import responses
+from io import BytesIO
+from types import MappingProxyType
+from typing import Any, Final, NamedTuple
+from urllib.parse import parse_qs
+
+from google.protobuf import json_format
+from google.protobuf.descriptor import FieldDescriptor
+from google.protobuf.message import Message
+from prometheus_client import CollectorRegistry
+from prometheus_client.exposition import choose_encoder
+from prometheus_client.metrics_core import Metric
+
+from kvorum.errors import InvalidRequest, KvorumError
+from kvorum.etcd.api import METHODS, STREAMS, Callers, Method, failure
+from kvorum.etcd.errors import Refusal
+from kvorum.etcd.maintenance import VERSION
+from kvorum.etcd.slicing import TURN_S
+from kvorum.etcd.txn import ALL_OPERATIONS_MAX
+from kvorum.http2.calls import CallFailed, Handlers, Status
+from kvorum.http2.server_calls import read_timeout
+from kvorum.node.guard import Guard
+from kvorum.node.service import KvService
+from kvorum.tls.peer_certificate import certificate_in
+
+# --- exchange:
+# One request and its answer, as ASGI has them.
+
+Scope = Mapping[str, Any]
+Receive = Callable[[], Awaitable[Mapping[str, Any]]]
+Send = Callable[[Any], Awaitable[None]]
+
+JSON_TYPE = "application/json"
+TEXT_TYPE = "text/plain; charset=utf-8"
+_BODY_BYTES_MAX = 4 << 20
+_ALL_BYTES_MAX = 64 << 20
+
+_STATUSES = {
+    Status.CANCELLED: 499,
+    Status.INVALID_ARGUMENT: 400,
+    Status.DEADLINE_EXCEEDED: 504,
+    Status.NOT_FOUND: 404,
+    Status.ALREADY_EXISTS: 409,
+    Status.PERMISSION_DENIED: 403,
+    Status.RESOURCE_EXHAUSTED: 429,
+    Status.FAILED_PRECONDITION: 400,
+    Status.ABORTED: 409,
+    Status.OUT_OF_RANGE: 400,
+    Status.UNIMPLEMENTED: 501,
+    Status.UNAVAILABLE: 503,
+    Status.UNAUTHENTICATED: 401,
+}
+"""Others are 500."""
+
+
+class Answer(NamedTuple):
+    status: int
+    body: bytes
+    content_type: str = JSON_TYPE
+
+
+def json_answer(status: int, content: Mapping[str, Any]) -> Answer:
+    return Answer(status, json.dumps(content, separators=(",", ":")).encode())
+
+
+def failed(failure: CallFailed) -> Answer:
+    """As the gateway of etcd 3.5 tells it; later ones leave out ``error``, which programs read."""
+    content = {"error": failure.text, "code": int(failure.status), "message": failure.text}
+    return json_answer(_http_status(failure), content)
+
+
+def failed_later(failure: CallFailed) -> bytes:
+    """The same within a stream, whose status has been sent."""
+    status = _http_status(failure)
+    content = {
+        "grpc_code": int(failure.status),
+        "http_code": status,
+        "message": failure.text,
+        "http_status": responses.get(status, ""),
+        "code": int(failure.status),  # as etcd 3.6 names it
+    }
+    return json_answer(status, {"error": content}).body
+
+
+def _http_status(failure: CallFailed) -> int:
+    return _STATUSES.get(failure.status, 500)
+
+
+async def begin(send: Send, status: int, content_type: str, size_bytes: int | None = None) -> None:
+    """The head; a body whose size is not known comes in pieces."""
+    headers = [(b"content-type", content_type.encode("latin-1")), (b"cache-control", b"no-store")]
+    if size_bytes is not None:
+        headers.append((b"content-length", b"%d" % size_bytes))
+    await send({"type": "http.response.start", "status": status, "headers": headers})
+
+
+async def respond(send: Send, answer: Answer) -> None:
+    await begin(send, answer.status, answer.content_type, len(answer.body))
+    await send({"type": "http.response.body", "body": answer.body})
+
+
+class Bodies:
+    """Reads them; bounds each, and what all that are not complete hold together."""
+
+    def __init__(self) -> None:
+        self._all_bytes = 0
+
+    async def read(self, receive: Receive) -> bytes:
+        """Raises ``CallFailed``."""
+        body, more = bytearray(), True
+        try:
+            while more:
+                message = await receive()
+                if message["type"] != "http.request":
+                    raise CallFailed(Status.CANCELLED, "the client left before its whole request")
+                part, more = message.get("body", b""), message.get("more_body", False)
+                body += part
+                self._all_bytes += len(part)
+                if len(body) > _BODY_BYTES_MAX:
+                    raise Refusal.TOO_LARGE.error()
+                if self._all_bytes > _ALL_BYTES_MAX:
+                    raise Refusal.TOO_MANY_REQUESTS.error()
+        finally:
+            self._all_bytes -= len(body)
+        return bytes(body)
+
+
+# --- calls:
+# Calls whose requests came as JSON, and whose answers leave as JSON.
+
+_CONVERSION_FACTOR = 2
+"""A response counts twice while it is converted, because it is also held as JSON text."""
+
+
+class JsonCall:
+    """What calls of both kinds have; the server tells nobody when such a client leaves."""
+
+    def __init__(self, path: str, scope: Scope) -> None:
+        """``scope`` is that of the HTTP request."""
+        self.path = path
+        self.scope = scope
+        self.metadata = {
+            name.decode("latin-1"): value.decode("latin-1") for name, value in scope["headers"]
+        }
+        client = scope.get("client")
+        self.peer = f"{client[0]}:{client[1]}" if client else "unknown"
+        self.is_secret = scope.get("scheme") == "https"
+        self.certificate = certificate_in(scope)
+
+    def on_end(self, ended: Callable[[], None]) -> None:
+        """A short call is answered in any case, and a long one is cancelled."""
+
+
+class GatewayMemory:
+    """One response budget for all gateway calls, since each of them has its own connection.
+
+    ``waiting_bytes`` covers the conversion to JSON. The HTTP server bounds what waits after that.
+    """
+
+    def __init__(self) -> None:
+        self.building_bytes = 0
+        self.waiting_bytes = 0
+        self.can_stall = False
+
+
+class JsonUnaryCall(JsonCall):
+    """``result`` is done with the answer, or fails as the call does."""
+
+    def __init__(self, path: str, scope: Scope, memory: GatewayMemory) -> None:
+        super().__init__(path, scope)
+        self.memory = memory
+        self._held_bytes = 0
+        self.result: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
+
+    def answer(self, message: bytes) -> None:
+        if not self.result.done():
+            self.result.set_result(message)
+            self._held_bytes = len(message) * _CONVERSION_FACTOR
+            self.memory.waiting_bytes += self._held_bytes
+
+    def release(self) -> None:
+        """Stop counting the response, once it has been converted or abandoned."""
+        self.memory.waiting_bytes -= self._held_bytes
+        self._held_bytes = 0
+
+    def fail(self, status: Status, text: str) -> None:
+        if not self.result.done():
+            self.result.set_exception(CallFailed(status, text))
+
+
+class JsonStreamCall(JsonCall):
+    """``requests`` are all that the client sends."""
+
+    def __init__(
+        self,
+        path: str,
+        scope: Scope,
+        *,
+        requests: Iterator[bytes],
+        send: Callable[[bytes], Awaitable[None]],
+    ) -> None:
+        super().__init__(path, scope)
+        self._requests = requests
+        self._send = send
+
+    async def receive(self) -> bytes | None:
+        await asyncio.sleep(0)  # they are all here: others have their turns in between
+        return next(self._requests, None)
+
+    async def send(self, message: bytes) -> None:
+        await self._send(message)
+
+
+# --- json_messages:
+# Messages as JSON, in etcd's way: bytes are Base64, 64-bit numbers texts, defaults left out.
+
+_ALPHABETS: Final = re.compile(r"[A-Za-z0-9+/]*|[A-Za-z0-9_-]*")
+_BLANK: Final = re.compile(r"[ \t\r\n]*")
+_OBJECTS_MAX: Final = 1 + 2 * ALL_OPERATIONS_MAX
+"""In one body, as many as the largest transaction has: each takes microseconds to read, and nobody
+has signed in yet."""
+_LINE_ENDS: Final = str.maketrans("", "", "\r\n")
+_SHOWN_MAX: Final = 100
+_WHOLE_BYTES: Final = 4096
+"""Longer messages are converted in parts."""
+_VALUES_TOGETHER: Final = 1000
+"""Of a list, unless it is one of messages."""
+
+
+def _unique(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+    fields = dict(pairs)
+    if len(fields) < len(pairs):
+        raise json_format.ParseError("a field is there twice")
+    return fields
+
+
+_decoder: Final = json.JSONDecoder(object_pairs_hook=_unique)
+_encoder: Final = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False)
+
+
+def first_of(request_type: type[Message], body: bytes) -> bytes:
+    """The request's bytes; what stands behind its text is ignored. Raises ``CallFailed``."""
+    return next(requests_in(request_type, body))
+
+
+def requests_in(request_type: type[Message], body: bytes) -> Iterator[bytes]:
+    """One after the other, as they are asked for; an empty body is one request, too.
+
+    Raises ``CallFailed``.
+    """
+    if body.count(b"{") > _OBJECTS_MAX:
+        raise Refusal.TOO_MANY_OPERATIONS.error()
+    try:
+        text = body.decode().strip() or "{}"
+        at = 0
+        while at < len(text):
+            fields, end = _decoder.raw_decode(text, at)
+            yield _encoded(request_type, fields)
+            at = _end_of_blank(text, end)
+    except (json_format.ParseError, ValueError, RecursionError) as error:
+        raise CallFailed(
+            Status.INVALID_ARGUMENT, f"the body is no such request: {error}"
+        ) from error
+
+
+def _end_of_blank(text: str, at: int) -> int:
+    blank = _BLANK.match(text, at)
+    return at if blank is None else blank.end()
+
+
+def _encoded(request_type: type[Message], fields: object) -> bytes:
+    if not isinstance(fields, dict):
+        raise json_format.ParseError("it is no object")
+    _check_bytes(fields, request_type.DESCRIPTOR)
+    request = json_format.ParseDict(fields, request_type(), ignore_unknown_fields=True)
+    return request.SerializeToString()
+
+
+def _check_bytes(fields: Mapping[str, Any], kind: Any) -> None:
+    """The parser leaves out what is no Base64, and so would take another key.
+
+    ``kind`` is the descriptor of a message; there are two classes of them.
+    """
+    for name, value in fields.items():
+        field = kind.fields_by_name.get(name) or kind.fields_by_camelcase_name.get(name)
+        if field is None:
+            continue
+        for one in value if isinstance(value, list) else (value,):
+            if field.type == FieldDescriptor.TYPE_BYTES and isinstance(one, str):
+                if not _is_base64(one):
+                    shown = json.dumps(one[:_SHOWN_MAX])
+                    raise json_format.ParseError(f"invalid value for bytes field {name}: {shown}")
+            elif field.message_type is not None and isinstance(one, dict):
+                _check_bytes(one, field.message_type)
+
+
+def _is_base64(text: str) -> bool:
+    """RFC 4648, either alphabet; padding may be left out."""
+    text = text.translate(_LINE_ENDS)
+    bare = text.rstrip("=")
+    if len(text) > len(bare) and len(text) % 4:
+        return False
+    return len(text) - len(bare) <= 2 and len(bare) % 4 != 1 and bool(_ALPHABETS.fullmatch(bare))
+
+
+async def to_json(kind: type[Message], encoded: bytes) -> bytes:
+    """With turns for others in between: a large one takes as long as an election."""
+    message = kind.FromString(encoded)
+    if len(encoded) <= _WHOLE_BYTES:
+        return _text(message)
+    loop = asyncio.get_running_loop()
+    text, until_s = BytesIO(), loop.time() + TURN_S
+    for part in _parts(message):
+        text.write(part)
+        if loop.time() >= until_s:
+            await asyncio.sleep(0)
+            until_s = loop.time() + TURN_S
+    return text.getvalue()  # to join as many parts would take a long turn
+
+
+def _parts(message: Message) -> Iterator[bytes]:
+    """The text, cut where it may be long: between fields, and in lists.
+
+    A message that holds others is not asked for its size: that takes as long as to encode them.
+    """
+    fields = message.ListFields()
+    is_plain = all(field.message_type is None for field, _ in fields)
+    if is_plain and message.ByteSize() <= _WHOLE_BYTES:
+        yield _text(message)
+        return
+    before = b"{"
+    for field, value in fields:
+        if field.message_type is None and not field.is_repeated:
+            yield before + _text(type(message)(**{field.name: value}))[1:-1]
+        else:
+            yield b'%b"%b":' % (before, field.name.encode())
+            if field.message_type is None:
+                yield from _value_parts(type(message), field.name, value)
+            else:
+                yield from _parts(value) if isinstance(value, Message) else _list_parts(value)
+        before = b","
+    yield b"}"
+
+
+def _list_parts(messages: Iterable[Message]) -> Iterator[bytes]:
+    before = b"["
+    for message in messages:
+        yield before
+        yield from _parts(message)
+        before = b","
+    yield b"]"
+
+
+def _value_parts(kind: type[Message], name: str, values: Sequence[Any]) -> Iterator[bytes]:
+    """Of a list of anything else: each part comes from a message that has no other field."""
+    before = b"["
+    for start in range(0, len(values), _VALUES_TOGETHER):
+        text = _text(kind(**{name: values[start : start + _VALUES_TOGETHER]}))
+        yield before + text[text.index(b"[") + 1 : text.rindex(b"]")]
+        before = b","
+    yield b"]"
+
+
+def _text(message: Message) -> bytes:
+    content = json_format.MessageToDict(message, preserving_proto_field_name=True)
+    return _encoder.encode(content).encode()
+
+
+# --- gateway:
+# ``POST /v3/…``: the API for clients that have no gRPC.
+
+
+class Lines:
+    """Answers of a stream, each a JSON text on a line of its own."""
+
+    def __init__(self, send: Send, response_type: type[Message]) -> None:
+        self._send = send
+        self._response_type = response_type
+        self._has_begun = False
+
+    async def add(self, message: bytes) -> None:
+        text = await to_json(self._response_type, message)
+        await self._put(b'{"result":%b}\n' % text)
+
+    async def _put(self, line: bytes, *, more: bool = True) -> None:
+        if not self._has_begun:
+            self._has_begun = True
+            await begin(self._send, 200, JSON_TYPE)
+        await self._send({"type": "http.response.body", "body": line, "more_body": more})
+
+    async def end(self) -> None:
+        await self._put(b"", more=False)
+
+    async def fail(self, failure: CallFailed) -> None:
+        """Behind an answer the status has been sent already."""
+        if self._has_begun:
+            await self._put(failed_later(failure) + b"\n", more=False)
+        else:
+            await respond(self._send, failed(failure))
+
+
+@asynccontextmanager
+async def _deadline(call: JsonCall) -> AsyncIterator[None]:
+    """Of a client that says for how long it waits; raises ``CallFailed`` after it."""
+    told = call.metadata.get("grpc-timeout")
+    try:
+        async with asyncio.timeout(None if told is None else read_timeout(told)):
+            yield
+    except TimeoutError as late:
+        raise CallFailed(Status.DEADLINE_EXCEEDED, "context deadline exceeded") from late
+
+
+class Gateway:
+    """Asks the same handlers as clients that speak gRPC do."""
+
+    def __init__(self, handlers: Handlers) -> None:
+        self._handlers = handlers
+        self._bodies = Bodies()
+        self._memory = GatewayMemory()
+
+    async def answer(self, method: Method, scope: Scope, receive: Receive, send: Send) -> None:
+        """Sends the whole answer of a method that has one message, whatever it is."""
+        call = JsonUnaryCall(method.path, scope, self._memory)
+        try:
+            request = first_of(method.request, await self._bodies.read(receive))
+            async with _deadline(call):
+                answered = await self._ask(call, request, receive)
+            response = Answer(200, await to_json(method.response, answered))
+        except CallFailed as failure:
+            response = failed(failure)
+        finally:
+            call.release()
+        await respond(send, response)
+
+    async def stream(self, method: Method, scope: Scope, receive: Receive, send: Send) -> None:
+        """The same for one that has many."""
+        lines = Lines(send, method.response)
+        try:
+            body = await self._bodies.read(receive)
+            call = JsonStreamCall(
+                method.path,
+                scope,
+                requests=requests_in(method.request, body),
+                send=lines.add,
+            )
+            async with _deadline(call):
+                await self._converse(call, receive)
+        except CallFailed as failure:
+            await lines.fail(failure)
+        else:
+            await lines.end()
+
+    async def _ask(self, call: JsonUnaryCall, request: bytes, receive: Receive) -> bytes:
+        unary = self._handlers.unary.get(call.path)
+        if unary is not None:
+            unary(call, request)
+            return await call.result
+        answers: list[bytes] = []
+
+        async def keep(message: bytes) -> None:
+            answers.append(message)
+
+        steps = JsonStreamCall(call.path, call.scope, requests=iter((request,)), send=keep)
+        await self._converse(steps, receive)  # whoever left must not get a lock
+        if not answers:
+            raise CallFailed(Status.CANCELLED, "the client left before it was answered")
+        return answers[0]
+
+    async def _stream(self, call: JsonStreamCall) -> None:
+        stream = self._handlers.stream.get(call.path)
+        if stream is None:
+            raise CallFailed(Status.UNIMPLEMENTED, f"unknown method {call.path}")
+        await stream(call)
+
+    async def _converse(self, call: JsonStreamCall, receive: Receive) -> None:
+        """Until the handler ends, or the client leaves."""
+        conversation = asyncio.ensure_future(self._stream(call))
+        leaving = asyncio.ensure_future(receive())
+        try:
+            await asyncio.wait((conversation, leaving), return_when=asyncio.FIRST_COMPLETED)
+            if conversation.done():
+                conversation.result()
+        finally:
+            leaving.cancel()
+            conversation.cancel()
+            await asyncio.wait((conversation, leaving))
+
+
+# --- metrics:
+# What the node counts, also under the names by which etcd's dashboards and alerts ask for it.
+
+_BYTES = "etcd_mvcc_db_total_size_in"
+NAMES: Mapping[str, tuple[str, ...]] = MappingProxyType(
+    {
+        "kvorum_has_leader": ("etcd_server_has_leader",),
+        "kvorum_is_leader": ("etcd_server_is_leader",),
+        "kvorum_is_learner": ("etcd_server_is_learner",),
+        "kvorum_leader_changes": ("etcd_server_leader_changes_seen",),
+        "kvorum_commit_index": ("etcd_server_proposals_committed_total",),
+        "kvorum_applied_index": ("etcd_server_proposals_applied_total",),
+        "kvorum_proposals_pending": ("etcd_server_proposals_pending",),
+        "kvorum_proposals_failed": ("etcd_server_proposals_failed",),
+        "kvorum_store_quota_bytes": ("etcd_server_quota_backend_bytes",),
+        "kvorum_store_bytes": (f"{_BYTES}_bytes", f"{_BYTES}_use_in_bytes"),
+        "kvorum_wal_fsync_duration_seconds": ("etcd_disk_wal_fsync_duration_seconds",),
+        "kvorum_apply_duration_seconds": ("etcd_disk_backend_commit_duration_seconds",),
+        "kvorum_peer_sent_bytes": ("etcd_network_peer_sent_bytes",),
+        "kvorum_peer_received_bytes": ("etcd_network_peer_received_bytes",),
+    }
+)
+"""Counters without the ending ``_total``, which the client adds."""
+_LABELS = {
+    "etcd_network_peer_sent_bytes": "To",
+    "etcd_network_peer_received_bytes": "From",
+}
+"""What ``peer`` is called there."""
+
+
+class TwiceNamed(CollectorRegistry):
+    """A registry whose metrics have etcd's names, too."""
+
+    def collect(self) -> Iterator[Metric]:
+        for metric in super().collect():
+            yield metric
+            for name in NAMES.get(metric.name, ()):
+                yield _renamed(metric, name)
+
+
+def _renamed(metric: Metric, name: str) -> Metric:
+    renamed = Metric(name, metric.documentation, metric.type)
+    for sample in metric.samples:
+        labels = {_LABELS.get(name, label): value for label, value in sample.labels.items()}
+        renamed.samples.append(
+            sample._replace(name=sample.name.replace(metric.name, name, 1), labels=labels)
+        )
+    return renamed
+
+
+def metrics(registry: CollectorRegistry, accept: str) -> Answer:
+    """Prometheus text or, if ``accept`` asks for it, OpenMetrics."""
+    try:
+        encoder, content_type = choose_encoder(accept)
+    except (TypeError, ValueError):  # a version that it cannot compare: any format will do
+        encoder, content_type = choose_encoder("")
+    return Answer(200, encoder(registry), content_type)
+
+
+# --- probes:
+# ``/health``, ``/livez``, ``/readyz`` and ``/version``, as those who run etcd ask for them.
+
+Query = Mapping[str, Sequence[str]]
+
+
+async def health(node: KvService, query: Query) -> Answer:
+    """Unhealthy without a leader, with an alarm, or if nothing can be read.
+
+    ``serializable`` asks about this node alone, as probes do that may restart it.
+    """
+    reason = await _illness(node, query)
+    content = {"health": "false" if reason else "true", "reason": reason}
+    return json_answer(503 if reason else 200, content)
+
+
+async def _illness(node: KvService, query: Query) -> str:
+    if node.store_info().is_full and "NOSPACE" not in query.get("exclude", ()):
+        return "ALARM NOSPACE"
+    if query.get("serializable") == ["true"]:
+        return ""
+    if not _has_leader(node):
+        return "RAFT NO LEADER"
+    try:
+        await node.catch_up()
+    except KvorumError as error:
+        return f"RANGE ERROR:{error}"
+    return ""
+
+
+def _has_leader(node: KvService) -> bool:
+    leadership = node.leadership()
+    return leadership.is_leader or bool(leadership.leader_id)
+
+
+def live() -> Answer:
+    """That it is sent at all is the news."""
+    return Answer(200, b"ok\n", TEXT_TYPE)
+
+
+def ready(node: KvService, query: Query, *, is_known: bool) -> Answer:
+    """``is_known``: whoever asks may be told reasons."""
+    is_ready, reason = node.is_ready()
+    if not is_ready:
+        reason = reason if is_known else "not ready"
+        return Answer(503, f"[-]serving failed: {reason}\n".encode(), TEXT_TYPE)
+    return Answer(200, b"[+]serving ok\nok\n" if "verbose" in query else b"ok\n", TEXT_TYPE)
+
+
+def version() -> Answer:
+    return json_answer(200, dict.fromkeys(("etcdserver", "etcdcluster", "storage"), VERSION))
+
+
+# --- routes:
+# Which method of the API a path of the gateway stands for.
+
+_ROUTES = {
+    "kv": "range=Range put=Put deleterange=DeleteRange txn=Txn compaction=Compact",
+    "lease": "grant=LeaseGrant revoke=LeaseRevoke keepalive=LeaseKeepAlive "
+    "timetolive=LeaseTimeToLive leases=LeaseLeases",
+    "cluster/member": "add=MemberAdd remove=MemberRemove update=MemberUpdate list=MemberList "
+    "promote=MemberPromote",
+    "maintenance": "alarm=Alarm status=Status defragment=Defragment hash=Hash hashkv=HashKV "
+    "snapshot=Snapshot transfer-leadership=MoveLeader downgrade=Downgrade",
+    "auth": "enable=AuthEnable disable=AuthDisable status=AuthStatus authenticate=Authenticate",
+    "auth/user": "add=UserAdd get=UserGet list=UserList delete=UserDelete "
+    "changepw=UserChangePassword grant=UserGrantRole revoke=UserRevokeRole",
+    "auth/role": "add=RoleAdd get=RoleGet list=RoleList delete=RoleDelete "
+    "grant=RoleGrantPermission revoke=RoleRevokePermission",
+    "lock": "lock=Lock unlock=Unlock",
+    "election": "campaign=Campaign proclaim=Proclaim leader=Leader observe=Observe resign=Resign",
+}
+
+
+def _routes() -> dict[str, str]:
+    routes = {"/v3/watch": "Watch"}
+    for folder, names in _ROUTES.items():
+        for path, _, name in (each.partition("=") for each in names.split()):
+            routes[f"/v3/{folder}/{path}"] = name
+            if folder == "lease":
+                routes[f"/v3/kv/lease/{path}"] = name  # where they were at first
+    return routes
+
+
+ROUTES: Mapping[str, str] = MappingProxyType(_routes())
+
+
+def method_at(path: str) -> tuple[Method, bool] | None:
+    """The method, and whether it answers by a stream: then each answer is a line of its own."""
+    name = ROUTES.get(path)
+    return None if name is None else (METHODS[name], name in STREAMS)
+
+
+# --- app
+
+_NOT_FOUND = json_answer(404, {"code": int(Status.NOT_FOUND), "message": "Not Found"})
+_NOT_ALLOWED = json_answer(
+    501, {"code": int(Status.UNIMPLEMENTED), "message": "Method Not Allowed"}
+)
+
+
+_NO_PAGE = Answer(404, b"404 page not found\n", TEXT_TYPE)
+_NO_PROBE = Answer(405, b"Method Not Allowed\n", TEXT_TYPE)
+_PROBES = frozenset(("/health", "/livez", "/readyz", "/version"))
+
+
+class EtcdHttp:
+    """``check`` refuses requests of foreign web pages by ``InvalidRequest``."""
+
+    def __init__(
+        self,
+        guard: Guard,
+        handlers: Handlers,
+        registry: CollectorRegistry,
+        *,
+        check: Callable[[Scope], None],
+    ) -> None:
+        self._node = guard.own
+        self._guard = guard
+        self._callers = Callers(guard)
+        self._registry = registry
+        self._gateway = Gateway(handlers)
+        self._check = check
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        try:
+            self._check(scope)
+        except InvalidRequest as error:
+            content = {"code": int(Status.PERMISSION_DENIED), "message": str(error)}
+            await respond(send, json_answer(403, content))
+            return
+        found = method_at(scope["path"])
+        if found is None:
+            is_refused = scope["path"] in _PROBES and scope["method"] not in ("GET", "HEAD")
+            await respond(send, _NO_PROBE if is_refused else await self._probe(scope))
+        elif scope["method"] != "POST":
+            await respond(send, _NOT_ALLOWED)
+        else:
+            method, is_stream = found
+            ask = self._gateway.stream if is_stream else self._gateway.answer
+            await ask(method, scope, receive, send)
+
+    async def _probe(self, scope: Scope) -> Answer:
+        query = parse_qs(scope["query_string"].decode("latin-1"), keep_blank_values=True)
+        match scope["path"]:
+            case "/health":
+                return await health(self._node, query)
+            case "/livez":
+                return live()
+            case "/readyz":
+                is_known = await self._refusal(scope) is None
+                return ready(self._node, query, is_known=is_known)
+            case "/version":
+                return version()
+            case "/metrics":
+                refusal = None if self._guard.awaits_users else await self._refusal(scope)
+                return refusal or self._metrics(scope)
+            case path:
+                return _NOT_FOUND if path.startswith("/v3/") else _NO_PAGE
+
+    def _metrics(self, scope: Scope) -> Answer:
+        accept = dict(scope["headers"]).get(b"accept", b"").decode("latin-1")
+        return metrics(self._registry, accept)
+
+    async def _refusal(self, scope: Scope) -> Answer | None:
+        """For whoever would be served by no method, either."""
+        try:
+            await self._callers.service_for(JsonCall(scope["path"], scope))
+        except (CallFailed, KvorumError) as error:
+            refusal = failed(failure(error))
+            # Methods call it an invalid argument if somebody does not say who they are.
+            return refusal._replace(status=401) if refusal.status == 400 else refusal
+        return None

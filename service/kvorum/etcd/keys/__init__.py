@@ -1,1 +1,0 @@
-"""What requests for keys take: checks, commands, reads of any size, answers."""

@@ -1,0 +1,352 @@
+"""The answer to a ``Range``: filtered, sorted, cut off, counted, and encoded slice by slice.
+
+Repeated fields of a message may stand in several pieces, so each slice is encoded by itself.
+"""
+
+from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
+from heapq import merge
+from io import BytesIO
+from types import MappingProxyType
+from typing import Any, Final
+
+from kvorum.etcd.convert import pair, pair_without_value, size_of_pairs
+from kvorum.etcd.errors import Refusal
+from kvorum.etcd.lease import KnownLeases
+from kvorum.etcd.pb import etcd_pb2 as pb
+from kvorum.etcd.slicing import Building, Reservation
+from kvorum.mvcc.types import KeyRange, Record
+from kvorum.node.reads.read_service import RANGE_BYTES_MAX
+from kvorum.node.service import KvService
+
+# --- local_state:
+# What this node has applied, read at once and at any revision that is not forgotten.
+
+SLICE_KEYS: Final = 512
+"""Read in one go: about a millisecond with their encoding."""
+SLICE_EVENTS: Final = 4096
+"""Changes that are looked through in one go, to count keys of the past."""
+
+Item = tuple[bytes, Record]
+Part = tuple[KeyRange, int]
+"""Keys, and the revision at which they are to be read; at 0 there is none."""
+
+
+class LocalState:
+    """It has everything that was acknowledged before a call of ``KvService.catch_up`` is done.
+
+    All raise ``Compacted``, ``FutureRevision`` and ``Stopped``.
+    """
+
+    def __init__(self, node: KvService, leases: KnownLeases) -> None:
+        self._node = node
+        self.leases = leases
+
+    @property
+    def revision(self) -> int:
+        return self._node.revision
+
+    @property
+    def compacted_revision(self) -> int:
+        """The oldest revision that etcd's clients may read, or watch from.
+
+        The store can read the state one revision before, but not what changed at that.
+        """
+        store = self._node.local_store()
+        return min(store.compacted_revision + 1, store.revision)
+
+    def check(self, revision: int) -> None:
+        """Whether a client may read at this revision; raises ``CallFailed``."""
+        if revision > self.revision:
+            raise Refusal.FUTURE_REVISION.error()
+        if revision < self.compacted_revision:
+            raise Refusal.COMPACTED.error()
+
+    def check_lease(self, number: int) -> None:
+        """Raises ``LeaseNotFound``."""
+        self._node.lease(self.leases.id_of(number))
+
+    def get(self, key: bytes, revision: int) -> Record | None:
+        return self._node.local_store().get_at(key, revision)
+
+    def count(self, parts: Sequence[Part]) -> Generator[None, None, int]:
+        count = 0
+        for keys, revision in parts:
+            if revision:
+                count += yield from self._count(keys, revision)
+        return count
+
+    def _count(self, keys: KeyRange, revision: int) -> Generator[None, None, int]:
+        """The present count, less what was created since, and with what was deleted."""
+        store = self._node.local_store()
+        present = store.revision
+        if present - revision <= SLICE_EVENTS:
+            return store.count(keys, revision)
+        count = store.count(keys)
+        while revision < present:
+            for event in self._node.local_store().events(revision, SLICE_EVENTS):
+                revision = event.revision
+                if revision > present:
+                    break
+                if event.previous is None:
+                    count -= event.key in keys
+                elif event.record is None:
+                    count += event.key in keys
+            yield
+        return count
+
+    def pages(
+        self, parts: Sequence[Part], *, reverse: bool = False, limit: int = SLICE_KEYS
+    ) -> Iterator[tuple[Sequence[Item], bool]]:
+        """Items of the parts in order, ``limit`` at most at a time, and whether more may come."""
+        left = [part for part in parts if part[1]]
+        if not reverse:
+            left.reverse()
+        while left:
+            keys, revision = left.pop()
+            page = self._node.local_store().range(
+                keys, revision=revision, limit=limit, bytes_max=RANGE_BYTES_MAX, reverse=reverse
+            )
+            if page.more:
+                assert page.last is not None, "a page that ends early has looked at a key"
+                left.append((_behind(keys, page.last, reverse=reverse), revision))
+            yield page.items, bool(left)
+
+
+def _behind(keys: KeyRange, last: bytes, *, reverse: bool) -> KeyRange:
+    return KeyRange(keys.start, last) if reverse else KeyRange(last + b"\0", keys.end)
+
+
+# --- known_counts:
+# How many keys the next page of a list counts.
+#
+# To count keys of the past, the store walks all that changed since.
+# But whoever reads a list page by
+# page asks for what is left of it, at the revision of the first one: that is known then.
+
+_COUNTS_MAX: Final = 1024
+
+
+class KnownCounts:
+    """The last ones; a part that somebody asks for may come again."""
+
+    def __init__(self) -> None:
+        self._counts: dict[Part, int] = {}
+
+    def add(self, part: Part, count: int) -> None:
+        self._counts.pop(part, None)
+        self._counts[part] = count
+        if len(self._counts) > _COUNTS_MAX:
+            del self._counts[next(iter(self._counts))]
+
+    def find(self, part: Part) -> int | None:
+        return self._counts.get(part)
+
+
+# --- ranges
+
+_Request = pb.RangeRequest
+_Found = Building[bool]
+"""Returns whether the limit cut something off."""
+
+_SORT_KEYS: Final = MappingProxyType[int, Callable[[Item], Any]](
+    {
+        _Request.VERSION: lambda item: item[1].version,
+        _Request.CREATE: lambda item: item[1].create_revision,
+        _Request.MOD: lambda item: item[1].mod_revision,
+        _Request.VALUE: lambda item: item[1].value,
+    }
+)
+"""Of all orders but that by key, in which the store reads."""
+_ORDERS: Final = frozenset[int](_Request.SortOrder.values())
+_TARGETS: Final = frozenset[int](_Request.SortTarget.values())
+_UNLIMITED: Final = 1 << 63
+_ITEM_BYTES: Final = 64
+"""The memory that an item takes while it waits to be sorted."""
+
+
+def check_range(request: pb.RangeRequest) -> None:
+    """Raises ``CallFailed``."""
+    if not request.key:
+        raise Refusal.KEY_EMPTY.error()
+    if request.sort_order not in _ORDERS or request.sort_target not in _TARGETS:
+        raise Refusal.SORT_OPTION.error()
+
+
+def is_of_one_pair(request: pb.RangeRequest) -> bool:
+    """Whether it asks for a key, as it is now and with its value, and for nothing else."""
+    return not (
+        request.range_end
+        or request.revision
+        or request.keys_only
+        or request.count_only
+        or _has_filters(request)
+    )
+
+
+class _Body:
+    """An encoded response that grows in place, so that it is never held twice."""
+
+    __slots__ = ("_keys_only", "buffer", "reservation")
+
+    def __init__(self, request: pb.RangeRequest, reservation: Reservation) -> None:
+        self._keys_only = request.keys_only
+        self.reservation = reservation
+        self.buffer = BytesIO()
+
+    def add(self, items: Sequence[Item]) -> Building[None]:
+        yield from self.reservation.add(size_of_pairs(items, keys_only=self._keys_only))
+        form = pair_without_value if self._keys_only else pair
+        self.buffer.write(pb.RangeResponse(kvs=[form(*item) for item in items]).SerializeToString())
+
+
+class Ranges:
+    def __init__(self, state: LocalState, known: KnownCounts) -> None:
+        self._state = state
+        self._known = known
+
+    def answer(
+        self,
+        request: pb.RangeRequest,
+        parts: Sequence[Part],
+        header: pb.ResponseHeader,
+        reservation: Reservation,
+    ) -> Building[bytes]:
+        """``parts`` make up what was asked for, in order.
+
+        Raises ``Compacted`` if they are forgotten before they are read, ``FutureRevision``.
+        """
+        if not request.range_end:
+            return (yield from self._one(request, parts[0][1], header, reservation))
+        count = yield from self._count(parts)
+        body = _Body(request, reservation)
+        body.buffer.write(pb.RangeResponse(header=header, count=count).SerializeToString())
+        if not request.count_only:
+            by_key = request.sort_target == _Request.KEY
+            if by_key and not _has_filters(request):
+                found = self._plain(request, parts, body, count)
+            elif by_key:
+                found = self._filtered(request, parts, body)
+            else:
+                found = self._sorted(request, parts, body)
+            if (yield from found):
+                body.buffer.write(pb.RangeResponse(more=True).SerializeToString())
+        return body.buffer.getvalue()
+
+    def _one(
+        self,
+        request: pb.RangeRequest,
+        revision: int,
+        header: pb.ResponseHeader,
+        reservation: Reservation,
+    ) -> Building[bytes]:
+        """The answer to a request for one key."""
+        record = self._state.get(request.key, revision)
+        if record is None:
+            return pb.RangeResponse(header=header).SerializeToString()
+        is_wanted = not request.count_only
+        if _has_filters(request):
+            is_wanted = is_wanted and any(_matching(request, ((request.key, record),)))
+        if is_wanted and not request.keys_only:
+            yield from reservation.add(len(record.value))
+        form = pair_without_value if request.keys_only else pair
+        kvs = (form(request.key, record),) if is_wanted else ()
+        return pb.RangeResponse(header=header, kvs=kvs, count=1).SerializeToString()
+
+    def _count(self, parts: Sequence[Part]) -> Generator[None, None, int]:
+        if len(parts) == 1:
+            known = self._known.find(parts[0])
+            if known is not None:
+                return known
+        return (yield from self._state.count(parts))
+
+    def _plain(
+        self, request: pb.RangeRequest, parts: Sequence[Part], body: _Body, count: int
+    ) -> _Found:
+        """As the store has them."""
+        left = limit = _limit(request)
+        reverse = request.sort_order == _Request.DESCEND
+        last = b""
+        for page, more in self._state.pages(parts, reverse=reverse, limit=min(limit, SLICE_KEYS)):
+            items = page[:left]
+            yield from body.add(items)
+            left -= len(items)
+            last = items[-1][0] if items else last
+            if not left:
+                break
+            if more:
+                yield None
+        if count > limit and len(parts) == 1 and not reverse:
+            keys, revision = parts[0]
+            self._known.add((KeyRange(last + b"\0", keys.end), revision), count - limit)
+        return count > limit
+
+    def _filtered(self, request: pb.RangeRequest, parts: Sequence[Part], body: _Body) -> _Found:
+        left = _limit(request)
+        reverse = request.sort_order == _Request.DESCEND
+        for items, more in self._state.pages(parts, reverse=reverse):
+            matching = list(_matching(request, items))
+            yield from body.add(matching[:left])
+            if len(matching) > left:
+                return True
+            left -= len(matching)
+            if more:
+                yield None
+        return False
+
+    def _sorted(self, request: pb.RangeRequest, parts: Sequence[Part], body: _Body) -> _Found:
+        """Every slice by itself, then all together."""
+        order, reverse = _SORT_KEYS[request.sort_target], request.sort_order == _Request.DESCEND
+        runs: list[list[Item]] = []
+        for items, more in self._state.pages(parts):
+            yield from body.reservation.add(len(items) * _ITEM_BYTES)
+            runs.append(sorted(_matching(request, items), key=order, reverse=reverse))
+            if more:
+                yield None
+        left, total = _limit(request), sum(map(len, runs))
+        merged: Iterator[Item] = iter(merge(*runs, key=order, reverse=reverse))
+        left = min(left, total)
+        while left:
+            items = _next_slice(merged, min(left, SLICE_KEYS))
+            yield from body.add(items)
+            left -= len(items)
+            if left:
+                yield None
+        return total > _limit(request)
+
+
+def _limit(request: pb.RangeRequest) -> int:
+    return request.limit if request.limit > 0 else _UNLIMITED
+
+
+def _has_filters(request: pb.RangeRequest) -> bool:
+    return bool(
+        request.min_mod_revision
+        or request.max_mod_revision
+        or request.min_create_revision
+        or request.max_create_revision
+    )
+
+
+def _matching(request: pb.RangeRequest, items: Iterable[Item]) -> Iterator[Item]:
+    """What the four filters leave; 0 stands for none."""
+    mod_min, mod_max = request.min_mod_revision, request.max_mod_revision or _UNLIMITED
+    create_min, create_max = request.min_create_revision, request.max_create_revision or _UNLIMITED
+    for item in items:
+        record = item[1]
+        if (
+            mod_min <= record.mod_revision <= mod_max
+            and create_min <= record.create_revision <= create_max
+        ):
+            yield item
+
+
+def _next_slice(items: Iterator[Item], count_max: int) -> list[Item]:
+    """Take up to ``count_max`` items, or fewer if their values fill a page."""
+    taken: list[Item] = []
+    size_bytes = 0
+    for item in items:
+        taken.append(item)
+        size_bytes += len(item[1].value)
+        if len(taken) == count_max or size_bytes >= RANGE_BYTES_MAX:
+            break
+    return taken

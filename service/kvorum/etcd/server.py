@@ -1,0 +1,237 @@
+"""All that etcd's clients can ask of a node, put together."""
+
+import asyncio
+from asyncio import Future, Task
+from collections.abc import Callable, Iterable
+from typing import Final
+
+from kvorum.errors import KvorumError, NoLeader
+from kvorum.etcd.api import Callers, Headers, failure
+from kvorum.etcd.auth import Auth, Logins, Roles, Users
+from kvorum.etcd.cluster import Cluster, Promotions
+from kvorum.etcd.concurrency import Claims, Elections, Locks, queues_of, with_unknown_status
+from kvorum.etcd.errors import failure_of
+from kvorum.etcd.kv import Common, KeyValues
+from kvorum.etcd.lease import KnownLeases, Leases, Renewals
+from kvorum.etcd.maintenance import Health, Maintenance
+from kvorum.etcd.watch import Watches
+from kvorum.http2.calls import Handlers, StreamCall, StreamHandler, UnaryCall, UnaryHandler
+from kvorum.node.guard import SERVICES_MAX, Guard
+from kvorum.node.service import KvService
+
+# --- guarded_calls:
+# Hands each call to handlers that act on behalf of whoever made it.
+#
+# They have no other service of the node than that one's, so no method can forget a check.
+
+KEPT_MAX: Final = SERVICES_MAX
+"""Of callers whose handlers are kept: some kilobytes for each."""
+
+
+Make = Callable[[KvService], Handlers]
+"""Always gives handlers for the same methods."""
+
+
+class GuardedCalls:
+    """Of methods that belong together: who calls one of them gets handlers for all."""
+
+    def __init__(self, callers: Callers, make: Make) -> None:
+        self._callers = callers
+        self._make = make
+        self._made: dict[KvService, Handlers] = {}
+        self._signing_in: set[Task[None]] = set()
+
+    def handlers(self, anybodys: KvService) -> Handlers:
+        """``anybodys`` is only asked which methods there are."""
+        methods = self._of(anybodys)
+        return Handlers(
+            unary={path: self._unary(path) for path in methods.unary},
+            stream={path: self._stream(path) for path in methods.stream},
+        )
+
+    def _of(self, service: KvService) -> Handlers:
+        made = self._made.get(service)
+        if made is None:
+            if len(self._made) >= KEPT_MAX:
+                del self._made[next(iter(self._made))]
+            made = self._made[service] = self._make(service)
+        return made
+
+    def _unary(self, path: str) -> UnaryHandler:
+        callers, of = self._callers, self._of
+
+        def handle(call: UnaryCall, request: bytes) -> None:
+            service = callers.known(call)
+            if service is None:
+                signing_in = asyncio.ensure_future(self._after_sign_in(path, call, request))
+                self._signing_in.add(signing_in)
+                signing_in.add_done_callback(self._signing_in.discard)
+            else:
+                of(service).unary[path](call, request)
+
+        return handle
+
+    async def _after_sign_in(self, path: str, call: UnaryCall, request: bytes) -> None:
+        try:
+            service = await self._callers.service_for(call)
+            self._of(service).unary[path](call, request)
+        except Exception as error:  # noqa: BLE001 - every one becomes an answer
+            failed = failure(error)
+            call.fail(failed.status, failed.text)
+
+    def _stream(self, path: str) -> StreamHandler:
+        async def handle(call: StreamCall) -> None:
+            try:
+                service = self._callers.known(call) or await self._callers.service_for(call)
+            except KvorumError as error:
+                raise failure_of(error) from error
+            await self._of(service).stream[path](call)
+
+        return handle
+
+
+# --- first_revision:
+# Clients take revision 0 for an error, so nobody is served before there is a first one.
+#
+# The node sees to that (:mod:`kvorum.node.cluster.first_revision`) before it is ready. It cannot
+# where a member is missing, or runs an older release: then whoever comes first writes a key and
+# deletes it.
+
+_PREFIX: Final = b"_first_revision/"
+_TTL_MS: Final = 1000
+"""The key goes, too, if this node stops in between."""
+
+
+class FirstRevision:
+    """Of one node's store; all who wait for it share the writes."""
+
+    def __init__(self, guard: Guard) -> None:
+        self._guard = guard
+        self._node = guard.own
+        self._made: Future[None] | None = None
+        self._waiting: set[Task[None]] = set()
+
+    def before(self, handlers: Handlers) -> Handlers:
+        """The same, called once there is a revision."""
+        return Handlers(
+            unary={path: self._unary(handler) for path, handler in handlers.unary.items()},
+            stream={path: self._stream(handler) for path, handler in handlers.stream.items()},
+        )
+
+    def _unary(self, handler: UnaryHandler) -> UnaryHandler:
+        node, guard = self._node, self._guard
+
+        def handle(call: UnaryCall, request: bytes) -> None:
+            if node.revision or guard.awaits_users:  # then the handler refuses everybody
+                handler(call, request)
+                return
+            waiting = asyncio.ensure_future(self._call(handler, call, request))
+            self._waiting.add(waiting)
+            waiting.add_done_callback(self._waiting.discard)
+
+        return handle
+
+    async def _call(self, handler: UnaryHandler, call: UnaryCall, request: bytes) -> None:
+        try:
+            await self._make()
+            handler(call, request)
+        except Exception as error:  # noqa: BLE001 - every one becomes an answer
+            failed = failure(error)
+            call.fail(failed.status, failed.text)
+
+    def _stream(self, handler: StreamHandler) -> StreamHandler:
+        async def handle(call: StreamCall) -> None:
+            if not (self._node.revision or self._guard.awaits_users):
+                try:
+                    await self._make()
+                except Exception as error:
+                    raise failure(error) from error
+            await handler(call)
+
+        return handle
+
+    async def _make(self) -> None:
+        """Fails as any write does."""
+        if self._made is None or self._made.done():
+            self._made = asyncio.ensure_future(self._write())
+        await asyncio.shield(self._made)  # others wait for it, too
+
+    async def _write(self) -> None:
+        node = self._node
+        try:
+            await node.catch_up()
+        except NoLeader:
+            if not node.revision:  # else the node had only to read its own log first
+                raise
+        await node.first_revision.settled()
+        if node.revision:
+            return
+        request_id = node.new_request_id()
+        key = _PREFIX + request_id.encode()
+        await node.put(request_id, key, b"null", ttl_ms=_TTL_MS)
+        await node.delete(node.new_request_id(), key)
+
+
+# --- services
+
+
+def services(
+    guard: Guard,
+    promotions: Promotions,
+    *,
+    cluster_id: str,
+    member: str,
+    etcd_address_of: Callable[[str], str],
+    progress_s: float,
+    ttl_s_min: int,
+) -> Handlers:
+    """``member``: this node's id in the log. Any other method is UNIMPLEMENTED.
+
+    ``etcd_address_of``: where a member serves this API; "" if it does not, or nobody knows.
+    ``progress_s`` lies between two reports of a watch that tells its progress.
+    ``ttl_s_min``: the shortest lease, which outlasts a change of the leader.
+    """
+    own, callers = guard.own, Callers(guard)
+    headers = Headers(own, cluster_id=cluster_id, member=member)
+    leases, queues = KnownLeases(own), queues_of(own)
+    common = Common.of_node(own, headers, leases)
+
+    def for_each(make: Make) -> Handlers:
+        return GuardedCalls(callers, make).handlers(guard.open)
+
+    def claims_of(node: KvService) -> Handlers:
+        claims = Claims(node, leases, queues)
+        locks, elections = Locks(node, headers, claims), Elections(headers, claims)
+        return _joined((locks.handlers(), elections.handlers()))
+
+    def users_of(node: KvService) -> Handlers:
+        parts = Auth(node, headers), Users(node, headers), Roles(node, headers)
+        return _joined(part.handlers() for part in parts)
+
+    watches = Watches(callers, own, headers, progress_s=progress_s)
+    of_keys = _joined(
+        (
+            Renewals(callers, headers, leases).handlers(),
+            watches.handlers(),
+            with_unknown_status(for_each(claims_of)),
+            for_each(lambda node: KeyValues(node, common).handlers()),
+            for_each(lambda node: Leases(node, headers, leases, ttl_s_min=ttl_s_min).handlers()),
+        )
+    )
+    return _joined(
+        (
+            Health(own).handlers(),
+            Logins(guard, headers).handlers(),
+            FirstRevision(guard).before(of_keys),
+            for_each(users_of),
+            for_each(lambda node: Cluster(node, headers, promotions, etcd_address_of).handlers()),
+            for_each(lambda node: Maintenance(node, own, headers).handlers()),
+        )
+    )
+
+
+def _joined(parts: Iterable[Handlers]) -> Handlers:
+    joined = Handlers({}, {})
+    for part in parts:
+        joined = Handlers({**joined.unary, **part.unary}, {**joined.stream, **part.stream})
+    return joined

@@ -1,0 +1,242 @@
+"""Long answers, made a slice at a time while others are served.
+
+An answer is a generator that yields after every slice of work and returns the message's bytes, or
+None if it has handed the call on. It costs no task, and however many wait, a turn of the event loop
+spends only ``TURN_S`` on them.
+
+Before a generator allocates memory for its response, it yields the number of bytes (see
+:class:`Reservation`). It is resumed at once if they fit into the budget of its connection, and
+otherwise when they do. The oldest response of a connection may exceed the budget, so a response of
+any size completes. Large responses on one connection are thus built one after another, at the
+speed at which the client reads them.
+"""
+
+import asyncio
+from collections import deque
+from collections.abc import Callable, Generator
+from contextvars import copy_context
+from typing import Final, TypeAlias, TypeVar
+
+from kvorum.etcd.api import Answer, failure
+from kvorum.http2.calls import ResponseMemory, Status, UnaryCall
+from kvorum.http2.server_calls import TOO_MUCH_UNREAD
+
+_Result = TypeVar("_Result")
+
+Building: TypeAlias = Generator[int | None, None, _Result]
+"""Yields None after a slice of work, or a number of bytes to reserve."""
+Steps = Building[bytes | None]
+
+TURN_S: Final = 0.002
+"""Longer only if a slice takes longer."""
+BUDGET_BYTES: Final = 64 << 20
+"""For the responses of one connection that are being built or have not been sent."""
+SMALL_BUDGET_BYTES: Final = 256 << 20
+SMALL_BYTES: Final = 1 << 20
+"""Responses up to this size have the larger limit, so they do not queue behind large ones."""
+UNCOUNTED_BYTES: Final = 16 << 10
+"""Responses up to this size reserve nothing and never wait."""
+STALLED_S: Final = 10.0
+"""A waiting call fails if its client reads nothing for this long."""
+_RETRY_S: Final = 0.005
+
+
+class Reservation:
+    """Collects the allocations for one response, and reserves them in batches."""
+
+    __slots__ = ("_pending_bytes",)
+
+    def __init__(self) -> None:
+        self._pending_bytes = 0
+
+    def add(self, size_bytes: int) -> Building[None]:
+        """Wait until the response may grow by ``size_bytes``."""
+        self._pending_bytes += size_bytes
+        if self._pending_bytes > UNCOUNTED_BYTES:
+            size_bytes, self._pending_bytes = self._pending_bytes, 0
+            yield size_bytes
+
+
+def handed_on() -> Steps:
+    """Steps of a call that somebody else answers."""
+    yield from ()
+    return None
+
+
+class _Work:
+    """A response that is being built, in the context of its request."""
+
+    __slots__ = ("call", "context", "held_bytes", "is_wanted", "steps", "wanted_bytes")
+
+    def __init__(self, call: UnaryCall, steps: Steps) -> None:
+        self.call = call
+        self.context = copy_context()
+        self.steps = steps
+        self.is_wanted = True
+        self.held_bytes = 0
+        self.wanted_bytes = 0  # requested but not granted yet
+
+    def give_up(self) -> None:
+        """The client has gone."""
+        self.is_wanted = False
+
+
+class _Budget:
+    """The responses of one connection that hold or wait for memory, oldest first."""
+
+    __slots__ = ("_changed_s", "_memory", "_seen_bytes", "works")
+
+    def __init__(self, memory: ResponseMemory) -> None:
+        self._memory = memory
+        self.works: dict[_Work, None] = {}
+        self._seen_bytes = -1
+        self._changed_s = 0.0
+
+    def grant(self, work: _Work) -> bool:
+        """Reserve the bytes that ``work`` wants, if it may have them now."""
+        memory = self._memory
+        self.works[work] = None
+        is_small = work.held_bytes + work.wanted_bytes <= SMALL_BYTES
+        limit = SMALL_BUDGET_BYTES if is_small else BUDGET_BYTES
+        is_oldest = next(iter(self.works)) is work
+        building_bytes = 0 if is_oldest else memory.building_bytes + work.wanted_bytes
+        if memory.waiting_bytes + building_bytes > limit:
+            return False
+        memory.building_bytes += work.wanted_bytes
+        work.held_bytes += work.wanted_bytes
+        work.wanted_bytes = 0
+        self._seen_bytes = -1
+        return True
+
+    def release(self, work: _Work) -> None:
+        del self.works[work]
+        self._memory.building_bytes -= work.held_bytes
+
+    def is_stalled(self, now_s: float) -> bool:
+        """Whether the client has stopped reading. Call it regularly while a response waits."""
+        if self._memory.waiting_bytes != self._seen_bytes or not self._seen_bytes:
+            self._seen_bytes, self._changed_s = self._memory.waiting_bytes, now_s
+        return self._memory.can_stall and now_s - self._changed_s > STALLED_S
+
+
+class Turns:
+    """Schedules the responses that one server is building."""
+
+    def __init__(self) -> None:
+        self._runnable: deque[_Work] = deque()
+        self._paused: list[_Work] = []  # waiting for memory
+        self._budgets: dict[ResponseMemory, _Budget] = {}
+        self._is_scheduled = False
+
+    def answer(self, call: UnaryCall, steps: Steps) -> None:
+        """Begins at once: what is short needs no other turn."""
+        work = _Work(call, steps)
+        if self._advance(work):
+            call.on_end(work.give_up)
+            self._enqueue(work)
+
+    def answer_later(self, call: UnaryCall, steps: Steps) -> None:
+        """Begins when it is its turn: many may come together, and each may take long."""
+        work = _Work(call, steps)
+        call.on_end(work.give_up)
+        self._enqueue(work)
+
+    def _enqueue(self, work: _Work) -> None:
+        if work.wanted_bytes and work.is_wanted:
+            if not self._paused:
+                asyncio.get_running_loop().call_later(_RETRY_S, self._retry_paused)
+            self._paused.append(work)
+            return
+        self._runnable.append(work)
+        if not self._is_scheduled:
+            self._is_scheduled = True
+            asyncio.get_running_loop().call_soon(self._run)
+
+    def _run(self) -> None:
+        loop = asyncio.get_running_loop()
+        until_s = loop.time() + TURN_S
+        while self._runnable:
+            work = self._runnable.popleft()
+            if self._advance(work):
+                self._enqueue(work)
+            if loop.time() >= until_s:
+                break
+        self._is_scheduled = bool(self._runnable)
+        if self._is_scheduled:
+            loop.call_soon(self._run)
+
+    def _retry_paused(self) -> None:
+        """Poll, because a connection does not report how much it has sent."""
+        now_s = asyncio.get_running_loop().time()
+        paused, self._paused = self._paused, []
+        for work in paused:
+            budget = self._budgets[work.call.memory]
+            if work.is_wanted and not budget.grant(work) and budget.is_stalled(now_s):
+                # UNAVAILABLE means that the outcome is unknown, if the call was a write.
+                work.call.fail(Status.UNAVAILABLE, TOO_MUCH_UNREAD)
+                work.give_up()
+            self._enqueue(work)
+
+    def _advance(self, work: _Work) -> bool:
+        """Run one slice. Return whether there is more to do."""
+        try:
+            if work.is_wanted:
+                self._run_slice(work)
+                return True
+            work.steps.close()
+        except StopIteration as end:
+            if end.value is not None:
+                work.call.answer(end.value)
+        except Exception as error:  # noqa: BLE001 - every one becomes an answer
+            failed = failure(error)
+            work.call.fail(failed.status, failed.text)
+        if work.held_bytes or work.wanted_bytes:
+            self._release(work)
+        return False
+
+    def _run_slice(self, work: _Work) -> None:
+        while size_bytes := work.context.run(next, work.steps):
+            work.wanted_bytes = size_bytes
+            memory = work.call.memory
+            if memory not in self._budgets:
+                self._budgets[memory] = _Budget(memory)
+            if not self._budgets[memory].grant(work):
+                return
+
+    def _release(self, work: _Work) -> None:
+        budget = self._budgets[work.call.memory]
+        budget.release(work)
+        if not budget.works:
+            del self._budgets[work.call.memory]
+
+
+class Then(Answer[_Result]):
+    """Answers with what ``go_on`` makes of a result; ``answer`` is a method of :class:`Turns`.
+
+    Both are called in the context in which this is made.
+    """
+
+    __slots__ = ("_answer", "_context", "_go_on")
+
+    def __init__(
+        self,
+        call: UnaryCall,
+        answer: Callable[[UnaryCall, Steps], None],
+        go_on: Callable[[_Result], Steps],
+    ) -> None:
+        super().__init__(call)
+        self._answer = answer
+        self._go_on = go_on
+        self._context = copy_context()
+
+    def set_result(self, result: _Result) -> None:
+        self._is_done = True
+        self._context.run(self._make, result)
+
+    def _make(self, result: _Result) -> None:
+        try:
+            steps = self._go_on(result)
+        except Exception as error:  # noqa: BLE001 - the node is in the middle of other work
+            self.set_exception(error)
+        else:
+            self._answer(self._call, steps)

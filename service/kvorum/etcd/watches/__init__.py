@@ -1,1 +1,0 @@
-"""Watches of etcd's clients: many on one stream."""

@@ -1,0 +1,176 @@
+"""Handlers with messages: parsing, answering at once and later, errors."""
+
+import asyncio
+import logging
+
+import pytest
+
+from kvorum.errors import NoLeader, OutcomeUnknown
+from kvorum.etcd.api import Messages, Reply, service, steps, stream, unary
+from kvorum.etcd.convert import lease_id
+from kvorum.etcd.errors import Refusal
+from kvorum.etcd.pb import etcd_pb2 as pb
+from kvorum.http2.calls import CallFailed, Status, UnaryCall
+from kvorum.mvcc.commands import LeaseGrant, Put
+from tests.unit.etcd.fake_calls import FakeStreamCall, FakeUnaryCall, ask
+from tests.unit.etcd.test_kv import Client
+from tests.unit.rest.fake_service import FakeService
+
+# --- test_methods
+
+
+def granted(ttl: int) -> bytes:
+    return pb.LeaseGrantResponse(TTL=ttl).SerializeToString()
+
+
+async def test_a_reply_answers_with_what_a_future_gives() -> None:
+    future: asyncio.Future[int] = asyncio.get_running_loop().create_future()
+    call = FakeUnaryCall()
+    Reply(call, granted).wait_for(future)
+    future.set_result(7)
+    assert pb.LeaseGrantResponse.FromString(await call.result).TTL == 7
+
+
+async def test_a_reply_fails_as_its_future_does() -> None:
+    future: asyncio.Future[int] = asyncio.get_running_loop().create_future()
+    call = FakeUnaryCall()
+    Reply(call, granted).wait_for(future)
+    future.set_exception(OutcomeUnknown("who knows", request_id="1"))
+    with pytest.raises(CallFailed) as failure:
+        await call.result
+    assert failure.value.status is Status.UNAVAILABLE
+    assert failure.value.text == "etcdserver: request timed out"
+
+
+async def test_a_result_that_means_an_error_fails_the_call() -> None:
+    def refused(_: int) -> bytes:
+        raise Refusal.LEASE_EXISTS.error()
+
+    call = FakeUnaryCall()
+    Reply(call, refused).set_result(1)
+    with pytest.raises(CallFailed, match="lease already exists"):
+        await call.result
+
+
+async def test_what_nobody_expected_is_logged_and_not_shown(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    def broken(_: int) -> bytes:
+        raise LookupError("a secret")
+
+    call = FakeUnaryCall()
+    with caplog.at_level(logging.ERROR, "kvorum.etcd"):
+        Reply(call, broken).set_result(1)
+    with pytest.raises(CallFailed) as failure:
+        await call.result
+    assert failure.value.status is Status.INTERNAL
+    assert "a secret" not in failure.value.text
+    assert "a secret" in caplog.text
+
+
+async def test_errors_of_the_service_raised_at_once_are_told_in_etcds_words() -> None:
+    def refuse(_call: UnaryCall, _request: pb.PutRequest) -> None:
+        raise NoLeader("nobody leads")
+
+    with pytest.raises(CallFailed, match="etcdserver: no leader"):
+        unary(pb.PutRequest, refuse)(FakeUnaryCall(), b"")
+
+
+async def test_bytes_that_are_no_message_are_refused() -> None:
+    def never(_call: UnaryCall, _request: pb.PutRequest) -> None:
+        raise AssertionError("there is no request")
+
+    with pytest.raises(CallFailed, match="the request is no PutRequest"):
+        unary(pb.PutRequest, never)(FakeUnaryCall(), b"\xff")
+
+
+async def test_steps_are_a_unary_method_that_may_wait() -> None:
+    async def grant(request: pb.LeaseGrantRequest) -> pb.LeaseGrantResponse:
+        await asyncio.sleep(0)
+        return pb.LeaseGrantResponse(TTL=request.TTL)
+
+    handlers = service("p.S", stream={"Grant": steps(pb.LeaseGrantRequest, grant)})
+    answer = await ask(handlers, "/p.S/Grant", pb.LeaseGrantRequest(TTL=5), pb.LeaseGrantResponse)
+    assert answer.TTL == 5
+
+
+async def test_a_stream_receives_until_the_client_has_sent_its_last() -> None:
+    async def keep_alive(messages: Messages[pb.LeaseKeepAliveRequest]) -> None:
+        while (request := await messages.receive()) is not None:
+            await messages.send(pb.LeaseKeepAliveResponse(ID=request.ID))
+        raise NoLeader("nobody leads")
+
+    call = FakeStreamCall()
+    for lease in (1, 2):
+        call.request(pb.LeaseKeepAliveRequest(ID=lease))
+    call.finish()
+    with pytest.raises(CallFailed, match="no leader"):
+        await stream(pb.LeaseKeepAliveRequest, keep_alive)(call)
+    assert [answer.ID for answer in call.sent(pb.LeaseKeepAliveResponse)] == [1, 2]
+
+
+# --- test_quick_answers:
+# Frequent requests are answered as the same ones are that take the long way.
+
+LONG = b"k" * 200
+NEVER = 1 << 40  # a revision
+
+
+@pytest.fixture
+async def client() -> Client:
+    node = FakeService()
+    node.append(
+        LeaseGrant("1", lease_id(7), 60_000),
+        Put("2", b"leased", b"one", lease=lease_id(7)),
+        Put("3", b"plain", b"", content_type="text/plain"),
+        Put("4", LONG, b"true"),
+        Put("5", b"plain", b"2"),
+    )
+    return Client(node)
+
+
+async def test_reads_of_one_key(client: Client) -> None:
+    """One after the other: nothing stays of the answer before."""
+    for key in (b"leased", b"plain", b"none", LONG, b"leased"):
+        quick, long = await client.get(key), await client.get(key, max_mod_revision=NEVER)
+        assert quick == long
+        assert len(quick.kvs) == (key != b"none")
+
+
+async def test_puts(client: Client) -> None:
+    first, second = await client.put(b"new", b"1"), await client.put(b"newer", b"1", prev_kv=True)
+    second.header.revision -= 1
+    assert first == second
+
+
+def _txn(key: bytes, version: int, *others: pb.RequestOp) -> pb.TxnRequest:
+    return pb.TxnRequest(
+        compare=[pb.Compare(key=key, target=pb.Compare.VERSION, version=version)],
+        success=[pb.RequestOp(request_put=pb.PutRequest(key=b"written", value=b"1"))],
+        failure=others,
+    )
+
+
+@pytest.mark.parametrize("version", [2, 3])
+@pytest.mark.parametrize("reads", [0, 1])
+async def test_guarded_puts(client: Client, version: int, reads: int) -> None:
+    read = pb.RequestOp(request_range=pb.RangeRequest(key=b"l", range_end=b"q"))
+    request = _txn(b"plain", version, *[read] * reads)
+    quick = await client.txn(request)
+    request.compare.add(key=b"none", target=pb.Compare.VERSION)
+    long = await client.txn(request)
+    assert quick.succeeded == (version == 2)
+    if quick.succeeded:
+        long.header.revision -= 1
+        long.responses[0].response_put.header.revision -= 1
+    assert quick == long
+
+
+async def test_what_is_wrong_is_refused(client: Client) -> None:
+    without_key = _txn(b"plain", 2)
+    without_key.compare[0].key = b""
+    too_large = _txn(b"plain", 2)
+    too_large.success[0].request_put.value = bytes(2 << 20)
+    for request, text in ((without_key, "key is not provided"), (too_large, "too large")):
+        with pytest.raises(CallFailed, match=text):
+            await client.txn(request)

@@ -1,0 +1,102 @@
+"""What a value is to other front ends."""
+
+from itertools import pairwise
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from kvorum.etcd.convert import (
+    BYTES_TYPE,
+    JSON_BYTES_MAX,
+    content_type_of,
+    has_key,
+    key_range,
+    lease_id,
+    lease_number,
+    split,
+    union,
+)
+from kvorum.mvcc.types import KeyRange
+
+# --- test_pairs
+
+
+@pytest.mark.parametrize("value", [b"1", b'"a"', b'{"a": [1, null]}', '"ü"'.encode(), b"true"])
+def test_json_is_json(value: bytes) -> None:
+    assert content_type_of(value) == ""
+
+
+@pytest.mark.parametrize(
+    "value",
+    [
+        b"",
+        b"me",
+        b"k8s\0\n",
+        b"01",
+        b"1 ",
+        b" 1",
+        b"1\n",
+        b'"\xff"',
+        b'"\\ud800"',
+        b"NaN",
+        b"[1,]",
+        b"tru",
+        b"[" * 101 + b"]" * 101,
+        b"[" * 100_000,
+        b'"' + b"x" * JSON_BYTES_MAX + b'"',
+    ],
+)
+def test_everything_else_is_bytes(value: bytes) -> None:
+    assert content_type_of(value) == BYTES_TYPE
+
+
+# --- test_lease_numbers:
+# Leases by number and by id.
+
+
+@pytest.mark.parametrize("number", [0, 1, 77, (1 << 63) - 1, -1, -(1 << 63)])
+def test_every_number_comes_back(number: int) -> None:
+    assert lease_number(lease_id(number)) == number
+
+
+@pytest.mark.parametrize("lease", ["ttl-1f", "worker", "FFFFFFFFFFFFFFFF", "77"])
+def test_other_leases_have_numbers_too(lease: str) -> None:
+    assert 0 < lease_number(lease) < 1 << 63
+    assert lease_number(lease) == lease_number(lease)
+
+
+# --- test_key_ranges:
+# Several ranges together, against sets of keys.
+
+KEYS = [bytes((letter,)) for letter in b"abcdefgh"]
+keys = st.sampled_from(KEYS)
+ranges = st.builds(KeyRange, keys, st.none() | keys)
+
+
+def met(*some: KeyRange) -> set[bytes]:
+    return {key for key in KEYS for each in some if key in each}
+
+
+def test_names_of_ranges() -> None:
+    assert key_range(b"a", b"") == KeyRange(b"a", b"a\0")
+    assert key_range(b"a", b"\0") == KeyRange(b"a", None)
+    assert key_range(b"a", b"c") == KeyRange(b"a", b"c")
+
+
+@given(st.lists(ranges, max_size=6))
+def test_a_union_has_the_same_keys_in_order_and_none_twice(some: list[KeyRange]) -> None:
+    joined = union(some)
+    assert met(*joined) == met(*some)
+    assert [key for key in KEYS if has_key(joined, key)] == sorted(met(*some))
+    for one, following in pairwise(joined):
+        assert one.end is not None
+        assert one.end < following.start
+
+
+@given(ranges, st.lists(ranges, max_size=6))
+def test_a_range_is_split_where_others_begin_and_end(whole: KeyRange, some: list[KeyRange]) -> None:
+    parts = list(split(whole, union(some)))
+    told = [key for part, _ in parts for key in sorted(met(part))]
+    assert told == sorted(met(whole)), "in order, each once"
+    assert met(*(part for part, is_inside in parts if is_inside)) == met(whole) & met(*some)

@@ -1,0 +1,367 @@
+"""What clients on etcd's port get that speak HTTP/1.1."""
+
+import asyncio
+import json
+from typing import NoReturn, Self, cast
+
+import pytest
+from google.protobuf.json_format import MessageToDict
+from google.protobuf.message import Message
+from prometheus_client import CollectorRegistry
+
+from kvorum.errors import InvalidRequest, NoLeader
+from kvorum.etcd.api import METHODS
+from kvorum.etcd.gateway import NAMES, ROUTES, EtcdHttp, Scope, TwiceNamed, failed_later, to_json
+from kvorum.etcd.pb import etcd_pb2 as pb
+from kvorum.http2.calls import CallFailed, Handlers, Status, StreamCall
+from kvorum.mvcc.commands import Put
+from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
+from tests.support.virtual_time import in_virtual_time
+from tests.support.wait import soon
+from tests.unit.etcd.asgi_client import Client
+from tests.unit.etcd.node_services import node_services
+from tests.unit.rest.fake_guard import guarding
+from tests.unit.rest.fake_service import FakeService
+
+# --- test_app
+
+HISTORY_AGE_S = 3600
+"""After which the node forgets."""
+
+
+def app(node: FakeService, handlers: Handlers | None = None) -> EtcdHttp:
+    registry = CollectorRegistry()
+    return EtcdHttp(
+        guarding(node),
+        handlers or node_services(node),
+        registry,
+        check=lambda _: None,
+    )
+
+
+async def ask(node: FakeService, method: str, path: str, **options: bytes) -> Client:
+    client = Client(method, path, **options)
+    await app(node)(client.scope, client.receive, client.send)
+    assert client.has_end
+    return client
+
+
+@pytest.mark.parametrize("body", [b"{", b"[]", b'{"key": 5}', b"\xff", b'{"ID": "x"}'])
+async def test_a_body_that_is_no_request_is_refused(body: bytes) -> None:
+    answer = await ask(FakeService(), "POST", "/v3/cluster/member/remove", body=body)
+    assert (answer.status, answer.json["code"]) in ((400, 3), (404, 5))
+
+
+async def test_routes_are_posted_to() -> None:
+    assert (await ask(FakeService(), "GET", "/v3/kv/range")).status == 501
+    client, handles_nothing = Client("POST", "/v3/kv/range"), Handlers({}, {})
+    await app(FakeService(), handles_nothing)(client.scope, client.receive, client.send)
+    assert client.status == 501
+
+
+@pytest.mark.parametrize(
+    ("method", "path", "status", "body"),
+    [
+        ("POST", "/health", 405, b"Method Not Allowed\n"),
+        ("GET", "/v2/keys", 404, b"404 page not found\n"),
+        ("GET", "/v3/nothing", 404, b'{"code":5,"message":"Not Found"}'),
+    ],
+)
+async def test_what_is_not_there_is_told_as_etcd_does(
+    method: str, path: str, status: int, body: bytes
+) -> None:
+    answer = await ask(FakeService(), method, path)
+    assert (answer.status, answer.body) == (status, body)
+
+
+async def test_errors_have_the_fields_of_all_releases() -> None:
+    answer = await ask(FakeService(), "POST", "/v3/kv/put", body=b"{}")
+    text = "etcdserver: key is not provided"
+    assert answer.status == 400
+    assert answer.json == {"error": text, "code": 3, "message": text}
+
+
+@pytest.mark.parametrize(
+    ("code", "status", "phrase"),
+    [(Status.NOT_FOUND, 404, "Not Found"), (Status.CANCELLED, 499, "")],
+)
+def test_so_have_those_within_a_stream(code: Status, status: int, phrase: str) -> None:
+    line = json.loads(failed_later(CallFailed(code, "gone")))
+    assert line["error"] == {
+        "grpc_code": int(code),
+        "http_code": status,
+        "message": "gone",
+        "http_status": phrase,
+        "code": int(code),
+    }
+
+
+async def test_what_stands_behind_a_request_is_ignored() -> None:
+    node = FakeService()
+    body = b' {"key": "YQ", "nothing": 5} {"key": "Yg"}'
+    assert (await ask(node, "POST", "/v3/kv/put", body=body)).status == 200
+    assert (node.value(b"a"), node.value(b"b")) == (b"", None)
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        b'{"key": "Z!zE="}',
+        b'{"key": "\xc3\xa9"}',
+        b'{"key": "YWFhYQ="}',
+        b'{"key": "a"}',
+        b'{"key": "YQ==="}',
+        b'{"key": "-_+/"}',
+    ],
+)
+async def test_bytes_that_are_no_base64_are_not_guessed(body: bytes) -> None:
+    node = FakeService()
+    node.append(Put("p", b"g1", b"1"), Put("q", b"a", b"1"))
+    revision = node.revision
+    for path in ("/v3/kv/put", "/v3/kv/deleterange"):
+        answer = await ask(node, "POST", path, body=body)
+        assert answer.status == 400
+        assert "invalid value for bytes field" in answer.json["message"]
+    inner = b'{"success": [{"requestDeleteRange": %b}]}' % body
+    assert (await ask(node, "POST", "/v3/kv/txn", body=inner)).status == 400
+    assert node.revision == revision
+
+
+@pytest.mark.parametrize("key", ["YS8/", "YS8_", "YS8/\\n", "YS8\\r\\n/"])
+async def test_all_forms_of_base64_are_read(key: str) -> None:
+    node = FakeService()
+    body = f'{{"key": "{key}", "value": "YQ"}}'.encode()
+    assert (await ask(node, "POST", "/v3/kv/put", body=body)).status == 200
+    assert node.value(b"a/?") == b"a"
+
+
+async def test_whoever_stops_waiting_for_a_lock_does_not_get_it() -> None:
+    ended = asyncio.Event()
+
+    async def lock(call: StreamCall) -> None:
+        try:
+            await call.receive()
+            await asyncio.Event().wait()
+        finally:
+            ended.set()
+
+    serve = app(FakeService(), Handlers({}, {METHODS["Lock"].path: lock}))
+    client = Client("POST", "/v3/lock/lock", b'{"name": "YQ"}')
+    serving = asyncio.ensure_future(serve(client.scope, client.receive, client.send))
+    client.leave()
+    await asyncio.wait_for(ended.wait(), 10)
+    await serving
+    ended.clear()
+    client = Client("POST", "/v3/lock/lock", b'{"name": "YQ"}')
+    client.scope["headers"].append((b"grpc-timeout", b"10m"))
+    await serve(client.scope, client.receive, client.send)
+    assert ended.is_set()
+    assert (client.status, client.json["code"]) == (504, 4)
+
+
+async def test_a_stream_takes_several_requests() -> None:
+    asked = []
+
+    async def keep_alive(call: StreamCall) -> None:
+        while (request := await call.receive()) is not None:
+            asked.append(pb.LeaseKeepAliveRequest.FromString(request).ID)
+
+    client = Client("POST", "/v3/lease/keepalive", b'{"ID": 5}\n{"ID": 6}{"ID": 7} ')
+    serve = app(FakeService(), Handlers({}, {METHODS["LeaseKeepAlive"].path: keep_alive}))
+    await serve(client.scope, client.receive, client.send)
+    assert asked == [5, 6, 7]
+
+
+def test_every_method_has_a_route() -> None:
+    assert set(ROUTES.values()) == set(METHODS)
+
+
+async def test_a_stream_lasts_until_the_client_leaves() -> None:
+    node = FakeService()
+    client = Client("POST", "/v3/watch", b'{"create_request": {"key": "YQ"}}')
+    serving = asyncio.ensure_future(app(node)(client.scope, client.receive, client.send))
+    await soon(lambda: b'"created":true' in client.body)
+    node.append(Put("p", b"a", b"1"))
+    await soon(lambda: b'"events":' in client.body)
+    assert node.hub.watchers == 1
+    client.leave()
+    await serving
+    assert node.hub.watchers == 0
+
+
+async def test_a_stream_that_fails_later_says_so_on_its_last_line() -> None:
+    async def keep_alive(call: StreamCall) -> None:
+        await call.send(pb.LeaseKeepAliveResponse(ID=1).SerializeToString())
+        raise Refused
+
+    class Refused(Exception):
+        """Stands for what no handler should raise."""
+
+    client = Client("POST", "/v3/lease/keepalive", b"{}")
+    serve = app(FakeService(), Handlers({}, {METHODS["LeaseKeepAlive"].path: keep_alive}))
+    with pytest.raises(Refused):
+        await serve(client.scope, client.receive, client.send)
+    assert not client.has_end
+
+
+async def test_health_is_a_leader_room_and_an_answer() -> None:
+    node = FakeService()
+    assert (await ask(node, "GET", "/health")).json == {"health": "true", "reason": ""}
+    node.failure = NoLeader("nobody answers")
+    answer = await ask(node, "GET", "/health")
+    assert (answer.status, answer.json["reason"]) == (503, "RANGE ERROR:nobody answers")
+    assert (await ask(node, "GET", "/health", query=b"serializable=true")).status == 200
+    node.leads, node.leader_id = False, ""
+    assert (await ask(node, "GET", "/health")).json["reason"] == "RAFT NO LEADER"
+    assert (await ask(node, "GET", "/health", query=b"serializable=true")).status == 200
+
+
+async def test_probes() -> None:
+    node = FakeService()
+    assert (await ask(node, "GET", "/livez")).body == b"ok\n"
+    assert (await ask(node, "GET", "/readyz")).body == b"ok\n"
+    assert (await ask(node, "GET", "/version")).json["etcdserver"] == "3.6.0"
+    node.ready = (False, "catching up")
+    answer = await ask(node, "GET", "/readyz")
+    assert (answer.status, answer.body) == (503, b"[-]serving failed: catching up\n")
+
+
+async def test_pages_of_other_sites_are_refused() -> None:
+    def refuse(_: Scope) -> None:
+        raise InvalidRequest("a page of another site")
+
+    node, client = FakeService(), Client("POST", "/v3/kv/put")
+    serve = EtcdHttp(guarding(node), node_services(node), CollectorRegistry(), check=refuse)
+    await serve(client.scope, client.receive, client.send)
+    assert client.status == 403
+
+
+async def test_metrics_have_the_names_that_dashboards_ask_for() -> None:
+    registry = TwiceNamed()
+    metrics = ServiceMetrics(registry, version="1")
+    metrics.member.raft.proposals_failed("overloaded")
+    node, client = FakeService(), Client("GET", "/metrics")
+    serve = EtcdHttp(guarding(node), node_services(node), registry, check=lambda _: None)
+    await serve(client.scope, client.receive, client.send)
+    text = client.body.decode()
+    assert 'etcd_server_proposals_failed_total{reason="overloaded"} 1.0' in text
+    assert "# TYPE etcd_disk_wal_fsync_duration_seconds histogram" in text
+    known = {metric.name for metric in registry.collect()}
+    assert set(NAMES) <= known
+
+
+async def test_a_request_is_carried_out_before_the_next_one_is_read() -> None:
+    got = []
+
+    async def keep_alive(call: StreamCall) -> None:
+        while (request := await call.receive()) is not None:
+            got.append(pb.LeaseKeepAliveRequest.FromString(request).ID)
+
+    client = Client("POST", "/v3/lease/keepalive", b'{"ID": 5} {"ID": nothing}')
+    serve = app(FakeService(), Handlers({}, {METHODS["LeaseKeepAlive"].path: keep_alive}))
+    await serve(client.scope, client.receive, client.send)
+    assert got == [5]
+    assert "the body is no such request" in client.body.decode()
+
+
+async def test_more_objects_than_anybody_needs_are_not_read() -> None:
+    answer = await ask(FakeService(), "POST", "/v3/kv/range", body=b"{}" * 1_000_000)
+    assert (answer.status, answer.json["code"]) == (400, 3)
+    assert "too many operations" in answer.json["message"]
+
+
+async def test_a_transaction_within_its_limits_is_read_however_many_objects_it_has() -> None:
+    reads = [{"requestRange": {"key": "YQ=="}}] * 60
+    nested = [{"requestTxn": {"success": reads}}] * 60
+    body = json.dumps({"success": nested}).encode()
+    answer = await ask(FakeService(), "POST", "/v3/kv/txn", body=body)
+    assert (answer.status, len(answer.json["responses"])) == (200, 60)
+
+
+@in_virtual_time
+async def test_a_quiet_watch_hears_only_of_changes() -> None:
+    """Some programs take each line for changes."""
+    node = FakeService()
+    node.append(Put("p", b"a", b"1"))
+    client = Client("POST", "/v3/watch", b'{"create_request": {"key": "YQ"}}')
+    serving = asyncio.ensure_future(app(node)(client.scope, client.receive, client.send))
+    await asyncio.sleep(1)
+    for number in range(40):
+        node.pass_time(HISTORY_AGE_S / 10)
+        node.append(Put(f"q{number}", b"b", b"1"))
+        await asyncio.sleep(30)
+    client.leave()
+    await serving
+    assert client.body.count(b"\n") == 1
+
+
+# --- test_json_messages:
+# Answers as JSON.
+
+_PAIRS = [
+    pb.KeyValue(key=b"%d" % number, value="ü".encode(), version=number) for number in range(1000)
+]
+_RANGE = pb.RangeResponse(
+    header=pb.ResponseHeader(revision=5), kvs=_PAIRS, more=True, count=1 << 60
+)
+
+
+@pytest.mark.parametrize(
+    "answer",
+    [
+        _RANGE,
+        pb.TxnResponse(succeeded=True, responses=[pb.ResponseOp(response_range=_RANGE)] * 2),
+        pb.WatchResponse(watch_id=-1, events=[pb.Event(type=pb.Event.DELETE, kv=_PAIRS[1])] * 1000),
+        pb.LeaseLeasesResponse(leases=[pb.LeaseStatus(ID=number) for number in range(3000)]),
+        pb.SnapshotResponse(remaining_bytes=1, blob=bytes(10_000), version="3.6.0"),
+        pb.LeaseTimeToLiveResponse(ID=1, keys=[b"[%d]" % number for number in range(3000)]),
+        pb.AuthRoleListResponse(roles=[f"role-{number}" for number in range(1000)]),
+    ],
+    ids=lambda answer: type(answer).__name__,
+)
+async def test_others_have_turns_while_a_long_answer_is_written(
+    answer: Message, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("kvorum.etcd.gateway.TURN_S", 0)
+    writing = asyncio.ensure_future(to_json(type(answer), answer.SerializeToString()))
+    await asyncio.sleep(0)
+    assert not writing.done()
+    assert json.loads(await writing) == MessageToDict(answer, preserving_proto_field_name=True)
+
+
+class Unsized:
+    """A range that must not be asked for its size: to tell it, all of it is encoded."""
+
+    def __init__(self, message: Message) -> None:
+        self.ListFields = message.ListFields
+
+    @classmethod
+    def FromString(cls, encoded: bytes) -> Self:  # noqa: N802 - as messages have it
+        return cls(pb.RangeResponse.FromString(encoded))
+
+    def ByteSize(self) -> NoReturn:  # noqa: N802 - as messages have it
+        raise AssertionError
+
+
+async def test_a_long_answer_is_not_encoded_at_once_to_tell_its_size() -> None:
+    encoded = pb.RangeResponse(kvs=_PAIRS).SerializeToString()
+    written = json.loads(await to_json(cast("type[Message]", Unsized), encoded))
+    assert len(written["kvs"]) == len(_PAIRS)
+
+
+async def test_a_long_list_of_keys_takes_many_turns(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("kvorum.etcd.gateway.TURN_S", 0)
+    lease = pb.LeaseTimeToLiveResponse(keys=[b"%d" % number for number in range(20_000)])
+    writing, turns = asyncio.ensure_future(to_json(type(lease), lease.SerializeToString())), 0
+    while not writing.done():
+        await asyncio.sleep(0)
+        turns += 1
+    assert turns >= 20
+
+
+async def test_a_short_answer_takes_one_turn() -> None:
+    writing = asyncio.ensure_future(
+        to_json(pb.RangeResponse, pb.RangeResponse(count=1).SerializeToString())
+    )
+    await asyncio.sleep(0)
+    assert writing.result() == b'{"count":"1"}'
