@@ -14,7 +14,7 @@ from kvorum.node.watches.fanout import Fanout
 from kvorum.node.watches.hub import WatchHub
 from kvorum.node.writes import txn_results as txn_reads
 from kvorum.raft import election
-from kvorum.transport.handshake.known_disks import KnownDisks
+from kvorum.transport.members import KnownDisks
 from tests.mutants.mutant import Edit, Mutant
 
 STATES = (

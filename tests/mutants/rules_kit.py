@@ -13,7 +13,7 @@ from tests.paper.test_reads import (
     test_a_follower_that_went_on_to_a_later_term_vouches_for_nothing,
     test_a_follower_vouches_for_nothing_but_its_own_reads,
 )
-from tests.unit.transport.handshake.test_member_rules import (
+from tests.unit.transport.test_members import (
     test_nor_while_another_introduction_is_undecided,
 )
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from prometheus_client import CollectorRegistry
 
-from kvorum.app.tracing import open_tracing, tracing_options
+from kvorum.app.options import open_tracing, tracing_options
 from kvorum.errors import ConfigurationError
 from kvorum.settings import Settings, load_settings
 from kvorum.telemetry.metrics.process import SpanMetrics

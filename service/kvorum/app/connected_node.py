@@ -23,8 +23,8 @@ from kvorum.node.watches.watch import Watch
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
 from kvorum.telemetry.spans import Spans
 from kvorum.transport.connections import Wire
+from kvorum.transport.hello import Admission
 from kvorum.transport.options import TransportOptions
-from kvorum.transport.peers.admission import Admission
 from kvorum.transport.transport import Transport
 
 _READINESS_INTERVAL_S = 0.1

@@ -14,10 +14,8 @@ from msgspec.structs import replace
 from uvicorn.protocols.http.flow_control import FlowControl
 from uvicorn.protocols.http.httptools_impl import RequestResponseCycle
 
-from kvorum.app.refusals import ExplainingProtocol, refusal
-from kvorum.app.room import Room
-from kvorum.app.tls import without_certificate
-from kvorum.app.upgrade_offers import UpgradeOffers
+from kvorum.app.http_limits import ExplainingProtocol, Room, UpgradeOffers, refusal
+from kvorum.app.security import without_certificate
 from kvorum.compiling import mypyc_attr
 from kvorum.node.users.sign_in import Caller
 from kvorum.rest.direct.dispatcher import Direct

@@ -1,9 +1,11 @@
 """Settings into the options of each part."""
 
 import hashlib
+import logging
 import secrets
 import socket
 from collections.abc import Sequence
+from typing import TYPE_CHECKING
 
 from kvorum.addresses import is_wildcard, split_address
 from kvorum.node.apply.log_time import REPEATED_MS
@@ -13,7 +15,15 @@ from kvorum.rest.http.browser_rules import BrowserRules, rules
 from kvorum.rest.http.options import RestOptions
 from kvorum.settings import Settings
 from kvorum.storage.datadir import Identity
+from kvorum.telemetry.metrics.process import SpanMetrics
+from kvorum.telemetry.spans import TracingOptions
 from kvorum.transport.options import TransportOptions
+
+if TYPE_CHECKING:
+    from kvorum.telemetry.otel import Tracing
+
+
+# --- options
 
 _TICKS_PER_HEARTBEAT = 10
 _RECONNECT_MS = (100, 1000)
@@ -137,3 +147,43 @@ def rest_options(settings: Settings, version: str, *, has_open_peers: bool) -> R
         key_bytes_max=settings.key_bytes_max,
         value_bytes_max=settings.value_bytes_max,
     )
+
+
+# --- tracing:
+# Tracing of a node, if its settings want any.
+
+_log = logging.getLogger("kvorum.node")
+
+
+def tracing_options(settings: Settings, version: str) -> TracingOptions:
+    return TracingOptions(
+        endpoint=settings.otel_exporter_otlp_endpoint,
+        sampler=settings.otel_traces_sampler,
+        ratio=settings.otel_traces_sampler_arg,
+        service_name=settings.otel_service_name,
+        service_version=version,
+        instance_id=settings.self_id,
+        attributes=settings.otel_resource_attributes,
+    )
+
+
+def open_tracing(settings: Settings, version: str, metrics: SpanMetrics) -> "Tracing | None":
+    """None if it is off: then OpenTelemetry is not even loaded. Log lines tell their traces.
+
+    What only OpenTelemetry reads may be meant for other programs: it keeps no node from starting.
+    """
+    if not settings.otel_exporter_otlp_endpoint:
+        return None
+
+    from kvorum.telemetry.otel import TraceIds, Tracing  # noqa: PLC0415 - only if it is on
+
+    try:
+        tracing = Tracing(tracing_options(settings, version))
+    except Exception as error:  # noqa: BLE001 - it has many kinds for a value that it cannot read
+        _log.warning("tracing is disabled: an OTEL_ variable has an invalid value: %s", error)
+        return None
+    for handler in logging.getLogger().handlers:
+        if not any(isinstance(known, TraceIds) for known in handler.filters):
+            handler.addFilter(TraceIds())
+    metrics.show(tracing.counts)
+    return tracing

@@ -1,8 +1,10 @@
 """A node as a process: start, serve until told to stop, stop in order."""
 
 import asyncio
+import ctypes
 import gc
 import logging
+import os
 import secrets
 import signal
 import socket
@@ -12,27 +14,30 @@ from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
 from functools import partial
 from importlib.metadata import version
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 import uvloop
 from prometheus_client import CollectorRegistry, disable_created_metrics
 
 from kvorum.app.connected_node import Node
-from kvorum.app.disk_usage import DiskWatch
 from kvorum.app.etcd import EtcdServer
-from kvorum.app.first_users import (
+from kvorum.app.options import (
+    bootstrap_cluster_id,
+    node_options,
+    open_tracing,
+    rest_options,
+    transport_options,
+)
+from kvorum.app.security import (
+    NodeTls,
+    keep_owners_door,
     read_users,
     set_up_users,
     warn_of_anonymous_access,
     warn_of_open_peers,
 )
-from kvorum.app.freed_memory import give_back
-from kvorum.app.hang_up import Terminal
-from kvorum.app.host import host_sample
-from kvorum.app.options import bootstrap_cluster_id, node_options, rest_options, transport_options
-from kvorum.app.owners_door import keep_owners_door
-from kvorum.app.tls import NodeTls
-from kvorum.app.tracing import open_tracing
+from kvorum.app.signals import Terminal
 from kvorum.app.web import WebServer, allow_descriptors, bind
 from kvorum.compiling import is_compiled
 from kvorum.errors import StartError
@@ -40,6 +45,7 @@ from kvorum.etcd.gateway import TwiceNamed
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.audit.telling import Audit
 from kvorum.node.cluster.own_facts import Assignment
+from kvorum.node.ports import HostSample
 from kvorum.node.snapshots.loader import load_state
 from kvorum.node.start_state import Origin, origin_of
 from kvorum.rest.app import FrontEnd, create_app
@@ -49,12 +55,109 @@ from kvorum.rest.traced_app import TracedApp
 from kvorum.settings import Settings, split_address
 from kvorum.storage.datadir import DataDirectory, Storage, open_storage
 from kvorum.storage.fs import OsFileSystem
+from kvorum.storage.snapshot_store import Snapshots, snapshot_path
+from kvorum.storage.wal import Wal
 from kvorum.storage.worker import ThreadWorker, Unfinished
 from kvorum.telemetry.audit import AuditLog
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
+from kvorum.telemetry.metrics.store import DiskMetrics, DiskSample
 
 if TYPE_CHECKING:
     from kvorum.telemetry.otel import Tracing
+
+
+# --- disk_usage:
+# How much room the data take, and how much is left.
+
+
+class DiskWatch:
+    """Asks the file system anew at each scrape; what it does not tell has no series."""
+
+    def __init__(self, directory: DataDirectory, log: Wal, snapshots: Snapshots) -> None:
+        self._directory = directory
+        self._log = log
+        self._snapshots = snapshots
+
+    def sample(self) -> DiskSample:
+        free_bytes, size_bytes = _space(self._directory.path)
+        newest = self._snapshots.newest
+        return DiskSample(
+            wal_size_bytes=self._log.size_bytes,
+            data_free_bytes=free_bytes,
+            data_size_bytes=size_bytes,
+            snapshot_last_index=None if newest is None else newest.last.index,
+            snapshot_last_timestamp_seconds=(
+                None
+                if newest is None
+                else _written_s(snapshot_path(self._directory.snapshots_path, newest))
+            ),
+        )
+
+    def free_bytes(self) -> int | None:
+        """What an ordinary user may still write."""
+        return _space(self._directory.path)[0]
+
+
+def _space(path: Path) -> tuple[int, int] | tuple[None, None]:
+    """Bytes that an ordinary user may still write, and all of them."""
+    try:
+        found = os.statvfs(path)
+    except OSError:
+        return None, None  # the log will say what is wrong with the disk
+    return found.f_bavail * found.f_frsize, found.f_blocks * found.f_frsize
+
+
+def _written_s(path: Path) -> float | None:
+    """Unix time; None if the file was replaced by a newer one this moment."""
+    try:
+        return path.stat().st_mtime
+    except OSError:
+        return None
+
+
+# --- host:
+# The machine below a node, for those who look after it.
+
+_STATM = Path("/proc/self/statm")
+
+
+def host_sample(release: str, url: str, disk: DiskWatch, metrics: DiskMetrics) -> HostSample:
+    """As it is now; what the system does not tell is None."""
+    sync_s = metrics.sync_s
+    return HostSample(
+        release=release,
+        url=url,
+        sync_ms=None if sync_s is None else round(sync_s * 1000, 3),
+        memory_bytes=_resident_bytes(),
+        disk_free_bytes=disk.free_bytes(),
+    )
+
+
+def _resident_bytes() -> int | None:
+    """Memory that the process has in use."""
+    try:
+        pages = int(_STATM.read_text().split()[1])
+    except OSError:
+        return None  # there is no /proc
+    return pages * os.sysconf("SC_PAGE_SIZE")
+
+
+# --- freed_memory:
+# Memory that was freed, and that the C library keeps for later.
+
+
+def give_back() -> None:
+    """To the system, as far as whole pages are free; does nothing unless the library is glibc.
+
+    A start needs memory for the whole log behind the last snapshot, all of it in a thread. What is
+    freed between things that stay would never leave the process.
+    """
+    trim = getattr(ctypes.CDLL(None), "malloc_trim", None)
+    if trim is not None:
+        trim(0)
+
+
+# --- process
 
 _log = logging.getLogger("kvorum.node")
 

@@ -11,8 +11,8 @@ from typing import Any, cast
 
 import uvicorn
 
+from kvorum.app.http_limits import Room
 from kvorum.app.http_protocol import HttpProtocol
-from kvorum.app.room import Room
 from kvorum.errors import StartError
 from kvorum.rest.direct.dispatcher import Direct
 from kvorum.rest.http.asgi import ASGIApp

@@ -7,7 +7,7 @@ import gc
 import os
 from argparse import Namespace
 
-from kvorum.app.hang_up import heed_early
+from kvorum.app.signals import heed_early
 from kvorum.cli.console import Console
 
 GRPC_ENVIRONMENT = {

@@ -133,7 +133,7 @@ def has_no_term_or_entry(state: State) -> bool:
     a term, and which can elect again without this node. Unless one of them is gone for good; so a
     node that asks and hears of a term counts like any other from then on. What keeps a lost disk
     from voting is that its id is known in the log with another data directory
-    (kvorum.transport.handshake.member_rules); this rule only covers for a candidate that calls
+    (kvorum.transport.members); this rule only covers for a candidate that calls
     before the two have met anybody else.
     """
     return not state.term and state.log.last == ORIGIN

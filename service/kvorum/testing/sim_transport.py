@@ -1,6 +1,6 @@
 """How simulated nodes meet: by the real rules of the handshake, over the simulated network.
 
-A link is dialled, judged by :class:`~kvorum.transport.handshake.handshake.Handshake` on both sides,
+A link is dialled, judged by :class:`~kvorum.transport.handshake.Handshake` on both sides,
 and carries messages until one side is gone or judged anew. A lost disk, an assigned id and a
 removal are noticed here, as they are by the real transport.
 """
@@ -16,8 +16,8 @@ from kvorum.raft.messages import Message
 from kvorum.raft.types import Index, NodeId
 from kvorum.testing.sim_network import SimulatedNetwork
 from kvorum.testing.virtual_time import Gate
-from kvorum.transport.handshake.handshake import Handshake
-from kvorum.transport.handshake.hello import Hello, HelloReply, Refusal
+from kvorum.transport.handshake import Handshake
+from kvorum.transport.hello import Hello, HelloReply, Refusal
 from kvorum.transport.options import TransportOptions
 
 _SWEEP_S = 0.2

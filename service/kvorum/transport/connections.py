@@ -1,19 +1,53 @@
-"""What carries the bytes between nodes: the only place that makes a connection, on either side."""
+"""Connections between nodes: listening, dialling, and TLS.
+
+Connect to one peer, by its DNS name or at an IP address that it is known to have.
+
+DNS caches keep returning the old address of a peer that has moved, on Kubernetes usually for 30 s.
+Nodes therefore exchange *hints*:
+
+- A caller states its own IP address in the handshake. If the caller is accepted and the connection
+  comes from that address, so that no proxy or NAT is in between, the receiver dials it there.
+- The reply to an accepted caller lists the receiver's hints for the other members. One current DNS
+  record is thus enough to connect the whole cluster.
+
+A hint only replaces the lookup: the certificate is still verified against the peer's name, and the
+handshake is the same. A hint that fails is dropped, and the next attempt uses DNS.
+
+The exception is a hint that worked until the peer went away. It is retried for a while, because a
+lookup at that moment would put the old address into a cache that other nodes share. A peer that
+returns at a new address calls this node, which ends the wait.
+
+Hints cannot help if every record is stale. For that case a peer can have an *alias*: a second name
+with a fixed IP address, such as that of a Kubernetes Service for one pod. The alias is tried first.
+If it does not resolve, or keeps failing, the peer's own name is used too.
+"""
 
 import asyncio
+import errno
+import os
 import socket
-from asyncio import BaseProtocol
+import ssl
+import time
+from asyncio import BaseProtocol, Future
 from collections.abc import Callable, Sequence
-from typing import Final, NamedTuple, TypeVar, cast
+from contextlib import suppress
+from functools import partial
+from ipaddress import ip_address
+from threading import Thread
+from typing import Any, Final, NamedTuple, TypeVar, cast
 
+from kvorum.addresses import is_wildcard, split_address
+from kvorum.errors import StartError
 from kvorum.tls.certificates import Certificates
 from kvorum.tls.connection import Gate, dial
+
+# --- connections
 
 SCHEME: Final = "http"
 _BACKLOG: Final = 2048
 """All clients of a node that died come at once."""
 
-Protocol = TypeVar("Protocol", bound=BaseProtocol)
+ProtocolT = TypeVar("ProtocolT", bound=BaseProtocol)
 
 
 class PeerTls(NamedTuple):
@@ -36,8 +70,8 @@ class Wire:
         return self._tls is not None and not self._tls.is_required
 
     async def connect(
-        self, make: Callable[[], Protocol], host: str, port: int, *, name: str, plain: bool = False
-    ) -> Protocol:
+        self, make: Callable[[], ProtocolT], host: str, port: int, *, name: str, plain: bool = False
+    ) -> ProtocolT:
         """To the node that is called ``name``, at ``host``, an IP address. Raises OSError.
 
         ``plain``: without TLS, if there is a choice.
@@ -62,3 +96,259 @@ class Wire:
         """Those who have said nothing yet are not waited for."""
         if self._tls is not None:
             self._tls.gate.close()
+
+
+# --- binding:
+# The sockets that LISTEN_ADDRESS stands for.
+
+Place = tuple[int, tuple[Any, ...]]
+"""Family and socket address."""
+
+_EVERYWHERE: Final = ("0.0.0.0", "::")  # noqa: S104 - who names one of them gets both
+_HOSTS: Final = {
+    "localhost": ("127.0.0.1", "::1"),  # whatever /etc/hosts says
+    "0.0.0.0": _EVERYWHERE,  # noqa: S104
+    "[::]": _EVERYWHERE,
+}
+
+
+async def bind(address: str) -> list[socket.socket]:
+    """Sockets that do not listen yet; those that this machine cannot have are left out.
+
+    Raises:
+        StartError: There are none, or one is taken: a second process on one port must be refused
+            even if only its IPv4 half is in use.
+    """
+    try:
+        places = await _resolve(address)
+    except (OSError, ValueError) as error:
+        raise StartError(
+            f"cannot listen on {address} for peers: {error}; set LISTEN_ADDRESS (by default "
+            "SELF_ADDRESS) to an address of this machine, for instance 0.0.0.0:8001"
+        ) from error
+    sockets: list[socket.socket] = []
+    failures: list[OSError] = []
+    for place in places:
+        try:
+            sockets.append(_bound(*place))
+        except OSError as error:
+            failures.append(error)
+    taken = [failure for failure in failures if failure.errno == errno.EADDRINUSE]
+    if sockets and not taken:
+        return sockets
+    for each in sockets:
+        each.close()
+    if taken:
+        raise StartError(
+            f"SELF_ADDRESS {address} is already in use: is this node running already? "
+            "Stop the other process, or change SELF_ADDRESS (or LISTEN_ADDRESS)"
+        ) from taken[0]
+    raise StartError(
+        f"cannot listen on {address} for peers: {os.strerror(failures[0].errno or 0)}; set "
+        "LISTEN_ADDRESS (by default SELF_ADDRESS) to an address of this machine"
+    ) from failures[0]
+
+
+async def _resolve(address: str) -> list[Place]:
+    host, _, port = address.rpartition(":")
+    loop = asyncio.get_running_loop()
+    return [
+        (family, where)
+        for each in _HOSTS.get(host, (host.strip("[]"),))
+        for family, *_, where in await loop.getaddrinfo(
+            each or None, int(port), type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE
+        )
+    ]
+
+
+def _bound(family: int, where: tuple[Any, ...]) -> socket.socket:
+    bound = socket.socket(family, socket.SOCK_STREAM)
+    try:
+        bound.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        if family == socket.AF_INET6:
+            bound.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
+        bound.bind(where)
+    except OSError:
+        bound.close()
+        raise
+    return bound
+
+
+
+ALIAS_ONLY_S = 3.0
+"""How long a failing alias is retried before attempts alternate with the peer's own name."""
+
+
+class Dialler:
+    """Has one look-up of the name under way at most, however long name servers are silent."""
+
+    def __init__(
+        self, address: str, wire: Wire, *, alias: str = "", lookup_delay_s: float = 0.0
+    ) -> None:
+        """In ``alias``, {} stands for the first label of the peer's name."""
+        self._host, self._port = split_address(address)
+        label = self._host.partition(".")[0]
+        self._alias = "" if _is_ip_address(self._host) else alias.replace("{}", label)
+        self._uses_alias = bool(self._alias)
+        self._alias_fails_since_s: float | None = None
+        self._wire = wire
+        self._is_plain = False  # while there is a choice
+        self._is_absent = False  # nobody was there to choose for
+        self._found: Future[list[str]] | None = None
+        self._lookup_delay_s = lookup_delay_s
+        self._hint = ""
+        self._hint_expires_s: float | None = None  # set while the peer is absent from the hint
+        self._attempt: asyncio.Timeout | None = None
+        self._dialled = ""  # IP address of the current or last attempt
+        self._reached = ""  # IP address at which the peer last responded
+        self.is_hinted = False
+        """Whether the current or last attempt used a hint instead of DNS."""
+        self.distrust = ""
+        """Why the last attempt by TLS found a certificate that is not trusted; "" if it did not."""
+
+    @property
+    def hint(self) -> str:
+        """The peer's IP address, or "" if it is unknown or has stopped responding."""
+        return self._hint if self._hint_expires_s is None else ""
+
+    def set_hint(self, host: str) -> None:
+        """Dial ``host`` from now on, or use DNS if it is not an IP address.
+
+        An attempt at another address is aborted: a stale address usually takes the whole timeout.
+        """
+        self._hint, self._hint_expires_s = host if _is_ip_address(host) else "", None
+        attempt = self._attempt
+        if attempt is not None and not attempt.expired() and self._hint not in ("", self._dialled):
+            attempt.reschedule(0)
+
+    async def dial(self, make: Callable[[], ProtocolT], *, within_s: float) -> ProtocolT:
+        """Try the hint if there is one, otherwise each address of the name. Raises OSError."""
+        if not self._is_plain:
+            self.distrust = ""
+        self._is_absent = False
+        self.is_hinted, self._dialled = bool(self._hint), ""
+        try:
+            async with asyncio.timeout(within_s) as self._attempt:
+                return await self._dial(make, within_s)
+        except OSError as error:
+            self._is_absent = _is_absence(error)
+            raise
+        finally:
+            self._attempt = None
+
+    async def _dial(self, make: Callable[[], ProtocolT], within_s: float) -> ProtocolT:
+        hosts = [self._hint] if self._hint else await self._look_up()
+        failure: OSError = ConnectionRefusedError(f"{self._host} has no address")
+        for host in hosts:
+            self._dialled = host
+            try:
+                async with asyncio.timeout(within_s / len(hosts)):
+                    return await self._wire.connect(
+                        make, host, self._port, name=self._host, plain=self._is_plain
+                    )
+            except OSError as error:
+                if _is_absence(failure) or not _is_absence(error):
+                    failure = error
+        if isinstance(failure, ssl.SSLCertVerificationError):
+            self.distrust = failure.verify_message
+        raise failure
+
+    def learn(self, *, has_answered: bool) -> None:
+        """Whether the peer talked: if not, the other way comes next, as long as there are two.
+
+        One that is away is tried by TLS until it is back.
+        """
+        is_settled = has_answered or self._is_absent or self._is_plain
+        self._is_plain = not is_settled and self._wire.has_choice
+        if has_answered:
+            self._reached, self._hint_expires_s = self._dialled, None
+            self._alias_fails_since_s = None
+        elif self._is_plain:
+            return  # The same address is tried again, without TLS.
+        elif not self.is_hinted:
+            self.try_other_name()
+        elif self._hint == self._dialled:
+            self._hint_failed()
+
+    def try_other_name(self) -> None:
+        """Choose between the alias and the peer's own name after a failed attempt."""
+        now_s = time.monotonic()
+        if self._alias_fails_since_s is None:
+            self._alias_fails_since_s = now_s
+        is_early = now_s - self._alias_fails_since_s < ALIAS_ONLY_S
+        self._uses_alias = bool(self._alias) and (is_early or not self._uses_alias)
+
+    def _hint_failed(self) -> None:
+        now_s = time.monotonic()
+        if self._hint_expires_s is None:
+            self._hint_expires_s = now_s + self._lookup_delay_s
+        if not self._is_absent or self._hint != self._reached or now_s >= self._hint_expires_s:
+            self.set_hint("")
+
+    async def _look_up(self) -> list[str]:
+        if self._found is None:
+            alias = self._alias if self._uses_alias else ""
+            self._found = _look_up(self._host, self._port, alias)
+        found = self._found
+        try:
+            await asyncio.wait((found,))  # it goes on if nobody waits any longer
+        finally:
+            if found.done():
+                self._found = None
+        return found.result()
+
+
+def direct_host(local_host: str, self_address: str, listen_address: str) -> str:
+    """Return ``local_host`` if it is a useful hint for this node, otherwise "".
+
+    It is useful if peers know this node by a name, and it listens on ``local_host`` at the
+    advertised port.
+    """
+    name, port = split_address(self_address)
+    listen_host, listen_port = split_address(listen_address)
+    listens = listen_port == port and (is_wildcard(listen_host) or listen_host == local_host)
+    return local_host if listens and not _is_ip_address(name) else ""
+
+
+def _is_ip_address(host: str) -> bool:
+    try:
+        ip_address(host)
+    except ValueError:
+        return False
+    return True
+
+
+def _is_absence(error: OSError) -> bool:
+    """Whether nobody was there: a node without TLS is not silent, but ends the handshake."""
+    was_there = isinstance(error, ssl.SSLError | ConnectionError)
+    return not was_there or isinstance(error, ConnectionRefusedError)
+
+
+def _look_up(host: str, port: int, alias: str) -> "Future[list[str]]":
+    """In a thread that nobody waits for: a node must be able to stop meanwhile."""
+    loop = asyncio.get_running_loop()
+    found: Future[list[str]] = loop.create_future()
+    found.add_done_callback(Future.exception)  # nobody may want to know by then
+
+    def resolve() -> list[str]:
+        if alias:
+            with suppress(socket.gaierror):  # not every peer has one
+                return _addresses(alias, port)
+        return _addresses(host, port)
+
+    def look_up() -> None:
+        try:
+            answer = partial(found.set_result, resolve())
+        except OSError as error:
+            answer = partial(found.set_exception, error)
+        with suppress(RuntimeError):  # the event loop has ended
+            loop.call_soon_threadsafe(answer)
+
+    Thread(target=look_up, name=f"look-up of {host}", daemon=True).start()
+    return found
+
+
+def _addresses(host: str, port: int) -> list[str]:
+    found = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
+    numbers = socket.NI_NUMERICHOST | socket.NI_NUMERICSERV
+    return [socket.getnameinfo(where, numbers)[0] for *_, where in found]

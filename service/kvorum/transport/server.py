@@ -7,28 +7,489 @@ node says that it is ready; all are NOT_SERVING once it stops.
 """
 
 import asyncio
-from collections.abc import Callable, Coroutine
-from typing import Any
+import time
+from collections.abc import Callable, Coroutine, Mapping, Sequence
+from typing import Any, Final, NoReturn, Protocol
 
 import grpc
 from grpc import aio
 from grpc_health.v1 import health, health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection
+from msgspec import Struct, field
+from msgspec.structs import replace
 
-from kvorum.http2.calls import CallFailed, Handlers, Status, StreamCall, StreamHandler
+from kvorum.http2.calls import CallFailed, Handlers, Status, StreamCall, StreamHandler, host_of
 from kvorum.http2.server import Refusing, Server
 from kvorum.http2.server_calls import StreamServerCall
-from kvorum.transport.binding import bind
-from kvorum.transport.call_counter import CallCounter
-from kvorum.transport.client_watches.service import WATCH_SERVICE, WatchService
-from kvorum.transport.connections import Wire
-from kvorum.transport.grpcio_relay import Relays
-from kvorum.transport.observer import CallObserver
-from kvorum.transport.options import TransportOptions, patience, server_arguments, stream_limits
+from kvorum.raft.membership import address_of
+from kvorum.raft.messages import AppendEntries, AppendResponse, Message, RequestVote, VoteResponse
+from kvorum.raft.types import NodeId
+from kvorum.telemetry.spans import FrameTraces
+from kvorum.tls.peer_certificate import PeerCertificate
+from kvorum.transport.codec import (
+    MalformedMessage,
+    decode_append_request,
+    decode_batch,
+    decode_vote_request,
+    encode_append_response,
+    encode_vote_response,
+    shown,
+)
+from kvorum.transport.connections import Wire, bind
+from kvorum.transport.grpcio_bridge import CODES, CallCounter, Context, Relays, metadata_of
+from kvorum.transport.handshake import Handshake
+from kvorum.transport.hello import (
+    STREAM_METHOD,
+    Admission,
+    Hello,
+    Refusal,
+    RefusalKind,
+    decode_hello,
+    encode_reply,
+)
+from kvorum.transport.links import RepeatedWarnings
+from kvorum.transport.options import (
+    CallObserver,
+    TransportObserver,
+    TransportOptions,
+    patience,
+    server_arguments,
+    stream_limits,
+)
 from kvorum.transport.pb import raft_pb2 as pb
-from kvorum.transport.peers.grpcio_call import for_grpcio
-from kvorum.transport.peers.incoming_streams import STREAM_METHOD, IncomingStreams
-from kvorum.transport.peers.unary_calls import UnaryService
+from kvorum.transport.watch import WATCH_SERVICE, WatchService
+
+# --- incoming_streams:
+# The incoming half of a peering: judge who calls, then deliver what it says.
+
+Deliver = Callable[[Sequence[Message]], None]
+"""Takes a frame's messages on the event loop; must neither block nor raise."""
+
+
+MALFORMED = "malformed"
+
+HEARSAY_S: Final = 10.0
+"""So old may be what a caller has said of the members, while nobody leads this node."""
+
+
+class PeerCall(Protocol):
+    """A peer's stream, whoever serves it."""
+
+    @property
+    def peer(self) -> str:
+        """The ``host:port`` that the connection comes from."""
+
+    @property
+    def certificate(self) -> PeerCertificate | None:
+        """What it has shown by TLS."""
+
+    @property
+    def metadata(self) -> Mapping[str, str]: ...
+
+    async def receive(self) -> bytes | None:
+        """The next message; None once the peer has sent its last one."""
+
+    async def receive_all(self, take: Callable[[bytes], None]) -> None:
+        """Have ``take`` called with each message until the last one. Raises what it raises."""
+
+    async def send(self, message: bytes) -> None: ...
+
+    def fail(self, status: Status, text: str) -> None:
+        """From outside: the handler is cancelled."""
+
+
+class _Caller(Struct, eq=False):
+    """One accepted stream; compared by identity. ``cut``: it is being ended from here."""
+
+    hello: Hello
+    call: PeerCall
+    cut: bool = False
+    since_s: float = field(default_factory=time.monotonic)
+
+    @property
+    def address(self) -> str:
+        return self.hello.sender_address
+
+    @property
+    def member(self) -> NodeId:
+        return self.hello.member
+
+
+class IncomingStreams:
+    """Serves ``RaftService.Stream``."""
+
+    def __init__(
+        self,
+        *,
+        handshake: Handshake,
+        deliver: Deliver,
+        observer: TransportObserver,
+        warnings: RepeatedWarnings,
+        on_caller: Callable[[NodeId, str], None],
+        member_hosts: Callable[[], dict[str, str]],
+        admission: Admission,
+        traces: FrameTraces | None = None,
+    ) -> None:
+        """``on_caller`` receives each accepted member and its verified IP address, or "".
+
+        ``member_hosts`` returns the IP addresses that are passed on to accepted callers.
+        """
+        self._handshake = handshake
+        self._options = handshake.options
+        self._known = handshake.known
+        self._deliver = deliver
+        self._observer = observer
+        self._warnings = warnings
+        self._on_caller = on_caller
+        self._member_hosts = member_hosts
+        self._admission = admission
+        self._traces = traces
+        self._self = handshake.options.member_id
+        self._callers: dict[str, _Caller] = {}  # the newest stream of each address
+
+    @property
+    def guests(self) -> tuple[NodeId, ...]:
+        """Callers that may be members of whom this node has not heard yet."""
+        knows = self._known.knows
+        return tuple(
+            caller.member
+            for caller in self._callers.values()
+            if not caller.cut and not knows(caller.member)
+        )
+
+    def review(self) -> None:
+        """End the streams of those who would be refused by now."""
+        for caller in self._callers.values():
+            refusal = None if caller.cut else self._handshake.judge_again(caller.hello)
+            if refusal is not None:
+                caller.cut = True
+                caller.call.fail(Status.PERMISSION_DENIED, refusal.text)
+
+    async def stream(self, call: PeerCall) -> None:
+        """Serve a peer for as long as it wants. Raises CallFailed."""
+        try:
+            await self._receive(call)
+        except MalformedMessage as error:
+            self._observer.refused(MALFORMED)
+            self._warnings.warn(
+                MALFORMED,
+                f"broke off a stream from {call.peer}: {error}",
+                repeat_if_changed=False,
+            )
+            raise CallFailed(Status.INVALID_ARGUMENT, str(error)) from error
+
+    async def _receive(self, call: PeerCall) -> None:
+        hello = await self._admit(call)
+        if hello is None:
+            return
+        caller = _Caller(hello, call)
+        self._callers[caller.address] = caller
+        is_direct = hello.direct_host == host_of(call.peer)  # no proxy or NAT in between
+        self._on_caller(caller.member, hello.direct_host if is_direct else "")
+        try:
+            await call.receive_all(lambda raw: self._take(caller, raw))
+        finally:
+            if self._callers.get(caller.address) is caller:
+                del self._callers[caller.address]
+
+    async def _admit(self, call: PeerCall) -> Hello | None:
+        """Handshake; None if the caller was refused. Raises MalformedMessage."""
+        hello = await self._hello(call)
+        if hello is None:
+            return None
+        address = hello.sender_address
+        refusal = self._admission.judge(call.certificate, call.metadata, address) or self._judge(
+            hello, call.certificate
+        )
+        reply = self._handshake.reply(refusal)
+        if refusal is None:
+            self._handshake.names.learn(hello.member, hello.node_id)
+            reply = replace(reply, member_hosts=self._member_hosts())
+        else:
+            self._complain(hello, refusal)
+        try:
+            await call.send(encode_reply(reply))
+        finally:  # the caller may have hung up
+            if refusal is not None:
+                self._handshake.take_id(hello, refusal)
+        return hello if refusal is None else None
+
+    def _judge(self, hello: Hello, certificate: PeerCertificate | None) -> Refusal | None:
+        there = self._callers.get(hello.sender_address)
+        streaming_as = there.hello.node_id if there else None
+        is_proven = self._admission.proves_node(certificate, self._options.self_address)
+        if not is_proven and not self._is_told_of(hello.sender_address):
+            self._ask_anew()
+            return self._handshake.judge_unproven(hello, streaming_as=streaming_as)
+        refusal = self._handshake.judge_caller(hello, streaming_as=streaming_as)
+        if refusal is not None or self._known.knows(hello.member):
+            return refusal
+        if there or len(self.guests) < self._options.guests_max:
+            return None
+        return Refusal(
+            RefusalKind.TOO_MANY_GUESTS,
+            f"{self._options.node_id} talks to {self._options.guests_max} nodes already of which "
+            "it does not know whether they are members; try again when it has caught up",
+        )
+
+    def _is_told_of(self, address: str) -> bool:
+        """By this node's own log or variables, or by a node that it listens to."""
+        named = [*self._options.other_nodes, *self._known.peers]
+        for caller in self._callers.values():
+            named += () if caller.cut else caller.hello.members
+        return address in {address_of(NodeId(member)) for member in named}
+
+    def _ask_anew(self) -> None:
+        """Have members call again and say who belongs to them: the one refused may lead them."""
+        if self._handshake.own_node.leaderless_s() < HEARSAY_S:
+            return
+        for caller in self._callers.values():
+            if not caller.cut and time.monotonic() - caller.since_s > HEARSAY_S:
+                caller.cut = True
+                caller.call.fail(Status.ABORTED, "call again, and say who the members are")
+
+    async def _hello(self, call: PeerCall) -> Hello | None:
+        """The first frame; None if the caller hung up first. Raises MalformedMessage."""
+        try:
+            async with asyncio.timeout(self._options.handshake_timeout_ms / 1000):
+                raw = await call.receive()
+        except TimeoutError:
+            raise MalformedMessage("no hello in time") from None
+        return None if raw is None else decode_hello(raw)
+
+    def _take(self, caller: _Caller, raw: bytes) -> None:
+        """A frame that came. Raises MalformedMessage, CallFailed."""
+        if self._callers.get(caller.address) is not caller:
+            raise CallFailed(
+                Status.ABORTED,
+                f"{caller.address} ({caller.hello.node_id}) opened another stream; if this "
+                "repeats, two processes run with its address and id",
+            )
+        if self._known.exclusion:
+            raise CallFailed(Status.PERMISSION_DENIED, self._known.exclusion)
+        messages = decode_batch(raw, caller.member, self._self, self._traces)
+        self._deliver(messages)
+        self._observer.received(caller.member, len(messages), len(raw))
+
+    def _complain(self, hello: Hello, refusal: Refusal) -> None:
+        self._observer.refused(refusal.kind)
+        if refusal.kind is RefusalKind.NOT_READY:
+            return  # for a moment only, and the caller says so if it lasts
+        if refusal.is_joining and not self._warnings.lasting.is_long(hello.sender_address):
+            return
+        known = self._known.at(hello.sender_address)
+        self._warnings.warn(
+            (refusal.kind, known),
+            f"refused a peer: {refusal.text}",
+            repeat_if_changed=False,
+        )
+
+
+# --- unary_calls:
+# The unary calls of the protocol: one request, one answer of the core.
+#
+# The core answers by sending a message, as it answers everybody. Whoever sends for
+# the node offers each answer here first: if a unary call waits for one of that kind
+# to that member, the answer is its response and does not travel on the stream.
+
+CLUSTER_ID_METADATA = "kvorum-cluster-id"
+
+Request = RequestVote | AppendEntries
+Response = VoteResponse | AppendResponse
+Decode = Callable[[bytes, NodeId], Request]
+_Key = tuple[NodeId, type[Response], bool]
+
+
+def _awaited_by(request: Request) -> _Key:
+    if isinstance(request, RequestVote):
+        return request.sender, VoteResponse, request.pre
+    return request.sender, AppendResponse, False
+
+
+class UnaryCalls:
+    """Unary calls that wait for the core, in their order."""
+
+    def __init__(self, calls_max: int) -> None:
+        self._calls_max = calls_max
+        self.waiting: dict[asyncio.Future[Response], _Key] = {}
+
+    def expect(self, request: Request) -> "asyncio.Future[Response] | None":
+        """The answer to ``request``, to be forgotten; None if too many calls wait already."""
+        if len(self.waiting) >= self._calls_max:
+            return None
+        answer: asyncio.Future[Response] = asyncio.get_running_loop().create_future()
+        self.waiting[answer] = _awaited_by(request)
+        return answer
+
+    def forget(self, answer: "asyncio.Future[Response]") -> None:
+        """Its caller has the answer, or has given up."""
+        del self.waiting[answer]
+
+    def resolve(self, message: Message) -> bool:
+        """True if ``message`` was what a call waited for."""
+        if not isinstance(message, VoteResponse | AppendResponse):
+            return False
+        pre = isinstance(message, VoteResponse) and message.pre
+        key = message.to, type(message), pre
+        for answer, awaited in self.waiting.items():
+            if awaited == key and not answer.done():
+                answer.set_result(message)
+                return True
+        return False
+
+
+class UnaryService:
+    """Serves ``RequestForVote`` and ``AppendEntries``; raw bytes in and out."""
+
+    def __init__(
+        self,
+        *,
+        handshake: Handshake,
+        calls: UnaryCalls,
+        deliver: Deliver,
+        observer: TransportObserver,
+        admission: Admission,
+        certificate_of: Callable[[str], PeerCertificate | None],
+    ) -> None:
+        """``certificate_of``: what a caller has shown, by what grpcio calls it."""
+        self._admission = admission
+        self._certificate_of = certificate_of
+        self._options = handshake.options
+        self._known = handshake.known
+        self._calls = calls
+        self._deliver = deliver
+        self._observer = observer
+        self._self = handshake.options.member_id
+
+    async def request_for_vote(self, raw: bytes, context: Context) -> bytes:
+        answer = await self._answer(decode_vote_request, raw, context)
+        assert isinstance(answer, VoteResponse), "the registry pairs by type"
+        return encode_vote_response(answer).SerializeToString()
+
+    async def append_entries(self, raw: bytes, context: Context) -> bytes:
+        answer = await self._answer(decode_append_request, raw, context)
+        assert isinstance(answer, AppendResponse), "the registry pairs by type"
+        return encode_append_response(answer).SerializeToString()
+
+    async def _answer(self, decode: Decode, raw: bytes, context: Context) -> Response:
+        await self._check_cluster(context)
+        try:
+            request = decode(raw, self._self)
+        except MalformedMessage as error:
+            await self._refuse(context, grpc.StatusCode.INVALID_ARGUMENT, MALFORMED, str(error))
+        refusal = self._judge(request.sender, context)
+        if refusal is not None:
+            code = grpc.StatusCode.PERMISSION_DENIED
+            await self._refuse(context, code, refusal.kind, refusal.text)
+        answer = self._calls.expect(request)
+        if answer is None:
+            await context.abort(
+                grpc.StatusCode.RESOURCE_EXHAUSTED, "too many unary calls wait; try again later"
+            )
+        try:
+            self._deliver((request,))
+            async with asyncio.timeout(self._timeout_s(context)):
+                return await answer
+        except TimeoutError:
+            await context.abort(
+                grpc.StatusCode.DEADLINE_EXCEEDED,
+                "this node did not answer in time: it is overloaded, or ignores the request "
+                "because it hears from a leader",
+            )
+        finally:
+            self._calls.forget(answer)
+
+    def _timeout_s(self, context: Context) -> float:
+        """Our limit, or a little less than the caller's, so that it sees our reason."""
+        remaining_s: float | None = context.time_remaining()
+        limit_s = self._options.unary_timeout_ms / 1000
+        return limit_s if remaining_s is None else min(limit_s, remaining_s * 0.9)
+
+    async def _check_cluster(self, context: Context) -> None:
+        ours = self._options.cluster_id
+        theirs = metadata_of(context).get(CLUSTER_ID_METADATA)
+        if theirs == ours:
+            return
+        told = "is missing" if theirs is None else f"is {shown(theirs)}"
+        await self._refuse(
+            context,
+            grpc.StatusCode.FAILED_PRECONDITION,
+            RefusalKind.OTHER_CLUSTER,
+            f"metadata {CLUSTER_ID_METADATA} {told}; this node belongs to cluster {ours}",
+        )
+
+    def _judge(self, sender: NodeId, context: Context) -> Refusal | None:
+        known, certificate = self._known, self._certificate_of(context.peer())
+        refusal = self._admission.judge(certificate, metadata_of(context), address_of(sender))
+        if refusal is not None:
+            return refusal
+        if known.exclusion:
+            return Refusal(RefusalKind.DISOWNED, known.exclusion)
+        if sender in known.peers:
+            return None
+        text = f"{shown(sender)} is none of this node's peers ({', '.join(known.peers)})"
+        return Refusal(RefusalKind.STRANGER, text)
+
+    async def _refuse(
+        self, context: Context, code: grpc.StatusCode, kind: str, text: str
+    ) -> NoReturn:
+        self._observer.refused(kind)
+        await context.abort(code, text)
+
+
+# --- grpcio_call:
+# Streams that came to grpcio's server: tools may have asked it something else before.
+
+
+class GrpcioCall:
+    """A :class:`PeerCall`."""
+
+    def __init__(self, context: Context, relays: Relays) -> None:
+        peer = context.peer()
+        self.peer = relays.address_of(peer)
+        self.certificate = relays.certificate_of(peer)
+        self.metadata = metadata_of(context)
+        self.failure: CallFailed | None = None
+        self._context = context
+        self._task = asyncio.current_task()
+
+    async def receive(self) -> bytes | None:
+        raw: object = await self._context.read()
+        return raw if isinstance(raw, bytes) else None
+
+    async def receive_all(self, take: Callable[[bytes], None]) -> None:
+        while (raw := await self.receive()) is not None:
+            take(raw)
+
+    async def send(self, message: bytes) -> None:
+        await self._context.write(message)
+
+    def fail(self, status: Status, text: str) -> None:
+        assert self._task is not None, "grpcio runs a handler in a task"
+        self.failure = CallFailed(status, text)
+        self._task.cancel()
+
+
+def for_grpcio(
+    serve: Callable[[PeerCall], Coroutine[Any, Any, None]], relays: Relays
+) -> Callable[[object, Context], Coroutine[Any, Any, None]]:
+    """``serve`` as grpcio calls handlers; ``relays`` know whom it serves."""
+
+    async def handle(_requests: object, context: Context) -> None:
+        call = GrpcioCall(context, relays)
+        try:
+            await serve(call)
+        except CallFailed as failed:
+            await context.abort(CODES[failed.status], failed.text)
+        except asyncio.CancelledError:
+            if call.failure is None:
+                raise
+            await context.abort(CODES[call.failure.status], call.failure.text)
+
+    return handle
+
+
+# --- server
 
 RAFT_SERVICE = pb.DESCRIPTOR.services_by_name["RaftService"].full_name
 

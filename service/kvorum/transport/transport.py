@@ -12,20 +12,15 @@ from kvorum.node.cluster.own_facts import OwnFacts
 from kvorum.raft.messages import Message
 from kvorum.raft.types import Index, NodeId
 from kvorum.telemetry.spans import FrameTraces
-from kvorum.transport.client_watches.service import OpenWatch, WatchService
+from kvorum.transport.codec import FrameEncoder
 from kvorum.transport.connections import Wire
-from kvorum.transport.grpcio_relay import Relays
-from kvorum.transport.handshake.handshake import Handshake
-from kvorum.transport.messages.frame_encoder import FrameEncoder
-from kvorum.transport.observer import CallObserver, DropReason, TransportObserver
-from kvorum.transport.options import TransportOptions
-from kvorum.transport.peers.admission import Admission
-from kvorum.transport.peers.incoming_streams import Deliver, IncomingStreams
-from kvorum.transport.peers.link_set import LinkSet
-from kvorum.transport.peers.outgoing_link import OutgoingLink
-from kvorum.transport.peers.repeated_warnings import RepeatedWarnings
-from kvorum.transport.peers.unary_calls import UnaryCalls, UnaryService
-from kvorum.transport.server import PeerServer
+from kvorum.transport.grpcio_bridge import Relays
+from kvorum.transport.handshake import Handshake
+from kvorum.transport.hello import Admission
+from kvorum.transport.links import LinkSet, OutgoingLink, RepeatedWarnings
+from kvorum.transport.options import CallObserver, DropReason, TransportObserver, TransportOptions
+from kvorum.transport.server import Deliver, IncomingStreams, PeerServer, UnaryCalls, UnaryService
+from kvorum.transport.watch import OpenWatch, WatchService
 
 _MEMBER_HOSTS_MAX = 64
 """Keeps the reply to a hello within its size limit."""

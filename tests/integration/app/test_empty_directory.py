@@ -12,9 +12,9 @@ from kvorum.mvcc.commands import Introduce, Put, Stamp, encode_batch, encode_com
 from kvorum.raft.membership import Membership, encode_membership
 from kvorum.raft.types import Entry, EntryKind, HardState, Index, NodeId, Term
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
-from kvorum.transport.handshake.hello import RefusalKind
+from kvorum.transport.hello import RefusalKind
 from tests.support.node_cluster import OPTIONS, Disk
-from tests.unit.transport.handshake.parties import FIRST, ONE, THREE, TWO, Party, options_of
+from tests.unit.transport.parties import FIRST, ONE, THREE, TWO, Party, options_of
 
 HEIR = NodeId(f"{THREE}#4")
 STAMP = Stamp(1, 100_000, 3600)

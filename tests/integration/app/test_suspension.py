@@ -14,7 +14,7 @@ from kvorum.raft.membership import Membership
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
 from tests.support.node_cluster import OPTIONS, Disk
 from tests.support.wait import soon
-from tests.unit.transport.handshake.parties import ONE, options_of
+from tests.unit.transport.parties import ONE, options_of
 
 
 @pytest.mark.skipif(not hasattr(time, "CLOCK_BOOTTIME"), reason="a clock of Linux")

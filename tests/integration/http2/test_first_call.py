@@ -9,7 +9,7 @@ import pytest
 
 from kvorum.http2 import frames
 from kvorum.http2.client import connect
-from kvorum.transport.grpcio_relay import Relays
+from kvorum.transport.grpcio_bridge import Relays
 from tests.integration.http2.conftest import running
 from tests.integration.http2.test_grpc_client import stream, unary
 from tests.unit.http2.wire import Frame, split

@@ -11,8 +11,8 @@ import pytest
 from msgspec.structs import replace
 from prometheus_client import CollectorRegistry
 
-from kvorum.app import first_users
-from kvorum.app.first_users import set_up_users
+from kvorum.app import security
+from kvorum.app.security import set_up_users
 from kvorum.errors import Conflict, Rejected
 from kvorum.etcd.gateway import EtcdHttp
 from kvorum.etcd.pb import etcd_pb2 as pb
@@ -114,7 +114,7 @@ async def test_a_member_of_an_older_release_keeps_nobody_waiting(hashed: list[st
 async def test_it_is_told_who_has_to_start_before_a_new_cluster_serves(
     hashed: list[str], caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(first_users, "_PATIENCE_S", 10.0)
+    monkeypatch.setattr(security, "_PATIENCE_S", 10.0)
     async with cluster_of(3, begins_with_users=True) as cluster:
         one, _, absent = cluster.ids
         await cluster.crash(absent)

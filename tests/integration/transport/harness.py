@@ -15,9 +15,8 @@ from kvorum.node.watches.watch import Watch
 from kvorum.raft.messages import AppendEntries, AppendResponse, Message
 from kvorum.raft.types import Entry, EntryId, EntryKind, Index, NodeId, Term
 from kvorum.transport.connections import PeerTls, Wire
-from kvorum.transport.observer import DropReason
-from kvorum.transport.options import TransportOptions
-from kvorum.transport.peers.admission import Admission
+from kvorum.transport.hello import Admission
+from kvorum.transport.options import DropReason, TransportOptions
 from kvorum.transport.transport import Transport
 from tests.support.fake_history import HubKit
 from tests.support.ports import free_port

@@ -15,8 +15,7 @@ from grpc_reflection.v1alpha import reflection_pb2, reflection_pb2_grpc
 from kvorum.errors import StartError
 from kvorum.raft.messages import AppendEntries, AppendResponse, Message, RequestVote, VoteResponse
 from kvorum.raft.types import EntryId, EntryKind, Index, NodeId, Term
-from kvorum.transport.handshake.hello import Hello
-from kvorum.transport.handshake.hello_codec import encode_hello
+from kvorum.transport.hello import Hello, encode_hello
 from kvorum.transport.options import PROTOCOL_VERSION
 from kvorum.transport.pb import raft_pb2 as pb
 from kvorum.transport.pb import raft_pb2_grpc

@@ -3,7 +3,7 @@
 import pytest
 
 from kvorum.raft.types import Index, NodeId
-from kvorum.transport.handshake.hello import RefusalKind
+from kvorum.transport.hello import RefusalKind
 from kvorum.transport.options import TransportOptions
 from tests.integration.transport.harness import (
     Cluster,
@@ -118,7 +118,7 @@ async def test_members_are_asked_anew_while_nobody_leads(
         node.set_members(0xFFFF, one.member, two.member, three.member)
     await eventually(lambda: one.recorder.refusals[RefusalKind.NOT_READY] > 1)
     assert one.member not in three.recorder.up
-    monkeypatch.setattr("kvorum.transport.peers.incoming_streams.HEARSAY_S", 0.1)
+    monkeypatch.setattr("kvorum.transport.server.HEARSAY_S", 0.1)
     one.own_node.has_waited_s = 1.0
     await three.linked_to(one)
 

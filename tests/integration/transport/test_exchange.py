@@ -7,7 +7,7 @@ import pytest
 import uvloop
 
 from kvorum.raft.messages import AppendEntries, AppendResponse
-from kvorum.transport.observer import DropReason
+from kvorum.transport.options import DropReason
 from tests.integration.transport.harness import (
     DEADLINE_S,
     Cluster,

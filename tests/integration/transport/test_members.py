@@ -10,9 +10,8 @@ from kvorum.raft.membership import Membership
 from kvorum.raft.messages import InstallSnapshot, InstallSnapshotResponse, Message
 from kvorum.raft.snapshot import Snapshot
 from kvorum.raft.types import EntryId, Index, NodeId, Term
-from kvorum.transport.handshake.hello import RefusalKind
-from kvorum.transport.observer import DropReason
-from kvorum.transport.options import TransportOptions
+from kvorum.transport.hello import RefusalKind
+from kvorum.transport.options import DropReason, TransportOptions
 from tests.integration.transport.harness import (
     Cluster,
     Node,

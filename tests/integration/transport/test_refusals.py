@@ -7,8 +7,8 @@ import msgspec
 import pytest
 
 from kvorum.raft.types import NodeId
-from kvorum.transport.handshake.handshake import Handshake
-from kvorum.transport.handshake.hello import Hello, RefusalKind
+from kvorum.transport.handshake import Handshake
+from kvorum.transport.hello import Hello, RefusalKind
 from tests.integration.transport.harness import (
     Cluster,
     Node,

@@ -5,8 +5,7 @@ import socket
 import pytest
 
 from kvorum.transport.connections import PeerTls
-from kvorum.transport.handshake.hello import RefusalKind
-from kvorum.transport.peers.admission import Admission
+from kvorum.transport.hello import Admission, RefusalKind
 from tests.integration.transport.harness import (
     Cluster,
     MakeTls,
@@ -32,7 +31,7 @@ def dns(monkeypatch: pytest.MonkeyPatch) -> dict[str, str]:
             raise socket.gaierror(socket.EAI_NONAME, "no such name")
         return [records[host]]
 
-    monkeypatch.setattr("kvorum.transport.peers.dialler._addresses", resolve)
+    monkeypatch.setattr("kvorum.transport.connections._addresses", resolve)
     return records
 
 
@@ -100,7 +99,7 @@ async def test_a_broken_alias_falls_back_to_the_name(
     alias: dict[str, str],
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr("kvorum.transport.peers.dialler.ALIAS_ONLY_S", 0)
+    monkeypatch.setattr("kvorum.transport.connections.ALIAS_ONLY_S", 0)
     dns |= alias
     one, two = [await start(cluster, addresses, n, peer_alias="{}-peer.test") for n in (1, 2)]
     await two.linked_to(one)

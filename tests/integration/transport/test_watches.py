@@ -13,9 +13,9 @@ from grpc_health.v1 import health_pb2, health_pb2_grpc
 from kvorum.errors import PermissionDenied, Unauthenticated, UsersCountNow
 from kvorum.http2.calls import Handlers
 from kvorum.http2.server import Server
-from kvorum.transport.client_watches.service import WATCH_SERVICE
 from kvorum.transport.pb import kvorum_pb2 as pb
 from kvorum.transport.pb import kvorum_pb2_grpc
+from kvorum.transport.watch import WATCH_SERVICE
 from tests.integration.transport.harness import (
     DEADLINE_S,
     Cluster,

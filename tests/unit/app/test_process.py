@@ -1,16 +1,30 @@
 """A process that begins again under another id, unless it is told to stop."""
 
+import asyncio
 import gc
+import os
+import subprocess
+import sys
+from collections.abc import AsyncIterator
 from pathlib import Path
+from typing import Any, cast
 
 import pytest
 
 from kvorum.app import process
+from kvorum.app.process import DiskWatch, _stop
+from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.cluster.own_facts import Assignment
-from kvorum.raft.types import NodeId
+from kvorum.node.snapshots.loader import load_state
+from kvorum.raft.membership import Membership
+from kvorum.raft.types import EntryId, Index, NodeId, Term
 from kvorum.settings import Settings, load_settings
-from kvorum.storage.datadir import DataDirectory, Identity
+from kvorum.storage.datadir import DataDirectory, Identity, Storage, open_storage
 from kvorum.storage.fs import OsFileSystem
+from kvorum.telemetry.metrics.store import DiskSample
+from tests.unit.storage.inline_worker import InlineWorker
+
+# --- test_process
 
 ADDRESS = "localhost:8001"
 JOINED = Assignment(NodeId(f"{ADDRESS}#1f"), "cluster")
@@ -77,3 +91,180 @@ def test_nothing_of_a_former_node_stays_in_memory(monkeypatch: pytest.MonkeyPatc
     finally:
         gc.unfreeze()
     assert frozen == [0, 0]
+
+
+# --- test_stop:
+# The order in which a node stops.
+
+
+class Recorder:
+    """Node, member, transport and web server at once: notes who was called, and when."""
+
+    def __init__(self) -> None:
+        self.calls: list[str] = []
+        self.transport = self.member = self
+        self.exit = asyncio.Event()
+
+    def announce_stop(self) -> None:
+        self.calls.append("not ready any more")
+
+    async def hand_over(self) -> None:
+        self.calls.append("hand over")
+
+    def give_up_requests(self) -> None:
+        self.calls.append("give up requests")
+
+    async def stop(self) -> None:
+        self.calls.append("peers")
+
+    def __setattr__(self, name: str, value: object) -> None:
+        if name == "should_exit":
+            self.calls.append("clients")
+            self.exit.set()
+        super().__setattr__(name, value)
+
+
+class EtcdRecorder:
+    """The server for etcd's clients."""
+
+    def __init__(self, recorder: Recorder) -> None:
+        self._recorder = recorder
+
+    async def stop(self, *, grace_s: float) -> None:
+        assert grace_s > 0
+        self._recorder.calls.append("etcd's clients")
+
+
+async def test_it_is_not_ready_from_the_first_moment() -> None:
+    """Those who probe must send nobody here while leadership moves."""
+    recorder = Recorder()
+    serving: asyncio.Task[Any] = asyncio.create_task(recorder.exit.wait())
+    node = cast("Any", recorder)
+    await _stop(node, serving, cast("Any", EtcdRecorder(recorder)), node, [])
+    assert recorder.calls == [
+        "not ready any more",
+        "hand over",
+        "clients",
+        "etcd's clients",
+        "give up requests",
+        "peers",
+    ]
+
+
+# --- test_disk_usage:
+# What the disk of a node is said to hold.
+
+SEGMENT_BYTES = 8192
+LAST = EntryId(Term(1), Index(7))
+MEMBER = NodeId("localhost:1")
+
+
+@pytest.fixture
+def directory(tmp_path: Path) -> DataDirectory:
+    return DataDirectory.open(
+        OsFileSystem(),
+        tmp_path / "data",
+        node_id="Node-1",
+        address=MEMBER,
+        cluster_id="c",
+        members=(MEMBER,),
+        uid="u",
+        segment_bytes=SEGMENT_BYTES,
+    )
+
+
+@pytest.fixture
+async def storage(directory: DataDirectory) -> AsyncIterator[Storage[StateMachine]]:
+    worker = InlineWorker()
+    opened = await open_storage(
+        OsFileSystem(),
+        directory,
+        load_state,
+        log_worker=worker,
+        snapshot_worker=worker,
+        segment_bytes=SEGMENT_BYTES,
+    )
+    yield opened
+    await opened.close()
+
+
+async def take_snapshot(storage: Storage[StateMachine]) -> None:
+    sink = storage.snapshots.create(LAST, Membership((MEMBER,)))
+    for block in StateMachine().freeze().blocks():
+        await sink.write(block)
+    await sink.finish()
+
+
+def sample(directory: DataDirectory, storage: Storage[StateMachine]) -> DiskSample:
+    return DiskWatch(directory, storage.log, storage.snapshots).sample()
+
+
+async def test_room_on_the_file_system(
+    directory: DataDirectory, storage: Storage[StateMachine]
+) -> None:
+    told, known = sample(directory, storage), os.statvfs(directory.path)
+    assert told.wal_size_bytes == SEGMENT_BYTES
+    assert told.data_size_bytes == known.f_blocks * known.f_frsize
+    assert told.data_free_bytes is not None
+    assert 0 < told.data_free_bytes < told.data_size_bytes
+
+
+async def test_the_newest_snapshot(
+    directory: DataDirectory, storage: Storage[StateMachine]
+) -> None:
+    told = sample(directory, storage)
+    assert (told.snapshot_last_index, told.snapshot_last_timestamp_seconds) == (None, None)
+    await take_snapshot(storage)
+    [file] = directory.snapshots_path.glob("*.snap")
+    os.utime(file, (1_800_000_000, 1_800_000_000))
+    told = sample(directory, storage)
+    assert (told.snapshot_last_index, told.snapshot_last_timestamp_seconds) == (7, 1_800_000_000)
+
+
+async def test_what_is_gone_has_no_figures(
+    directory: DataDirectory, storage: Storage[StateMachine], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await take_snapshot(storage)
+    [file] = directory.snapshots_path.glob("*.snap")
+    file.unlink()
+
+    def fail(_path: Path) -> os.statvfs_result:
+        raise OSError(5, "input/output error")
+
+    monkeypatch.setattr(os, "statvfs", fail)
+    told = sample(directory, storage)
+    assert told == DiskSample(wal_size_bytes=SEGMENT_BYTES, snapshot_last_index=7)
+
+
+# --- test_freed_memory:
+# A node with much data does not keep what only its start needed.
+
+PROGRAM = """
+import threading
+from kvorum.app.process import give_back
+
+def resident_kib():
+    with open("/proc/self/status") as file:
+        return next(int(line.split()[1]) for line in file if line.startswith("RssAnon"))
+
+kept = []
+
+def read():
+    entries = [b"x" * 50_000 for _ in range(2_000)]
+    kept.extend(entries[::50])
+
+before = resident_kib()
+thread = threading.Thread(target=read)
+thread.start()
+thread.join()
+freed = resident_kib()
+give_back()
+print(freed - before, resident_kib() - before)
+"""
+
+
+def test_freed_memory_leaves_the_process() -> None:
+    printed = subprocess.check_output([sys.executable, "-c", PROGRAM], text=True)
+    kept_kib, left_kib = map(int, printed.split())
+    assert kept_kib > 50_000, "the library keeps it by itself"
+    assert left_kib < 20_000

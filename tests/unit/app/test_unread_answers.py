@@ -5,8 +5,8 @@ from typing import Any
 
 import pytest
 
+from kvorum.app.http_limits import Room
 from kvorum.app.http_protocol import HttpProtocol
-from kvorum.app.room import Room
 from kvorum.errors import Overloaded
 from kvorum.mvcc.commands import Put
 from kvorum.rest.direct.dispatcher import Direct

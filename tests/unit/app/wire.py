@@ -6,8 +6,8 @@ from typing import Any
 import uvicorn
 from uvicorn.server import ServerState
 
+from kvorum.app.http_limits import Room
 from kvorum.app.http_protocol import HttpProtocol
-from kvorum.app.room import Room
 from kvorum.rest.direct.dispatcher import Direct
 
 

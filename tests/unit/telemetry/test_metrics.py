@@ -36,9 +36,9 @@ from kvorum.telemetry.metrics.store import (
     StoreMetrics,
     StoreSample,
 )
-from kvorum.transport.handshake.hello import RefusalKind
-from kvorum.transport.observer import CallObserver, DropReason, TransportObserver
-from kvorum.transport.peers.incoming_streams import MALFORMED
+from kvorum.transport.hello import RefusalKind
+from kvorum.transport.options import CallObserver, DropReason, TransportObserver
+from kvorum.transport.server import MALFORMED
 
 # --- Node metrics ----------------------------------------------------------------------------
 

@@ -3,7 +3,7 @@
 from kvorum.mvcc.format_level import FIRST_LEVEL
 from kvorum.node.cluster.own_facts import Assignment, OwnFacts
 from kvorum.raft.types import Index, NodeId
-from kvorum.transport.handshake.known_members import generation
+from kvorum.transport.members import generation
 
 
 class FakeOwnFacts(OwnFacts):

@@ -7,10 +7,9 @@ import pytest
 
 from kvorum.raft.messages import AppendEntries, AppendResponse, RequestVote, VoteResponse
 from kvorum.raft.types import ORIGIN, Index, NodeId, Term
-from kvorum.transport.handshake.known_names import KnownNames
-from kvorum.transport.peers.backoff import Backoff
-from kvorum.transport.peers.repeated_warnings import RepeatedWarnings
-from kvorum.transport.peers.unary_calls import UnaryCalls
+from kvorum.transport.links import Backoff, RepeatedWarnings
+from kvorum.transport.members import KnownNames
+from kvorum.transport.server import UnaryCalls
 
 ONE, TWO, THREE = (NodeId(f"localhost:800{n}") for n in (1, 2, 3))
 

@@ -8,7 +8,7 @@ from kvorum.node.options import COMMAND_BYTES_MAX
 from kvorum.node.writes.write_checks import WriteChecks
 from kvorum.raft.messages import AppendEntries
 from kvorum.raft.types import Index, Term
-from kvorum.transport.messages.encoding import message_bytes
+from kvorum.transport.codec import message_bytes
 from kvorum.transport.options import TransportOptions
 from tests.unit.node.fakes import OTHER, SELF, eid, entry, options
 

@@ -1,0 +1,380 @@
+"""TLS of a node: one certificate for its clients' ports, one for the other nodes."""
+
+import asyncio
+import logging
+import os
+import re
+import socket
+import ssl
+import time
+from collections.abc import Callable, Coroutine, Sequence
+from http import HTTPStatus
+from pathlib import Path
+from typing import Any, Final, Literal, cast
+
+from kvorum.addresses import ADMIN_SOCKET, socket_path, split_address
+from kvorum.app.http_limits import PROBES, refusal
+from kvorum.errors import (
+    Conflict,
+    InvalidRequest,
+    OutcomeUnknown,
+    Rejected,
+    StartError,
+    UserChangeRefused,
+)
+from kvorum.health_issues import ANONYMOUS_ACCESS
+from kvorum.mvcc.auth import BACKUP, OPERATOR, ROOT
+from kvorum.mvcc.commands import Access, GrantPermission, Mode, Permission
+from kvorum.mvcc.types import prefix_range
+from kvorum.node.guard import Guard
+from kvorum.node.users.administration import NewUser
+from kvorum.rest.http.asgi import ASGIApp, HTTPScope, Receive, Scope, Send
+from kvorum.security import PASSWORD_CHARACTERS_MIN, check_password, check_user_name
+from kvorum.settings import Settings
+from kvorum.telemetry.metrics.process import CertificateSample, TlsMetrics
+from kvorum.tls.certificates import Certificates, Files
+from kvorum.tls.connection import Gate, Handshakes, Rules
+from kvorum.transport.connections import PeerTls, Wire
+from kvorum.transport.hello import WITHOUT_SECRET, Admission
+
+# --- tls
+
+_REST, _ETCD = ("http/1.1",), ("http/1.1", "h2")
+"""By ALPN. Clients of gRPC speak nothing but h2; those that speak both want the gateway."""
+_PEERS = ("h2",)
+_SPEAKS_HTTPS = refusal(
+    HTTPStatus.BAD_REQUEST, "This port speaks HTTPS: begin the URL with https://."
+)
+_SPEAKS_TLS = refusal(
+    HTTPStatus.BAD_REQUEST, "This port is for nodes with a certificate, by TLS alone."
+)
+_SECRET: Final = re.compile(r"[!-~]{16,4096}")
+_NO_CERTIFICATE: Final = (
+    b'{"type":"urn:kvorum:problem:permission-denied","title":"Permission denied","status":403,'
+    b'"detail":"this node requires a client certificate; send one, for example with --cert and '
+    b'--key"}'
+)
+
+
+class NodeTls:
+    """Reads all files at the start, raising ``StartError``; :meth:`renewals` read them again."""
+
+    def __init__(self, settings: Settings, metrics: TlsMetrics) -> None:
+        self._settings = settings
+        self._metrics = metrics
+        self._clients = self._peers = None
+        if settings.tls_mode != "off":
+            self._clients = Certificates(_client_files(settings), (_REST, _ETCD))
+            metrics.sample_from("clients", _sampled(self._clients))
+        if settings.peer_tls_mode != "off":
+            self._peers = Certificates(_peer_files(settings), (_PEERS,))
+            metrics.sample_from("peers", _sampled(self._peers))
+        self._secrets = _secrets(settings.cluster_secret_file)
+        self._handshakes: Handshakes | None = None
+
+    @property
+    def _all(self) -> list[Certificates]:
+        return [each for each in (self._clients, self._peers) if each is not None]
+
+    def renewals(self) -> list[Coroutine[Any, Any, None]]:
+        """Run them until the end."""
+        return [each.run() for each in self._all]
+
+    def look_soon(self) -> None:
+        for each in self._all:
+            each.look_soon()
+
+    def gate(self, port: Literal["rest", "etcd"], free: Callable[[], int]) -> Gate | None:
+        """Before the protocols of a port for clients; None without TLS.
+
+        ``free``: how many connections there may still be. Clients share their handshakes' time.
+        """
+        certificates = self._clients
+        if certificates is None:
+            return None
+        number = 0 if port == "rest" else 1
+
+        def context() -> ssl.SSLContext:
+            current = certificates.context(number)
+            # The REST port checks each request instead, because probes have no certificate.
+            if port == "etcd" and self._settings.tls_client_cert_required:
+                current.verify_mode = ssl.CERT_REQUIRED
+            return current
+
+        rules = Rules(
+            context=context,
+            refusal=_SPEAKS_HTTPS if self._settings.tls_mode == "required" else None,
+            counted=self._metrics.connections(port),
+            are_users=True,
+        )
+        self._handshakes = self._handshakes or _handshakes()
+        return Gate(rules, self._handshakes, free)
+
+    def wire(self) -> Wire:
+        """To the other nodes, whose handshakes wait for no client's."""
+        certificates = self._peers
+        if certificates is None:
+            return Wire()
+        is_required = self._settings.peer_tls_mode == "required"
+        rules = Rules(
+            context=lambda: certificates.context(0),
+            refusal=_SPEAKS_TLS if is_required else None,
+            counted=lambda _: None,
+        )
+        return Wire(PeerTls(certificates, Gate(rules, _handshakes()), is_required))
+
+    def admission(self) -> Admission:
+        is_required = self._settings.peer_tls_mode == "required"
+        return Admission(self._secrets, needs_certificate=is_required)
+
+
+def without_certificate(app: ASGIApp) -> ASGIApp:
+    """Restrict ``app`` to probes and metrics, for a client that lacks the required certificate."""
+    headers = [
+        (b"content-type", b"application/problem+json"),
+        (b"content-length", b"%d" % len(_NO_CERTIFICATE)),
+        (b"cache-control", b"no-store"),
+        (b"connection", b"close"),
+    ]
+
+    async def serve(scope: Scope, receive: Receive, send: Send) -> None:
+        if cast("HTTPScope", scope)["path"] in PROBES:
+            await app(scope, receive, send)
+            return
+        await send({"type": "http.response.start", "status": 403, "headers": headers})
+        await send({"type": "http.response.body", "body": _NO_CERTIFICATE, "more_body": False})
+
+    return serve
+
+
+def _handshakes() -> Handshakes:
+    return Handshakes(asyncio.get_running_loop().call_later, time.perf_counter)
+
+
+def _sampled(certificates: Certificates) -> Callable[[], CertificateSample]:
+    return lambda: CertificateSample(
+        certificates.left_s, certificates.lifetime_s, certificates.failures
+    )
+
+
+def _client_files(settings: Settings) -> Files:
+    return Files(
+        prefix="TLS",
+        certificate=_given(settings.tls_cert_file),
+        key=_given(settings.tls_key_file),
+        authorities=settings.tls_client_ca_file,
+        authorities_variable="TLS_CLIENT_CA_FILE",
+    )
+
+
+def _peer_files(settings: Settings) -> Files:
+    return Files(
+        prefix="PEER_TLS",
+        certificate=_given(settings.peer_tls_cert_file),
+        key=_given(settings.peer_tls_key_file),
+        authorities=_given(settings.peer_tls_ca_file),
+        authorities_variable="PEER_TLS_CA_FILE",
+        proves=True,
+        host=split_address(settings.self_address)[0],
+    )
+
+
+def _given(path: Path | None) -> Path:
+    assert path is not None, "the settings were checked"
+    return path
+
+
+def _secrets(path: Path | None) -> tuple[str, ...]:
+    if path is None:
+        return ()
+    name = f"CLUSTER_SECRET_FILE {path}"
+    try:
+        lines = [line.strip() for line in path.read_text(encoding="ascii").splitlines()]
+    except OSError as error:
+        raise StartError(f"{name} cannot be read: {error.strerror}") from error
+    except UnicodeDecodeError:
+        lines = [""]
+    secrets = tuple(lines)
+    if not secrets or any(not _SECRET.fullmatch(x) for x in secrets if x != WITHOUT_SECRET):
+        raise StartError(
+            f"{name} has to hold a secret of 16 or more characters, such as `openssl rand -hex 32` "
+            "makes, in each line"
+        )
+    return secrets
+
+
+# --- first_users:
+# AUTH_SETUP_DIR: users that a new cluster begins with, so that nobody can speak to it before.
+
+JOBS = "jobs"
+"""The user of the cluster's own jobs: backups, changes of members, self-tests."""
+_SELFTEST = "selftest"
+_PAUSE_S = 0.2
+_LOOK_S = 1.0
+_PATIENCE_S = 60.0
+"""Members that restart or are upgraded are nothing to warn of."""
+_ROLES = {ROOT: (ROOT,), JOBS: (OPERATOR, BACKUP, _SELFTEST)}
+_PERMISSION = GrantPermission(_SELFTEST, Permission(Access.BOTH, prefix_range(b"_selftest/")))
+
+_log = logging.getLogger("kvorum.node")
+
+
+def read_users(directory: Path) -> tuple[NewUser, ...]:
+    """A file for each, whose first line is the password. Raises ``StartError``."""
+    try:
+        files = [one for one in sorted(directory.iterdir()) if not one.name.startswith(".")]
+        passwords = {one.name: _password_in(one) for one in files}
+    except OSError as error:
+        raise StartError(f"AUTH_SETUP_DIR {directory} cannot be read: {error}") from error
+    if not passwords.get(ROOT):
+        raise StartError(
+            f"AUTH_SETUP_DIR {directory} holds no file {ROOT} with the password of that user"
+        )
+    return tuple(
+        NewUser(name, password, _ROLES.get(name, ())) for name, password in passwords.items()
+    )
+
+
+def _password_in(file: Path) -> str:
+    """Raises ``OSError``, and ``StartError`` if the file makes no user who could sign in."""
+    try:
+        text = file.read_text(encoding="utf-8-sig").strip("\r\n")
+        password = text.partition("\n")[0].rstrip("\r")
+        check_user_name(file.name)
+        check_password(password, characters_min=0)
+    except (UnicodeDecodeError, InvalidRequest) as error:
+        raise StartError(
+            f"AUTH_SETUP_DIR {file.parent}: the file {file.name!r} makes no user: {error}. Its "
+            "name is the user's, its first line the password: correct that, or remove the file"
+        ) from error
+    return password
+
+
+async def warn_of_open_peers(guard: Guard, *, requires_certificate: bool) -> None:
+    """Log, as soon as clients must authenticate, that the open peer port bypasses that."""
+    while guard.serves_strangers and not requires_certificate:  # noqa: ASYNC110 - a rare change
+        await asyncio.sleep(_LOOK_S)
+    _log.warning(
+        "clients must authenticate, but anyone who reaches the peer port bypasses that; "
+        "set PEER_TLS_MODE=required, or a CLUSTER_SECRET_FILE without a line -"
+    )
+
+
+async def warn_of_anonymous_access(guard: Guard, ready: asyncio.Event) -> None:
+    """Log whenever a node with a client CA starts to serve anonymous clients. Runs until cancelled.
+
+    A node knows whether authentication is enabled only once it is ``ready``.
+    """
+    await ready.wait()
+    was_open = False
+    while True:
+        is_open = guard.serves_strangers and not guard.awaits_users
+        if is_open and not was_open:
+            _log.warning(ANONYMOUS_ACCESS)
+        was_open = is_open
+        await asyncio.sleep(_LOOK_S)
+
+
+async def set_up_users(guard: Guard, read: Callable[[], Sequence[NewUser]]) -> None:
+    """Returns once the cluster has users, whoever made them.
+
+    They are ``read`` only if it has none: passwords need not stay on the disk. Raises what that
+    raises.
+    """
+    users: Sequence[NewUser] = ()
+    now_s = asyncio.get_running_loop().time
+    patient_until_s, told = now_s() + _PATIENCE_S, ""
+    while True:
+        try:
+            status = await guard.own.users.status()
+            if status.has_changed:
+                if status.mode is Mode.OFF:
+                    _log.warning(
+                        "AUTH_SETUP_DIR is ignored, as users of this cluster were changed before: "
+                        "everybody may read and write. Add those that are missing by kvorum user "
+                        "add, then run kvorum auth enable --optional"
+                    )
+                return
+            users = users or read()
+            await guard.founder.users.set_up(users, (_SELFTEST,), (_PERMISSION,))
+        except UserChangeRefused as error:  # another node was first
+            _log.debug("users were set up already: %s", error)
+            return
+        except Conflict as error:  # a member is absent, or runs an older release
+            reason = guard.first_users.reason() or str(error)
+            if reason != told and now_s() >= patient_until_s:
+                _log.warning("no users of AUTH_SETUP_DIR are there yet: %s", reason)
+                told = reason
+        except (Rejected, OutcomeUnknown) as error:
+            _log.debug("users are not set up yet: %s", error)
+        else:
+            _tell_mode(guard, users)
+            _warn_of_short_passwords(users)
+            return
+        await asyncio.sleep(_PAUSE_S)
+
+
+def _tell_mode(guard: Guard, users: Sequence[NewUser]) -> None:
+    extra = {"users": [one.name for one in users]}
+    if guard.serves_strangers:
+        _log.warning(
+            "users are optional, as the store was in use before: everybody may still read and "
+            "write. Once all clients sign in, close the cluster by kvorum auth enable --user root",
+            extra=extra,
+        )
+    else:
+        _log.info("users count from now on", extra=extra)
+
+
+def _warn_of_short_passwords(users: Sequence[NewUser]) -> None:
+    short = [one.name for one in users if 0 < len(one.password) < PASSWORD_CHARACTERS_MIN]
+    if short:
+        _log.warning(
+            "passwords in AUTH_SETUP_DIR have fewer than %d characters: change them by "
+            "kvorum user passwd",
+            PASSWORD_CHARACTERS_MIN,
+            extra={"users": short},
+        )
+
+
+# --- owners_door:
+# A socket in the data directory: whoever can open it owns the data, and is let in as ``root``.
+#
+# So nobody is locked out, whatever became of passwords. It is created once there are users, or
+# at once if client certificates are required.
+
+_ADMIN_SOCKET_POLL_S = 0.5
+
+
+async def keep_owners_door(
+    directory: Path, protocol: Callable[[], asyncio.Protocol], is_needed: Callable[[], bool]
+) -> None:
+    """Until it is cancelled. A directory that cannot hold a socket costs a warning."""
+    while not is_needed():  # noqa: ASYNC110 - a poll: it happens once in a cluster's life
+        await asyncio.sleep(_ADMIN_SOCKET_POLL_S)
+    path = directory / ADMIN_SOCKET
+    try:
+        listening = _bind(path)
+    except OSError as error:
+        _log.warning("there is no socket for the owner of the data, %s: %s", path, error)
+        return
+    server = await asyncio.get_running_loop().create_unix_server(protocol, sock=listening)
+    try:
+        await server.serve_forever()
+    finally:
+        path.unlink(missing_ok=True)
+
+
+def _bind(path: Path) -> socket.socket:
+    """The directory is locked, so what is there is left from a node that is gone."""
+    path.unlink(missing_ok=True)
+    listening = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+    try:
+        os.fchmod(listening.fileno(), 0o600)  # at no moment may others open it
+        listening.bind(socket_path(path))
+        path.chmod(0o600)
+        listening.setblocking(False)
+    except OSError:
+        listening.close()
+        raise
+    return listening

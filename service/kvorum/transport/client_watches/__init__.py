@@ -1,1 +1,0 @@
-"""Watches of clients over gRPC."""

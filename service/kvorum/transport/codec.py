@@ -1,0 +1,700 @@
+"""What both directions of the protocol share: parsing bytes that may be anything."""
+
+import asyncio
+import re
+from asyncio import Future
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import Any, NoReturn, TypeVar
+
+from google.protobuf.message import DecodeError
+from google.protobuf.message import Message as ProtobufMessage
+
+from kvorum.raft.membership import Membership, decode_change, decode_membership
+from kvorum.raft.messages import (
+    AppendEntries,
+    AppendResponse,
+    InstallSnapshot,
+    InstallSnapshotResponse,
+    Message,
+    Propose,
+    ProposeResponse,
+    ReadIndex,
+    ReadIndexResponse,
+    RequestVote,
+    StateHash,
+    StatusNote,
+    TimeoutNow,
+    TransferLeadership,
+    VoteResponse,
+)
+from kvorum.raft.snapshot import Snapshot
+from kvorum.raft.types import ORIGIN, Entry, EntryId, EntryKind, Index, NodeId, Term, Ticket
+from kvorum.telemetry.spans import FrameTraces, Subject, TraceNote, parse_traceparent
+from kvorum.transport.options import DropReason
+from kvorum.transport.pb import raft_pb2 as pb
+
+# --- parsing
+
+SHOWN_CHARACTERS_MAX = 200
+REASON_CHARACTERS_MAX = 1000
+
+NUMBER_MAX = (1 << 63) - 1
+"""Terms, indexes and sizes beyond this are no work of Raft; it leaves room to add to them."""
+
+_ENTRY_NUMBER = re.compile("[1-9a-f][0-9a-f]{0,14}")  # hexadecimal, below NUMBER_MAX
+_SHOWN_CHARACTERS = 100
+
+_Wire = TypeVar("_Wire", bound=ProtobufMessage)
+
+
+def shown(text: str, characters_max: int = SHOWN_CHARACTERS_MAX) -> str:
+    """Text from the wire, fit for a log line: printable and of bounded length."""
+    cut = text[:characters_max]
+    return "".join(c if c.isprintable() else "?" for c in cut) + "…" * (len(text) > len(cut))
+
+
+class MalformedMessage(Exception):
+    """Bytes from a peer that no kvorum node would send."""
+
+
+def malformed(what: str) -> NoReturn:
+    raise MalformedMessage(what)
+
+
+def parse(kind: type[_Wire], raw: bytes) -> _Wire:
+    """Raises MalformedMessage."""
+    try:
+        return kind.FromString(raw)
+    except DecodeError as error:
+        raise MalformedMessage(f"not a {kind.DESCRIPTOR.name}: {error}") from error
+
+
+def log_index(number: int) -> Index:
+    """Raises MalformedMessage for what cannot be the index of an entry."""
+    if number > NUMBER_MAX:
+        malformed(f"index {number} is out of range")
+    return Index(number)
+
+
+def member_id(text: str) -> NodeId:
+    """Raises MalformedMessage for what cannot be a member's id."""
+    address, mark, number = text.partition("#")
+    if not address or (mark and not _ENTRY_NUMBER.fullmatch(number)):
+        malformed(f"{text[:_SHOWN_CHARACTERS]!r} is no member id")
+    return NodeId(text)
+
+
+# --- encoding:
+# Consensus messages → bytes on the wire (``proto/raft.proto``).
+
+_ENTRY_OVERHEAD_BYTES = 24  # term, kind, tags and lengths of one entry on the wire
+_MESSAGE_OVERHEAD_BYTES = 128  # the same for everything of fixed size, but the names
+_NAME_OVERHEAD_BYTES = 8  # tag and length of one name
+_CHARACTER_BYTES = 4  # at most, in UTF-8
+
+
+def message_bytes(message: Message) -> int:
+    """Upper bound of the encoded size of ``message``, in bytes; cheap."""
+    size = _MESSAGE_OVERHEAD_BYTES + _CHARACTER_BYTES * len(message.sender)
+    match message:
+        case AppendEntries(entries=entries):
+            for entry in entries:
+                size += len(entry.data) + _ENTRY_OVERHEAD_BYTES
+        case Propose(data=data):
+            size += len(data)
+        case ProposeResponse(refusal=refusal):
+            size += _CHARACTER_BYTES * len(refusal)
+        case InstallSnapshot(snapshot=snapshot, data=data):
+            size += len(data) + _membership_bytes(snapshot.membership)
+        case TransferLeadership(target=target):
+            size += _CHARACTER_BYTES * len(target or "")
+        case StatusNote(report=report):
+            size += len(report)
+    return size
+
+
+def _membership_bytes(membership: Membership) -> int:
+    lists = (membership.voters, membership.outgoing, membership.learners, membership.heirs)
+    return sum(
+        _NAME_OVERHEAD_BYTES + _CHARACTER_BYTES * len(name) for names in lists for name in names
+    )
+
+
+def encode_vote_request(message: RequestVote) -> pb.RequestForVoteRequest:
+    return pb.RequestForVoteRequest(
+        term=message.term,
+        candidateId=message.sender,
+        lastLogIndex=message.last.index,
+        lastLogTerm=message.last.term,
+        preVote=message.pre,
+        transfer=message.transfer,
+    )
+
+
+def encode_vote_response(message: VoteResponse) -> pb.RequestForVoteResponse:
+    return pb.RequestForVoteResponse(
+        term=message.term, voteGranted=message.granted, preVote=message.pre
+    )
+
+
+def encode_append_request(message: AppendEntries) -> pb.AppendEntriesRequest:
+    request = pb.AppendEntriesRequest(
+        term=message.term,
+        leaderId=message.sender,
+        prevLogIndex=message.prev.index,
+        prevLogTerm=message.prev.term,
+        leaderCommit=message.commit,
+        round=message.round,
+    )
+    add = request.entries.add
+    for entry in message.entries:
+        add(term=entry.term, command=entry.data, kind=pb.EntryKind.ValueType(entry.kind))
+    return request
+
+
+def encode_append_response(message: AppendResponse) -> pb.AppendEntriesResponse:
+    conflict = message.conflict
+    return pb.AppendEntriesResponse(
+        term=message.term,
+        success=message.success,
+        conflictTerm=conflict.term if conflict else 0,
+        conflictIndex=conflict.index if conflict else None,
+        matchIndex=message.match,
+        rejectedIndex=message.rejected,
+        round=message.round,
+    )
+
+
+def _encode_propose(message: Propose) -> pb.Propose:
+    return pb.Propose(
+        term=message.term,
+        ticket=message.ticket,
+        data=message.data,
+        kind=pb.EntryKind.ValueType(message.kind),
+    )
+
+
+def _encode_propose_response(message: ProposeResponse) -> pb.ProposeResponse:
+    entry = message.entry
+    return pb.ProposeResponse(
+        term=message.term,
+        ticket=message.ticket,
+        entryTerm=entry.term if entry else 0,
+        entryIndex=entry.index if entry else None,
+        refusal=message.refusal,
+    )
+
+
+def _encode_read_index(message: ReadIndex) -> pb.ReadIndex:
+    return pb.ReadIndex(term=message.term, ticket=message.ticket)
+
+
+def _encode_read_index_response(message: ReadIndexResponse) -> pb.ReadIndexResponse:
+    return pb.ReadIndexResponse(term=message.term, ticket=message.ticket, index=message.index)
+
+
+def _encode_membership(membership: Membership) -> pb.Membership:
+    return pb.Membership(
+        voters=membership.voters,
+        outgoing=membership.outgoing,
+        learners=membership.learners,
+        heirs=membership.heirs,
+    )
+
+
+def _encode_install(message: InstallSnapshot) -> pb.InstallSnapshot:
+    snapshot = message.snapshot
+    return pb.InstallSnapshot(
+        term=message.term,
+        snapshot=pb.Snapshot(
+            lastTerm=snapshot.last.term,
+            lastIndex=snapshot.last.index,
+            membership=_encode_membership(snapshot.membership),
+            sizeBytes=snapshot.size_bytes,
+            checksum=snapshot.checksum,
+        ),
+        offset=message.offset,
+        data=message.data,
+    )
+
+
+def _encode_install_response(message: InstallSnapshotResponse) -> pb.InstallSnapshotResponse:
+    return pb.InstallSnapshotResponse(
+        term=message.term,
+        lastTerm=message.last.term,
+        lastIndex=message.last.index,
+        checksum=message.checksum,
+        offset=message.offset,
+    )
+
+
+def _encode_timeout_now(message: TimeoutNow) -> pb.TimeoutNow:
+    return pb.TimeoutNow(term=message.term)
+
+
+def _encode_transfer(message: TransferLeadership) -> pb.TransferLeadership:
+    return pb.TransferLeadership(term=message.term, target=message.target)
+
+
+def _encode_state_hash(message: StateHash) -> pb.StateHash:
+    return pb.StateHash(term=message.term, index=message.index, hash=message.hash)
+
+
+# Any: each encoder takes its own message type, which a table cannot express.
+_ENCODERS: dict[type[Any], tuple[str, Callable[[Any], Any]]] = {
+    RequestVote: ("requestVote", encode_vote_request),
+    VoteResponse: ("voteResponse", encode_vote_response),
+    AppendEntries: ("appendEntries", encode_append_request),
+    AppendResponse: ("appendResponse", encode_append_response),
+    Propose: ("propose", _encode_propose),
+    ProposeResponse: ("proposeResponse", _encode_propose_response),
+    ReadIndex: ("readIndex", _encode_read_index),
+    ReadIndexResponse: ("readIndexResponse", _encode_read_index_response),
+    InstallSnapshot: ("installSnapshot", _encode_install),
+    InstallSnapshotResponse: ("installSnapshotResponse", _encode_install_response),
+    TimeoutNow: ("timeoutNow", _encode_timeout_now),
+    TransferLeadership: ("transferLeadership", _encode_transfer),
+    StateHash: ("stateHash", _encode_state_hash),
+}
+
+
+def encode_batch(messages: Sequence[Message], notes: Sequence[TraceNote] = ()) -> bytes:
+    """One frame with all ``messages``, in order, and ``notes`` about some of them."""
+    frame = pb.PeerFrame()
+    frame.batch.SetInParent()  # an empty batch is still a batch
+    add = frame.batch.messages.add
+    for message in messages:
+        if type(message) is StatusNote:  # older releases would refuse an unknown message
+            frame.batch.statusNotes.add(term=message.term, report=message.report)
+            continue
+        name, encode = _ENCODERS[type(message)]
+        add(**{name: encode(message)})
+    for note in notes:
+        frame.batch.traces.add(
+            subject=pb.TraceNote.Subject.ValueType(note.subject),
+            number=note.number,
+            term=note.term,
+            traceparent=note.context.traceparent,
+        )
+    return frame.SerializeToString()
+
+
+# --- frame_encoder:
+# Frames for peers. What a leader tells one follower after the other is encoded once.
+
+
+class FrameEncoder:
+    """Used by all links of a node. Keeps the last append that it encoded."""
+
+    def __init__(self, frame_bytes_max: int) -> None:
+        """``frame_bytes_max``: what a receiver takes."""
+        self._frame_bytes_max = frame_bytes_max
+        self._append: AppendEntries | None = None
+        self._frame = b""
+
+    def encode(self, messages: Sequence[Message], notes: Sequence[TraceNote] = ()) -> bytes:
+        """One frame; without ``notes`` if it would be too long with them."""
+        if notes:
+            frame = encode_batch(messages, notes)
+            if len(frame) <= self._frame_bytes_max:
+                return frame
+        first = messages[0]
+        if len(messages) > 1 or type(first) is not AppendEntries:
+            return encode_batch(messages)
+        if self._append is None or not _are_alike(first, self._append):
+            self._append, self._frame = first, encode_batch(messages)
+        return self._frame
+
+
+def _are_alike(one: AppendEntries, other: AppendEntries) -> bool:
+    """Whether only their receivers differ, who are not in the frame."""
+    return (
+        one.prev == other.prev
+        and one.commit == other.commit
+        and one.round == other.round
+        and one.term == other.term
+        and one.sender == other.sender
+        and one.entries == other.entries
+    )
+
+
+# --- decoding:
+# Bytes from the wire → consensus messages (``proto/raft.proto``).
+#
+# Decoding trusts nothing: whatever comes out can be stepped into the core, which
+# asserts what this module checked. A wire message carries no receiver, and most
+# carry no sender: those are the two ends of the stream it came on.
+
+_SUBJECTS = {subject.value: subject for subject in Subject}
+_KINDS = {kind.value: kind for kind in EntryKind}
+_PROPOSED = {kind.value: kind for kind in (EntryKind.COMMANDS, EntryKind.MEMBERSHIP)}
+
+
+def _term(number: int) -> Term:
+    if number > NUMBER_MAX:
+        malformed(f"term {number} is out of range")
+    return Term(number)
+
+
+def _position(term: int, index: int) -> EntryId:
+    """An entry, or what precedes the first one: there both are 0."""
+    if (term == 0) != (index == 0):
+        malformed(f"there is no entry {index} of term {term}")
+    return EntryId(_term(term), log_index(index))
+
+
+def _same_sender(named: str, sender: NodeId) -> None:
+    if named != sender:
+        malformed(f"a message of {named!r} on the stream of {sender}")
+
+
+def _readable(what: str, decode: Callable[[bytes], object], data: bytes) -> None:
+    """What this release cannot read must not reach the log, where it would stop every node."""
+    try:
+        decode(data)
+    except ValueError as error:
+        malformed(f"{what} cannot be read: {error}")
+
+
+def _decode_entries(wire: pb.AppendEntriesRequest, prev: EntryId) -> tuple[Entry, ...]:
+    """Number the entries on from ``prev``; their terms never decrease (§3.5)."""
+    log_index(prev.index + len(wire.entries))
+    entries = []
+    term = max(prev.term, 1)
+    for index, item in enumerate(wire.entries, prev.index + 1):
+        if not term <= item.term <= wire.term:
+            malformed(f"entry {index} of term {item.term} after one of term {term}")
+        term = item.term
+        kind = _KINDS.get(item.kind)
+        if kind is None:
+            malformed(f"entry {index} is of the unknown kind {item.kind}")
+        if kind is EntryKind.MEMBERSHIP:
+            _readable(f"entry {index}", decode_membership, item.command)
+        entries.append(Entry(Term(term), Index(index), kind, item.command))
+    return tuple(entries)
+
+
+def _decode_vote_request(wire: pb.RequestForVoteRequest, sender: NodeId, to: NodeId) -> RequestVote:
+    _same_sender(wire.candidateId, sender)
+    return RequestVote(
+        to=to,
+        sender=sender,
+        term=_term(wire.term),
+        last=_position(wire.lastLogTerm, wire.lastLogIndex),
+        pre=wire.preVote,
+        transfer=wire.transfer,
+    )
+
+
+def _decode_vote_response(
+    wire: pb.RequestForVoteResponse, sender: NodeId, to: NodeId
+) -> VoteResponse:
+    return VoteResponse(
+        to=to, sender=sender, term=_term(wire.term), granted=wire.voteGranted, pre=wire.preVote
+    )
+
+
+def _decode_append_request(
+    wire: pb.AppendEntriesRequest, sender: NodeId, to: NodeId
+) -> AppendEntries:
+    _same_sender(wire.leaderId, sender)
+    prev = _position(wire.prevLogTerm, wire.prevLogIndex)
+    return AppendEntries(
+        to=to,
+        sender=sender,
+        term=_term(wire.term),
+        prev=prev,
+        entries=_decode_entries(wire, prev),
+        commit=log_index(wire.leaderCommit),
+        round=wire.round,
+    )
+
+
+def _decode_append_response(
+    wire: pb.AppendEntriesResponse, sender: NodeId, to: NodeId
+) -> AppendResponse:
+    conflict = None
+    if wire.HasField("conflictIndex"):
+        conflict = EntryId(_term(wire.conflictTerm), log_index(wire.conflictIndex))
+    return AppendResponse(
+        to=to,
+        sender=sender,
+        term=_term(wire.term),
+        success=wire.success,
+        match=log_index(wire.matchIndex),
+        rejected=log_index(wire.rejectedIndex),
+        conflict=conflict,
+        round=wire.round,
+    )
+
+
+def _decode_propose(wire: pb.Propose, sender: NodeId, to: NodeId) -> Propose:
+    kind = _PROPOSED.get(wire.kind)
+    if kind is None:
+        malformed(f"a proposal of the kind {wire.kind}, which nobody proposes")
+    if kind is EntryKind.MEMBERSHIP:
+        _readable("a proposed change", decode_change, wire.data)
+    return Propose(
+        to=to,
+        sender=sender,
+        term=_term(wire.term),
+        ticket=Ticket(wire.ticket),
+        data=wire.data,
+        kind=kind,
+    )
+
+
+def _decode_propose_response(
+    wire: pb.ProposeResponse, sender: NodeId, to: NodeId
+) -> ProposeResponse:
+    entry = None
+    if wire.HasField("entryIndex"):
+        entry = EntryId(_term(wire.entryTerm), log_index(wire.entryIndex))
+    return ProposeResponse(
+        to=to,
+        sender=sender,
+        term=_term(wire.term),
+        ticket=Ticket(wire.ticket),
+        entry=entry,
+        refusal=shown(wire.refusal, REASON_CHARACTERS_MAX),
+    )
+
+
+def _decode_read_index(wire: pb.ReadIndex, sender: NodeId, to: NodeId) -> ReadIndex:
+    return ReadIndex(to=to, sender=sender, term=_term(wire.term), ticket=Ticket(wire.ticket))
+
+
+def _decode_read_index_response(
+    wire: pb.ReadIndexResponse, sender: NodeId, to: NodeId
+) -> ReadIndexResponse:
+    return ReadIndexResponse(
+        to=to,
+        sender=sender,
+        term=_term(wire.term),
+        ticket=Ticket(wire.ticket),
+        index=log_index(wire.index) if wire.HasField("index") else None,
+    )
+
+
+def _snapshot(wire: pb.Snapshot) -> Snapshot:
+    last = _position(wire.lastTerm, wire.lastIndex)
+    if last == ORIGIN:
+        malformed("a snapshot of nothing")
+    if not 0 < wire.sizeBytes <= NUMBER_MAX:
+        malformed(f"a snapshot of {wire.sizeBytes} bytes")
+    return Snapshot(last, _membership(wire.membership), wire.sizeBytes, wire.checksum)
+
+
+def _membership(wire: pb.Membership) -> Membership:
+    def names(ids: Iterable[str]) -> tuple[NodeId, ...]:
+        return tuple(member_id(each) for each in ids)
+
+    if not wire.voters:
+        malformed("a membership without voters")
+    return Membership(
+        names(wire.voters), names(wire.outgoing), names(wire.learners), names(wire.heirs)
+    )
+
+
+def _decode_install(wire: pb.InstallSnapshot, sender: NodeId, to: NodeId) -> InstallSnapshot:
+    snapshot = _snapshot(wire.snapshot)
+    if snapshot.last.term > wire.term:
+        malformed(f"a snapshot up to term {snapshot.last.term} in term {wire.term}")
+    if wire.offset + len(wire.data) > snapshot.size_bytes:
+        malformed(
+            f"bytes {wire.offset} to {wire.offset + len(wire.data)} of a snapshot of "
+            f"{snapshot.size_bytes}"
+        )
+    return InstallSnapshot(
+        to=to,
+        sender=sender,
+        term=_term(wire.term),
+        snapshot=snapshot,
+        offset=wire.offset,
+        data=wire.data,
+    )
+
+
+def _decode_install_response(
+    wire: pb.InstallSnapshotResponse, sender: NodeId, to: NodeId
+) -> InstallSnapshotResponse:
+    if wire.offset > NUMBER_MAX:
+        malformed(f"{wire.offset} bytes of a snapshot")
+    return InstallSnapshotResponse(
+        to=to,
+        sender=sender,
+        term=_term(wire.term),
+        last=_position(wire.lastTerm, wire.lastIndex),
+        checksum=wire.checksum,
+        offset=wire.offset,
+    )
+
+
+def _decode_timeout_now(wire: pb.TimeoutNow, sender: NodeId, to: NodeId) -> TimeoutNow:
+    return TimeoutNow(to=to, sender=sender, term=_term(wire.term))
+
+
+def _decode_transfer(wire: pb.TransferLeadership, sender: NodeId, to: NodeId) -> TransferLeadership:
+    target = member_id(wire.target) if wire.HasField("target") else None
+    return TransferLeadership(to=to, sender=sender, term=_term(wire.term), target=target)
+
+
+def _decode_state_hash(wire: pb.StateHash, sender: NodeId, to: NodeId) -> StateHash:
+    return StateHash(
+        to=to, sender=sender, term=_term(wire.term), index=log_index(wire.index), hash=wire.hash
+    )
+
+
+# Any: each decoder takes its own protobuf type, which a table cannot express.
+_DECODERS: dict[str, Callable[[Any, NodeId, NodeId], Message]] = {
+    "requestVote": _decode_vote_request,
+    "voteResponse": _decode_vote_response,
+    "appendEntries": _decode_append_request,
+    "appendResponse": _decode_append_response,
+    "propose": _decode_propose,
+    "proposeResponse": _decode_propose_response,
+    "readIndex": _decode_read_index,
+    "readIndexResponse": _decode_read_index_response,
+    "installSnapshot": _decode_install,
+    "installSnapshotResponse": _decode_install_response,
+    "timeoutNow": _decode_timeout_now,
+    "transferLeadership": _decode_transfer,
+    "stateHash": _decode_state_hash,
+}
+
+
+def _decode_notes(notes: Iterable[pb.TraceNote]) -> Iterator[TraceNote]:
+    """Only those that can be understood: a trace is no reason to break off a stream."""
+    for note in notes:
+        subject, context = _SUBJECTS.get(note.subject), parse_traceparent(note.traceparent)
+        is_plausible = max(note.number, note.term) <= NUMBER_MAX
+        if subject is not None and context is not None and is_plausible:
+            yield TraceNote(subject, note.number, note.term, context)
+
+
+def decode_batch(
+    raw: bytes, sender: NodeId, to: NodeId, traces: FrameTraces | None = None
+) -> list[Message]:
+    """Messages of one frame, in order; notes beside them go to ``traces``.
+
+    Raises MalformedMessage.
+    """
+    frame = parse(pb.PeerFrame, raw)
+    if frame.WhichOneof("frame") != "batch":
+        malformed("a frame after the first must be a batch")
+    if traces is not None and frame.batch.traces:
+        traces.incoming(sender, tuple(_decode_notes(frame.batch.traces)))
+    messages: list[Message] = []
+    for wire in frame.batch.messages:
+        kind = wire.WhichOneof("kind")
+        if kind is None:
+            malformed("a message of unknown kind")
+        messages.append(_DECODERS[kind](getattr(wire, kind), sender, to))
+    for note in frame.batch.statusNotes:
+        found = StatusNote(to=to, sender=sender, term=_term(note.term), report=note.report)
+        messages.append(found)
+    return messages
+
+
+def decode_vote_request(raw: bytes, to: NodeId) -> RequestVote:
+    """A unary request names its own sender. Raises MalformedMessage."""
+    wire = parse(pb.RequestForVoteRequest, raw)
+    return _decode_vote_request(wire, NodeId(wire.candidateId), to)
+
+
+def decode_append_request(raw: bytes, to: NodeId) -> AppendEntries:
+    """A unary request names its own sender. Raises MalformedMessage."""
+    wire = parse(pb.AppendEntriesRequest, raw)
+    return _decode_append_request(wire, NodeId(wire.leaderId), to)
+
+
+# --- outbox:
+# What waits for one connected peer: bounded in messages and bytes.
+
+
+class Outbox:
+    """A queue that refuses when closed or full.
+
+    Closed while the peer is away, because Raft repeats what matters and traffic
+    from before an outage would only delay what comes after it. Make it inside the event loop.
+
+    Bytes of a snapshot are many and not urgent: they travel in frames of their own, in turn
+    with everything else that waits, and at most one message of them waits, the newest.
+    """
+
+    def __init__(self, *, messages_max: int, bytes_max: int, message_bytes_max: int) -> None:
+        self._messages_max = messages_max
+        self._bytes_max = bytes_max
+        self._message_bytes_max = message_bytes_max
+        self._waiting: deque[tuple[Message, int]] = deque()
+        self._bytes = 0
+        self._snapshot: InstallSnapshot | None = None
+        self._is_snapshots_turn = False
+        self.is_open = False
+        self._loop = asyncio.get_running_loop()
+        self._idle: Future[None] | None = None  # done when the consumer has to look around
+
+    def __len__(self) -> int:
+        return len(self._waiting) + (self._snapshot is not None)
+
+    def open(self) -> None:
+        self.is_open = True
+
+    def close(self) -> int:
+        """Refuse from now on; the number of messages thrown away."""
+        dropped = len(self)
+        self.is_open = False
+        self._waiting.clear()
+        self._snapshot = None
+        self._bytes = 0
+        return dropped
+
+    def offer(self, message: Message) -> DropReason | None:
+        """Queue ``message``, or say why not. The newest is dropped, so order holds."""
+        if not self.is_open:
+            return DropReason.DISCONNECTED
+        size = message_bytes(message)
+        if size > self._message_bytes_max:
+            return DropReason.TOO_LARGE
+        if isinstance(message, InstallSnapshot):
+            return self._offer_snapshot(message)
+        if len(self._waiting) >= self._messages_max or self._bytes + size > self._bytes_max:
+            return DropReason.QUEUE_FULL
+        self._waiting.append((message, size))
+        self._bytes += size
+        return None
+
+    def _offer_snapshot(self, message: InstallSnapshot) -> DropReason | None:
+        """It replaces one that still waits: whoever asks again has no use for that."""
+        replaced = self._snapshot is not None
+        self._snapshot = message
+        return DropReason.QUEUE_FULL if replaced else None
+
+    def take(self, bytes_max: int) -> list[Message]:
+        """The oldest messages, up to ``bytes_max`` together but at least one if any waits."""
+        snapshot = self._snapshot
+        if snapshot is not None and (self._is_snapshots_turn or not self._waiting):
+            self._snapshot, self._is_snapshots_turn = None, False
+            return [snapshot]
+        self._is_snapshots_turn = snapshot is not None
+        taken: list[Message] = []
+        room = bytes_max
+        waiting = self._waiting
+        while waiting and (not taken or waiting[0][1] <= room):
+            message, size = waiting.popleft()
+            taken.append(message)
+            room -= size
+            self._bytes -= size
+        return taken
+
+    async def wait(self) -> None:
+        """Until ``wake``; not at all if something waits."""
+        if not self._waiting and self._snapshot is None:
+            self._idle = self._loop.create_future()
+            await self._idle
+
+    def wake(self) -> None:
+        """End a ``wait``: the consumer should look around."""
+        if self._idle is not None and not self._idle.done():
+            self._idle.set_result(None)

@@ -1,0 +1,302 @@
+"""Connections that are carried on, byte by byte, to grpcio's server in this process."""
+
+import asyncio
+import inspect
+import os
+import socket
+import tempfile
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager, suppress
+from functools import partial
+from pathlib import Path
+from time import perf_counter
+from typing import Any, Final, TypeAlias, cast
+
+import grpc
+from grpc import aio
+
+from kvorum.errors import StartError
+from kvorum.http2.server import Refusing, name_of
+from kvorum.tls.peer_certificate import PeerCertificate, certificate_of
+from kvorum.transport.options import CallObserver
+
+# --- grpcio_relay
+
+_QUEUE_FULL_S: Final = 0.01
+_PEER: Final = "unix-abstract:"
+
+
+class Relays:
+    """A factory of protocols that take clients over from another server.
+
+    Each client needs three file descriptors: its own, and both ends of the connection to grpcio.
+    """
+
+    def __init__(self, clients_max: int, refused: Callable[[], None] = lambda: None) -> None:
+        """Beyond ``clients_max`` they are sent away, and ``refused`` is called."""
+        self._clients_max = clients_max
+        self._refused = refused
+        self._descriptor: int | None = None
+        self.open: set[Relay] = set()
+        self.by_peer: dict[str, Relay] = {}  # as grpcio calls those that it serves
+        self._are_closed = asyncio.Event()
+
+    def bind(self, listen: Callable[[str], object]) -> None:
+        """``listen`` has a server listen at a path.
+
+        The path is gone afterwards: nobody else can get there, and a crash leaves no file.
+        """
+        with _directory() as directory:
+            path = Path(directory) / "grpc"
+            listen(str(path))
+            self._descriptor = os.open(path, os.O_PATH)
+
+    def __call__(self) -> asyncio.Protocol:
+        if len(self.open) < self._clients_max:
+            return Relay(self)
+        self._refused()
+        return Refusing()
+
+    @property
+    def path(self) -> str:
+        """To connect to, from within this process."""
+        return f"/proc/self/fd/{self._descriptor}"
+
+    def address_of(self, peer: str) -> str:
+        """``host:port`` of the client whom grpcio calls ``peer``."""
+        relay = self.by_peer.get(peer)
+        return peer if relay is None else relay.address
+
+    def certificate_of(self, peer: str) -> PeerCertificate | None:
+        """What it has shown by TLS."""
+        relay = self.by_peer.get(peer)
+        return None if relay is None else certificate_of(relay.transport)
+
+    def forget(self, relay: "Relay") -> None:
+        self.open.discard(relay)
+        self.by_peer.pop(relay.peer, None)
+        if not self.open:
+            self._are_closed.set()
+
+    async def close(self, *, grace_s: float) -> None:
+        """Once the server has said its last: clients have ``grace_s`` to take that."""
+        if self.open:
+            self._are_closed.clear()
+            with suppress(TimeoutError):
+                async with asyncio.timeout(grace_s):
+                    await self._are_closed.wait()
+        for relay in list(self.open):
+            relay.transport.abort()
+        if self._descriptor is not None:
+            os.close(self._descriptor)
+            self._descriptor = None
+
+
+def _directory() -> tempfile.TemporaryDirectory[str]:
+    try:
+        return tempfile.TemporaryDirectory(prefix="kvorum-")
+    except OSError:  # a container whose files are read-only, without /tmp
+        try:
+            return tempfile.TemporaryDirectory(prefix="kvorum-", dir="/dev/shm")
+        except OSError as error:
+            raise StartError(f"no place for a socket: {error}; set TMPDIR") from error
+
+
+class _End(asyncio.Protocol):
+    """One end of a connection that is carried on: what comes here leaves at the other one."""
+
+    def __init__(self) -> None:
+        self.transport = cast("asyncio.Transport", None)  # until there is one
+        self.other: _End | None = None
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self.transport = cast("asyncio.Transport", transport)
+
+    def data_received(self, data: bytes) -> None:
+        assert self.other is not None, "read only once there is one"
+        if not self.other.transport.is_closing():
+            self.other.transport.write(data)
+
+    def pause_writing(self) -> None:
+        if self.other is not None:
+            self.other.transport.pause_reading()
+
+    def resume_writing(self) -> None:
+        if self.other is not None:
+            self.other.transport.resume_reading()
+
+    def connection_lost(self, exc: Exception | None) -> None:  # noqa: ARG002 - asyncio's
+        if self.other is not None:
+            self.other.transport.close()
+
+
+class Relay(_End):
+    """The client's end. It is not read before there is another one."""
+
+    def __init__(self, relays: Relays) -> None:
+        super().__init__()
+        self._relays = relays
+        self.peer = ""
+        self.address = ""
+        self._begun = b""
+        self._connecting: asyncio.Task[None] | None = None
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        super().connection_made(transport)
+        self._relays.open.add(self)
+        self.address = name_of(self.transport.get_extra_info("peername"))
+        self.transport.pause_reading()
+        self._connecting = asyncio.get_running_loop().create_task(self._connect())
+
+    async def _connect(self) -> None:
+        if self.transport.is_closing():
+            return
+        end = _End()
+        end.other = self
+        try:
+            connection = await self._reach()
+            await asyncio.get_running_loop().create_unix_connection(lambda: end, sock=connection)
+        except OSError:  # the server stops, or there are no descriptors left
+            self.transport.abort()
+            return
+        end.transport.write(self._begun)
+        self.other, self._begun = end, b""
+        if self.transport.is_closing():
+            end.transport.close()
+        else:
+            self.transport.resume_reading()
+
+    async def _reach(self) -> socket.socket:
+        """Under a name that the kernel gives: by that grpcio knows whom it serves."""
+        connection = socket.socket(socket.AF_UNIX)
+        try:
+            connection.setblocking(False)
+            connection.bind("")
+            self.peer = _PEER + connection.getsockname()[1:].decode()
+            self._relays.by_peer[self.peer] = self
+            while True:
+                try:
+                    connection.connect(self._relays.path)
+                except BlockingIOError:  # more come at once than the server's queue holds
+                    await asyncio.sleep(_QUEUE_FULL_S)
+                else:
+                    return connection
+        except BaseException:
+            connection.close()
+            raise
+
+    def data_received(self, data: bytes) -> None:
+        if self.other is None:  # what came before, or was read already
+            self._begun += data
+        else:
+            super().data_received(data)
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        super().connection_lost(exc)
+        self._relays.forget(self)
+
+
+# --- grpcio_context:
+# What grpcio says of a call, in the terms of ``kvorum.http2``.
+
+Context = aio.ServicerContext[bytes, bytes]
+
+CODES = {code.value[0]: code for code in grpc.StatusCode}
+"""By their numbers."""
+
+
+def metadata_of(context: Context) -> dict[str, str]:
+    """But for binary ones."""
+    found = context.invocation_metadata() or ()
+    return {name: value for name, value in found if isinstance(value, str)}
+
+
+# --- call_counter:
+# Counts the calls of the gRPC server, around the handlers: nothing per message of a stream.
+
+Handler: TypeAlias = "grpc.RpcMethodHandler[Any, Any]"  # no generic type at run time
+Continuation = Callable[[grpc.HandlerCallDetails], Awaitable["Handler | None"]]
+Behaviour = Callable[[Any, Any], Any]
+
+
+class CallCounter(aio.ServerInterceptor):
+    """Wraps every handler; ``observer`` hears when a call begins and ends, and how."""
+
+    def __init__(self, observer: CallObserver) -> None:
+        self._observer = observer
+
+    async def intercept_service(
+        self, continuation: Continuation, details: grpc.HandlerCallDetails
+    ) -> "Handler | None":
+        handler = await continuation(details)
+        if handler is None:
+            self._observer.unknown()
+            return None
+        method = details.method.removeprefix("/")
+        if handler.unary_unary is not None:
+            return grpc.unary_unary_rpc_method_handler(
+                self._timed(method, handler.unary_unary),
+                handler.request_deserializer,
+                handler.response_serializer,
+            )
+        return self._streaming(method, handler)
+
+    def _streaming(self, method: str, handler: Any) -> Handler:
+        made, behaviour = grpc.stream_stream_rpc_method_handler, handler.stream_stream
+        if handler.unary_stream is not None:
+            made, behaviour = grpc.unary_stream_rpc_method_handler, handler.unary_stream
+        assert behaviour is not None, "the server has no calls that stream requests only"
+        generates = inspect.isasyncgenfunction(behaviour)
+        wrap = self._open_generator if generates else self._open_coroutine
+        return made(
+            wrap(method, behaviour), handler.request_deserializer, handler.response_serializer
+        )
+
+    def _timed(self, method: str, behaviour: Behaviour) -> Behaviour:
+        async def timed(request: Any, context: Any) -> Any:
+            began_s = perf_counter()
+
+            def tell(code: str) -> None:
+                self._observer.answered(method, code, perf_counter() - began_s)
+
+            with _ending(context, tell):
+                return await behaviour(request, context)
+
+        return timed
+
+    def _open_coroutine(self, method: str, behaviour: Behaviour) -> Behaviour:
+        async def opened(request: Any, context: Any) -> None:
+            with self._counted(method, context):
+                await behaviour(request, context)
+
+        return opened
+
+    def _open_generator(self, method: str, behaviour: Behaviour) -> Behaviour:
+        async def opened(request: Any, context: Any) -> AsyncIterator[Any]:
+            with self._counted(method, context):
+                async for response in behaviour(request, context):
+                    yield response
+
+        return opened
+
+    def _counted(self, method: str, context: Any) -> AbstractContextManager[None]:
+        """A stream, from its beginning to its end."""
+        self._observer.opened(method)
+        return _ending(context, partial(self._observer.closed, method))
+
+
+@contextmanager
+def _ending(context: Any, tell: Callable[[str], None]) -> Iterator[None]:
+    """Tells how a call ended: by itself, by ``abort``, by its caller, or by a bug."""
+    code = grpc.StatusCode.OK
+    try:
+        yield
+    except BaseException as error:
+        has_left = isinstance(error, asyncio.CancelledError | GeneratorExit)
+        code = grpc.StatusCode.CANCELLED if has_left else grpc.StatusCode.UNKNOWN
+        raise
+    finally:
+        told = context.code()  # as it was set, else 0
+        if told:
+            code = CODES.get(told, grpc.StatusCode.UNKNOWN) if isinstance(told, int) else told
+        tell(code.name)

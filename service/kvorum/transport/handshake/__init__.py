@@ -1,1 +1,0 @@
-"""Who may talk to this node, and what follows from a refusal."""

@@ -1,0 +1,520 @@
+"""The outgoing half of a peering: dial, introduce ourselves, send, dial again."""
+
+import asyncio
+import logging
+import time
+from asyncio import Task, TaskGroup
+from collections.abc import AsyncIterator, Callable, Collection, Hashable, Iterator, Mapping
+from contextlib import asynccontextmanager, contextmanager
+from random import Random
+
+from msgspec.structs import replace
+
+from kvorum.http2.calls import CallFailed, Metadata
+from kvorum.http2.client import Client
+from kvorum.http2.client_calls import ClientCall
+from kvorum.node.cluster.lasting import Lasting
+from kvorum.raft.membership import address_of
+from kvorum.raft.messages import Message
+from kvorum.raft.types import NodeId
+from kvorum.telemetry.spans import FrameTraces
+from kvorum.transport.codec import (
+    REASON_CHARACTERS_MAX,
+    FrameEncoder,
+    MalformedMessage,
+    Outbox,
+    shown,
+)
+from kvorum.transport.connections import SCHEME, Dialler, Wire, direct_host
+from kvorum.transport.handshake import Handshake
+from kvorum.transport.hello import (
+    STREAM_METHOD,
+    HelloReply,
+    Refusal,
+    RefusalKind,
+    decode_reply,
+    encode_hello,
+)
+from kvorum.transport.options import DropReason, TransportObserver, patience, stream_limits
+
+# --- backoff:
+# How long to wait before the next attempt.
+
+
+class Backoff:
+    """Exponential from ``min_s`` to ``max_s``; the upper half of each step is random.
+
+    The jitter keeps nodes that lost the same peer from dialling it in step.
+    """
+
+    def __init__(self, *, min_s: float, max_s: float, random: Random) -> None:
+        self._min_s = min_s
+        self._max_s = max_s
+        self._random = random
+        self._step_s = min_s
+
+    def next_s(self) -> float:
+        """The next delay, in seconds."""
+        step_s = self._step_s
+        self._step_s = min(step_s * 2, self._max_s)
+        return step_s * self._random.uniform(0.5, 1.0)
+
+    def reset(self) -> None:
+        """Start over: the last attempt was worth it."""
+        self._step_s = self._min_s
+
+
+# --- repeated_warnings:
+# Warnings about a lasting problem: said at once, repeated seldom.
+
+QUIET_S = 30.0
+
+
+class RepeatedWarnings:
+    """Logs a warning per key at most once in ``quiet_s``, sooner if its text changes.
+
+    Keys come from a bounded set (members, kinds of refusal), never from the wire.
+    """
+
+    def __init__(
+        self, logger: logging.Logger, clock: Callable[[], float], quiet_s: float = QUIET_S
+    ) -> None:
+        self._logger = logger
+        self._clock = clock
+        self._quiet_s = quiet_s
+        self._said: dict[Hashable, tuple[str, float]] = {}
+        self.lasting = Lasting(clock)
+        """For what is worth a warning only if it goes on for long."""
+
+    def warn(self, key: Hashable, text: str, *, repeat_if_changed: bool = True) -> None:
+        """``repeat_if_changed`` is for texts that a stranger cannot vary at will."""
+        now = self._clock()
+        last_text, last_s = self._said.get(key, ("", now - self._quiet_s))
+        if now - last_s < self._quiet_s and not (repeat_if_changed and text != last_text):
+            return
+        self._said[key] = (text, now)
+        self._logger.warning("%s", text)
+
+    def settle(self, key: Hashable) -> None:
+        """The problem is over: its next occurrence is news again."""
+        self._said.pop(key, None)
+
+
+# --- outgoing_link
+
+Flush = Callable[[], None]
+
+_PASSING = (RefusalKind.RENAMED, RefusalKind.NOT_READY)  # refusals for a moment only
+
+_PROBLEMS = ("dial", "unreachable", "lost", "too-large", "plain")
+
+_FAILURES_BEFORE_COMPLAINT = 8  # some seconds, with the back-off between them
+
+
+class _Ended(Exception):
+    """The stream is over; the message says why."""
+
+
+class _NotYet(_Ended):
+    """The peer has answered, and will agree in a moment."""
+
+
+class _Refused(Exception):
+    """One side will not talk to the other."""
+
+    def __init__(self, refusal: Refusal) -> None:
+        super().__init__(refusal.text)
+        self.refusal = refusal
+
+
+class OutgoingLink:
+    """Everything this node sends to ``peer``. Runs until it is retired or cancelled.
+
+    Each attempt makes a new connection, to an address that the :class:`Dialler` chooses.
+    """
+
+    def __init__(
+        self,
+        peer: NodeId,
+        *,
+        handshake: Handshake,
+        observer: TransportObserver,
+        warnings: RepeatedWarnings,
+        logger: logging.Logger,
+        random: Random,
+        wire: Wire,
+        frames: FrameEncoder,
+        on_member_hosts: Callable[[Mapping[str, str]], None],
+        metadata: Metadata = (),
+        traces: FrameTraces | None = None,
+    ) -> None:
+        """``metadata`` goes with the call, and may prove who this is.
+
+        ``on_member_hosts`` receives the peer's hints for other members after each handshake.
+        """
+        self._peer = peer
+        self._address = address_of(peer)
+        self._dialler = Dialler(
+            self._address,
+            wire,
+            alias=handshake.options.peer_alias,
+            lookup_delay_s=handshake.options.lookup_delay_ms / 1000,
+        )
+        self._on_member_hosts = on_member_hosts
+        self._metadata = metadata
+        self._handshake = handshake
+        self._names = handshake.names
+        self._options = options = handshake.options
+        self._observer = observer
+        self._warnings = warnings
+        self._logger = logger
+        self._traces = traces
+        self._frames = frames
+        self._failures = 0  # attempts since the last connection
+        self._is_retired = False
+        self._call: ClientCall | None = None
+        self._idle_call: tuple[ClientCall, Flush] | None = None  # all has left: more may follow
+        self._uid: str | None = None  # of the data directory that was met
+        self.level_max = 0
+        """Newest format level that the peer's program knows; 0 while there is no connection."""
+        self.etcd_address = ""
+        """Where the peer serves etcd's API, as it said last."""
+        self.release = ""
+        """Of the peer's program, as it said last; "" if that is too old to say so."""
+        self._retry = asyncio.Event()
+        self._backoff = Backoff(
+            min_s=options.reconnect_min_ms / 1000,
+            max_s=options.reconnect_max_ms / 1000,
+            random=random,
+        )
+        self._outbox = Outbox(
+            messages_max=options.queue_messages_max,
+            bytes_max=options.queue_bytes_max,
+            message_bytes_max=options.message_bytes_max,
+        )
+
+    def send(self, message: Message) -> None:
+        """Queue ``message`` for the next :meth:`push`, or drop it; never blocks."""
+        reason = self._outbox.offer(message)
+        if reason is not None:
+            self._dropped(1, reason)
+
+    @property
+    def is_connected(self) -> bool:
+        return self._outbox.is_open
+
+    @property
+    def hint(self) -> str:
+        """The peer's IP address, or "" if it is not known."""
+        return self._dialler.hint
+
+    def retry_soon(self, hint: str) -> None:
+        """The peer is up: skip the back-off, and dial the IP address ``hint``, or DNS if ""."""
+        self._dialler.set_hint(hint)
+        self._retry.set()
+
+    def retire(self) -> bool:
+        """End when what waits has left; False if nothing can leave, so that it may end now."""
+        self._is_retired = True
+        self._retry.set()
+        self._outbox.wake()
+        return self._outbox.is_open
+
+    def expect(self, uid: str | None) -> None:
+        """The data directory that ``peer`` is known by: another one is not talked to."""
+        if self._call is not None and self._uid is not None and uid not in (None, self._uid):
+            self._call.cancel()  # the next handshake tells both sides why
+
+    async def run(self) -> None:
+        try:
+            while not self._is_retired:
+                is_refused = await self._session()
+                await self._pause(is_refused=is_refused)
+        finally:
+            self._observer.forgotten(self._peer)
+            for problem in _PROBLEMS:
+                self._warnings.settle((problem, self._peer))
+
+    async def _pause(self, *, is_refused: bool) -> None:
+        delay_s = self._backoff.next_s()
+        if is_refused:  # by a mistake of configuration: do not hurry
+            delay_s = self._options.refused_retry_ms / 1000
+        try:
+            async with asyncio.timeout(delay_s):
+                await self._retry.wait()
+        except TimeoutError:
+            return
+        self._retry.clear()
+
+    async def _session(self) -> bool:
+        """One attempt, from the dial to the end of the stream; whether it was refused."""
+        self._observer.dialled(self._peer)
+        try:
+            async with self._dialled() as (call, client):
+                local = client.transport.get_extra_info("sockname")  # None if already closed
+                await self._greet(call, local[0] if local else "")
+                await self._serve(call, client.flush)
+        except _Refused as refused:
+            if refused.refusal.kind is RefusalKind.WRONG_RECEIVER:
+                self._dialler.try_other_name()
+            self._complain(refused.refusal)
+            return True
+        except (_Ended, MalformedMessage, TimeoutError) as error:
+            self._unreachable(error)
+        return False
+
+    def _complain(self, refusal: Refusal) -> None:
+        """Whoever joins is refused by everybody at first."""
+        lasting, key = self._warnings.lasting, ("dial", self._peer)
+        if refusal.is_joining and self._options.asks_to_join:
+            if lasting.is_new("joining"):
+                self._logger.info("this read replica asked to be added to the cluster")
+            lasting.is_long("joining")
+        if not refusal.is_joining or lasting.is_long(key):
+            self._warnings.warn(key, refusal.text)
+
+    def _unreachable(self, error: Exception) -> None:
+        """Said once it lasts: at a common start some nodes are always the first."""
+        self._failures += 1
+        self._dialler.learn(has_answered=isinstance(error, _NotYet))
+        why = str(error) or "no answer"
+        self._logger.debug("cannot reach peer %s: %s", self._peer, why)
+        if self._failures >= _FAILURES_BEFORE_COMPLAINT and not self._may_come_yet():
+            text = f"cannot reach peer {self._who()}, still trying: {why}"
+            self._warnings.warn(("unreachable", self._peer), text, repeat_if_changed=False)
+
+    def _may_come_yet(self) -> bool:
+        """A new member starts again under its id; a machine for it may still be on its way."""
+        is_long = self._warnings.lasting.is_long(("unreachable", self._peer))
+        is_new = self._names.id_of(self._peer) is None
+        return is_new and not is_long and self._handshake.own_node.is_learner(self._peer)
+
+    @asynccontextmanager
+    async def _dialled(self) -> AsyncIterator[tuple[ClientCall, Client]]:
+        options = self._options
+        limits, wait = stream_limits(options), patience(options, options.keepalive_interval_ms)
+        try:
+            client = await self._dialler.dial(
+                lambda: Client(SCHEME, self._address, limits, wait),
+                within_s=options.handshake_timeout_ms / 1000,
+            )
+        except OSError as error:
+            raise _Ended(str(error)) from error
+        try:
+            with _ending():
+                self._call = call = client.stream(STREAM_METHOD, metadata=self._metadata)
+            call.on_end(self._outbox.wake)
+            yield call, client
+        finally:
+            self._call = self._idle_call = self._uid = None
+            self.level_max = 0
+            client.transport.abort()  # the peer may have stopped reading
+            await client.close()
+
+    async def _greet(self, call: ClientCall, local_host: str) -> None:
+        """Handshake: returns when both sides agree. Raises _Refused, _Ended, TimeoutError."""
+        options = self._options
+        hello = replace(
+            self._handshake.hello(self._peer, self._address),
+            direct_host=direct_host(local_host, options.self_address, options.listen_address),
+        )
+        async with asyncio.timeout(options.handshake_timeout_ms / 1000):
+            await call.send(encode_hello(hello))
+            reply = decode_reply(await _read(call))
+        if self._dialler.is_hinted and not self._is_from_peer(reply):
+            # Only the node that DNS names may cause a member to be replaced or removed.
+            raise _Ended("another node responded at its last known IP address")
+        refusal = self._handshake.conclude(self._peer, reply)
+        if refusal is None:
+            self._uid, self.level_max = reply.uid, reply.level_max
+            self.etcd_address, self.release = reply.etcd_address, reply.release
+            self._names.learn(self._peer, reply.node_id)
+            self._on_member_hosts(reply.member_hosts)
+        elif refusal.kind in _PASSING:
+            raise _NotYet(refusal.text)
+        else:
+            raise _Refused(refusal)
+
+    def _is_from_peer(self, reply: HelloReply) -> bool:
+        uid = self._handshake.own_node.uid_of(self._peer)
+        return reply.member == self._peer and uid in (None, reply.uid)
+
+    async def _serve(self, call: ClientCall, flush: Flush) -> None:
+        """Send until the stream ends."""
+        began_s = time.monotonic()
+        self._failures = 0
+        self._dialler.learn(has_answered=True)
+        self._warnings.settle(("dial", self._peer))
+        self._warnings.settle(("unreachable", self._peer))
+        where = f" at {self.hint}, without a DNS lookup" if self._dialler.is_hinted else ""
+        self._logger.info("connected to peer %s%s", self._who(), where)
+        self._tell_of_distrust()
+        self._retry.clear()
+        self._outbox.open()
+        self._observer.connected(self._peer, True)
+        try:
+            await self._pump(call, flush)
+        except _Ended as error:
+            self._warnings.warn(("lost", self._peer), f"lost peer {self._who()}: {error}")
+        finally:
+            self._observer.connected(self._peer, False)
+            self._dropped(self._outbox.close(), DropReason.DISCONNECTED)
+        if (time.monotonic() - began_s) * 1000 > self._options.reconnect_max_ms:
+            self._backoff.reset()
+
+    def _tell_of_distrust(self) -> None:
+        """Plain text hides it, and TLS alone would part the two."""
+        if not self._dialler.distrust:
+            self._warnings.settle(("plain", self._peer))
+            return
+        text = (
+            f"speaking plain text with peer {self._who()}, whose certificate is not trusted: "
+            f"{self._dialler.distrust}. Mend that before PEER_TLS_MODE=required, which would part "
+            "the two nodes"
+        )
+        self._warnings.warn(("plain", self._peer), text)
+
+    async def _pump(self, call: ClientCall, flush: Flush) -> None:
+        """Send whatever :meth:`push` leaves over. Raises _Ended; returns when retired."""
+        while not call.is_over:
+            if call.waiting:  # the peer does not read
+                flush()
+                await call.departure()
+            elif self._outbox:
+                self._send_frame(call)
+            elif self._is_retired:
+                call.end_sending()
+                await _end_of(call)
+                return
+            else:
+                flush()
+                self._idle_call = call, flush
+                await self._outbox.wait()
+                self._idle_call = None
+        await _end_of(call)
+        raise _Ended("the peer ended the stream")
+
+    def push(self) -> None:
+        """Send what waits, in the turn that made it: one frame, one write.
+
+        What the peer does not take at once is left to a task.
+        """
+        if self._idle_call is None:
+            return
+        call, flush = self._idle_call
+        if self._outbox and not call.waiting and not call.is_over:
+            call.connection.outgoing.awake = True  # what is written leaves below
+            self._send_frame(call)
+            flush()
+        if self._outbox or call.waiting:
+            self._outbox.wake()
+
+    def _send_frame(self, call: ClientCall) -> None:
+        messages = self._outbox.take(self._options.frame_bytes_max)
+        notes = () if self._traces is None else self._traces.outgoing(self._peer, messages)
+        raw = self._frames.encode(messages, notes)
+        call.push(raw)
+        self._observer.sent(self._peer, len(messages), len(raw))
+
+    def _dropped(self, messages: int, reason: DropReason) -> None:
+        if messages:
+            self._observer.dropped(self._peer, messages, reason)
+        if reason is DropReason.TOO_LARGE:
+            self._warnings.warn(
+                ("too-large", self._peer),
+                f"dropped a message to {self._peer} of more than "
+                f"{self._options.message_bytes_max} bytes, the limit of a peer's message",
+            )
+
+    def _who(self) -> str:
+        node_id = self._names.id_of(self._peer)
+        return str(self._peer) if node_id is None else f"{self._peer} ({node_id})"
+
+
+@contextmanager
+def _ending() -> Iterator[None]:
+    """What ends the call ends the session. Raises _Ended."""
+    try:
+        yield
+    except CallFailed as failed:
+        raise _Ended(shown(str(failed), REASON_CHARACTERS_MAX)) from failed
+
+
+async def _read(call: ClientCall) -> bytes:
+    """Raises _Ended if the call is over."""
+    with _ending():
+        raw = await call.receive()
+    if raw is None:
+        raise _Ended("the peer ended the stream")
+    return raw
+
+
+async def _end_of(call: ClientCall) -> None:
+    """Wait until the peer ends the call. Raises _Ended if it does so by an error."""
+    with _ending():
+        while await call.receive() is not None:
+            pass
+
+
+# --- link_set:
+# The links of one node: one for each member it keeps in touch with, as these change.
+
+
+class LinkSet:
+    """``by_member`` is what a message finds its link by; do not change it."""
+
+    def __init__(self, dial: Callable[[NodeId], OutgoingLink], *, linger_s: float) -> None:
+        """``linger_s``: how long a link that ends may still send what waits."""
+        self._dial = dial
+        self._linger_s = linger_s
+        self._group: TaskGroup | None = None
+        self._tasks: dict[NodeId, Task[None]] = {}  # some of them ending
+        self.by_member: dict[NodeId, OutgoingLink] = {}
+
+    def keep(self, members: Collection[NodeId]) -> None:
+        """Have a link to each of ``members``, and to nobody else."""
+        for member in [each for each in self.by_member if each not in members]:
+            self._end(member)
+        for member in members:
+            if member not in self.by_member:
+                self.by_member[member] = self._dial(member)
+                self._start(member)
+
+    async def run(self) -> None:
+        """Until cancelled."""
+        async with TaskGroup() as group:
+            self._group = group
+            try:
+                for member in self.by_member:
+                    self._start(member)
+                await asyncio.Event().wait()
+            finally:
+                self._group = None
+
+    def _start(self, member: NodeId) -> None:
+        if self._group is None:
+            return
+        run = _run_after(self._tasks.get(member), self.by_member[member])
+        task = self._group.create_task(run, name=f"link to {member}")
+        self._tasks[member] = task
+        task.add_done_callback(lambda task: self._forget(member, task))
+
+    def _end(self, member: NodeId) -> None:
+        link, task = self.by_member.pop(member), self._tasks.get(member)
+        if task is None:
+            return
+        if link.retire():
+            asyncio.get_running_loop().call_later(self._linger_s, task.cancel)
+        else:
+            task.cancel()
+
+    def _forget(self, member: NodeId, task: Task[None]) -> None:
+        if self._tasks.get(member) is task:
+            del self._tasks[member]
+
+
+async def _run_after(predecessor: Task[None] | None, link: OutgoingLink) -> None:
+    """Two links to one member would be taken for two processes with its identity."""
+    if predecessor is not None:
+        await asyncio.wait([predecessor])
+    await link.run()

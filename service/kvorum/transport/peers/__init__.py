@@ -1,1 +1,0 @@
-"""Streams between nodes, outgoing and incoming."""

@@ -1,0 +1,309 @@
+"""Watches of clients over gRPC: ``kvorum.v1.Watch``.
+
+A client that stops reading stops its stream: a response is written only when the one before
+has left, and what happens meanwhile waits with the watch, which the hub bounds. A full stream
+cannot be broken off from here, so it counts, even if its watch has ended, until the client
+reads on, to be told so, or hangs up.
+"""
+
+from collections.abc import Awaitable, Callable, Iterable, Iterator
+from typing import Protocol
+
+from msgspec import Struct
+
+from kvorum.errors import (
+    Compacted,
+    InvalidRequest,
+    Overloaded,
+    PermissionDenied,
+    Rejected,
+    Unauthenticated,
+    UsersCountNow,
+    WatchEnded,
+)
+from kvorum.http2.calls import CallFailed, Metadata, Status, StreamCall, host_of
+from kvorum.mvcc.types import Event, KeyRange, Record, prefix_range, single_key
+from kvorum.node.users.sign_in import Caller
+from kvorum.node.watches.feed import Change, event_bytes
+from kvorum.node.watches.frames import Frames
+from kvorum.node.watches.watch import Watch
+from kvorum.transport.codec import NUMBER_MAX, MalformedMessage, malformed, parse
+from kvorum.transport.grpcio_bridge import CODES, Context
+from kvorum.transport.pb import kvorum_pb2 as pb
+
+# --- codec:
+# Watches of clients, to and from protobuf (``proto/kvorum.proto``).
+
+HEARTBEAT_S = 15
+HEARTBEAT_S_MAX = 300
+
+PART_BYTES = 1 << 20
+"""A change of more is sent in several responses, of at least one event each."""
+
+_REASONS = {
+    "compacted": pb.WatchCancelled.REASON_COMPACTED,
+    "lagging": pb.WatchCancelled.REASON_LAGGING,
+    "stopping": pb.WatchCancelled.REASON_STOPPING,
+    "forbidden": pb.WatchCancelled.REASON_FORBIDDEN,
+}
+
+
+class WatchRequest(Struct, frozen=True):
+    """What a client wants to be told; ``from_revision`` None: what comes after the present."""
+
+    keys: KeyRange
+    from_revision: int | None
+    puts: bool
+    deletes: bool
+    previous: bool
+    heartbeat_s: int
+
+
+def decode_watch_request(raw: bytes) -> WatchRequest:
+    """Raises MalformedMessage, which names the field."""
+    request = parse(pb.WatchRequest, raw)
+    kinds = set(request.kinds)
+    if not kinds <= {pb.EVENT_KIND_PUT, pb.EVENT_KIND_DELETE}:
+        malformed("kinds: only EVENT_KIND_PUT and EVENT_KIND_DELETE exist")
+    heartbeat_s = request.heartbeat_seconds or HEARTBEAT_S
+    if heartbeat_s > HEARTBEAT_S_MAX:
+        malformed(f"heartbeat_seconds: {heartbeat_s} is more than {HEARTBEAT_S_MAX}")
+    return WatchRequest(
+        keys=_keys(request),
+        from_revision=_from_revision(request),
+        puts=not kinds or pb.EVENT_KIND_PUT in kinds,
+        deletes=not kinds or pb.EVENT_KIND_DELETE in kinds,
+        previous=request.previous,
+        heartbeat_s=heartbeat_s,
+    )
+
+
+def _from_revision(request: pb.WatchRequest) -> int | None:
+    if not request.HasField("from_revision"):
+        return None
+    if not 1 <= request.from_revision <= NUMBER_MAX:
+        malformed("from_revision: revisions begin at 1; leave it out to begin with the present")
+    return request.from_revision
+
+
+def _keys(request: pb.WatchRequest) -> KeyRange:
+    selector = request.WhichOneof("selector")
+    if selector is None:
+        malformed("no keys: give one of key, prefix and range")
+    if selector == "prefix":
+        return prefix_range(request.prefix)
+    if selector == "range":
+        return _range(request.range)
+    if not request.key:
+        malformed("key: it is empty; for all keys watch the empty prefix")
+    return single_key(request.key)
+
+
+def _range(keys: pb.KeyRange) -> KeyRange:
+    if not keys.HasField("end"):
+        return KeyRange(keys.start, None)
+    if keys.start >= keys.end:
+        malformed("range: it is empty, because end is not behind start")
+    return KeyRange(keys.start, keys.end)
+
+
+def encode_opened(revision: int) -> bytes:
+    opened = pb.WatchOpened(revision=revision)
+    return pb.WatchResponse(opened=opened).SerializeToString()
+
+
+def encode_heartbeat(revision: int) -> bytes:
+    heartbeat = pb.WatchHeartbeat(revision=revision)
+    return pb.WatchResponse(heartbeat=heartbeat).SerializeToString()
+
+
+def encode_cancelled(reason: str, resume_revision: int, detail: str) -> bytes:
+    cancelled = pb.WatchCancelled(
+        reason=_REASONS[reason], resume_revision=resume_revision, detail=detail
+    )
+    return pb.WatchResponse(cancelled=cancelled).SerializeToString()
+
+
+def encode_change(change: Change, *, previous: bool) -> Iterator[bytes]:
+    """One response, or several if it is large: each is made when it is asked for."""
+    for events, continued in _parts(change):
+        yield _encode_part(change.revision, events, previous=previous, continued=continued)
+
+
+def _parts(change: Change) -> Iterator[tuple[list[Event], bool]]:
+    """The events of each response, and whether another one follows."""
+    part, part_bytes = list[Event](), 0
+    for event in change.events:
+        size = event_bytes(event)
+        if part and part_bytes + size > PART_BYTES:
+            yield part, True
+            part, part_bytes = [], 0
+        part.append(event)
+        part_bytes += size
+    yield part, False
+
+
+def _encode_part(revision: int, events: list[Event], *, previous: bool, continued: bool) -> bytes:
+    change = pb.WatchChange(revision=revision, continued=continued)
+    for event in events:
+        change.events.add(
+            key=event.key,
+            record=_record(event.record),
+            previous=_record(event.previous) if previous else None,
+        )
+    return pb.WatchResponse(change=change).SerializeToString()
+
+
+def _record(record: Record | None) -> pb.Record | None:
+    if record is None:
+        return None
+    return pb.Record(
+        value=record.value,
+        create_revision=record.create_revision,
+        mod_revision=record.mod_revision,
+        version=record.version,
+        lease=record.lease,
+        content_type=record.content_type,
+    )
+
+
+class ChangeEncoder:
+    """Encodes a change once for all who watch the same keys, unless it is large."""
+
+    def __init__(self) -> None:
+        self._plain = Frames(lambda change: next(encode_change(change, previous=False)))
+        self._with_previous = Frames(lambda change: next(encode_change(change, previous=True)))
+
+    def encode(self, change: Change, *, previous: bool) -> Iterable[bytes]:
+        """As :func:`encode_change`."""
+        _, continued = next(_parts(change))
+        if continued:
+            return encode_change(change, previous=previous)
+        return ((self._with_previous if previous else self._plain).of(change),)
+
+
+# --- service
+
+WATCH_SERVICE = pb.DESCRIPTOR.services_by_name["Watch"].full_name
+_AUTHORIZATION = "authorization"
+OLDEST_REVISION_METADATA = "kvorum-oldest-revision"
+
+Send = Callable[[bytes], Awaitable[None]]
+
+
+class OpenWatch(Protocol):
+    """How a watch begins for a caller; raises as a service of the node does."""
+
+    async def __call__(
+        self,
+        caller: Caller,
+        keys: KeyRange,
+        *,
+        from_revision: int | None,
+        puts: bool,
+        deletes: bool,
+    ) -> Watch: ...
+
+
+class WatchService:
+    """Serves ``Watch``; raw bytes in and out."""
+
+    def __init__(
+        self, open_watch: OpenWatch, address_of: Callable[[str], str], *, streams_max: int
+    ) -> None:
+        """``address_of``: ``host:port`` of a client, by what grpcio calls it."""
+        self._open_watch = open_watch
+        self._address_of = address_of
+        self._streams_max = streams_max
+        self.streams = 0
+        """How many clients are being served."""
+        self._encoder = ChangeEncoder()
+
+    async def stream(self, call: StreamCall) -> None:
+        """Handler of the RPC on the port for clients. Raises CallFailed."""
+        credentials = call.metadata.get(_AUTHORIZATION, "").encode("utf-8", "replace")
+        caller = Caller(credentials, call.certificate, host_of(call.peer))
+        await self._serve(await call.receive() or b"", caller, call.send)
+
+    async def watch(self, raw: bytes, context: Context) -> None:
+        """The same for grpcio, on the port of the nodes: no certificate there is a user's."""
+        metadata = context.invocation_metadata() or ()
+        sent = [value for name, value in metadata if name == _AUTHORIZATION]
+        credentials = ", ".join(map(str, sent)).encode("utf-8", "replace")
+        caller = Caller(credentials, address=host_of(self._address_of(context.peer())))
+        try:
+            await self._serve(raw, caller, context.write)
+        except CallFailed as refused:
+            code = CODES[refused.status]
+            await context.abort(code, refused.text, refused.metadata)
+
+    async def _serve(self, raw: bytes, caller: Caller, send: Send) -> None:
+        if self.streams >= self._streams_max:
+            raise CallFailed(
+                Status.RESOURCE_EXHAUSTED,
+                f"this node serves {self._streams_max} streams already; watch at another one",
+            )
+        self.streams += 1
+        try:
+            request = _decode(raw)
+            watch = await self._open(request, caller)
+            try:
+                await self._tell(watch, request, send)
+            finally:
+                watch.close()
+        finally:
+            self.streams -= 1
+
+    async def _open(self, request: WatchRequest, caller: Caller) -> Watch:
+        try:
+            return await self._open_watch(
+                caller,
+                request.keys,
+                from_revision=request.from_revision,
+                puts=request.puts,
+                deletes=request.deletes,
+            )
+        except (InvalidRequest, Rejected) as error:
+            raise _refusal(error) from error
+
+    async def _tell(self, watch: Watch, request: WatchRequest, send: Send) -> None:
+        await send(encode_opened(watch.revision))
+        try:
+            while True:
+                changes = await watch.next(request.heartbeat_s)
+                for change in changes:
+                    for part in self._encoder.encode(change, previous=request.previous):
+                        await send(part)
+                        del part  # the next one may come much later
+                    del change
+                if not changes:
+                    await send(encode_heartbeat(watch.progress))
+                del changes
+        except WatchEnded as end:
+            await send(encode_cancelled(end.reason, end.resume_revision, str(end)))
+
+
+def _decode(raw: bytes) -> WatchRequest:
+    try:
+        return decode_watch_request(raw)
+    except MalformedMessage as error:
+        raise CallFailed(Status.INVALID_ARGUMENT, str(error)) from error
+
+
+def _refusal(error: InvalidRequest | Rejected) -> CallFailed:
+    metadata: Metadata = ()
+    match error:
+        case Compacted():
+            status = Status.OUT_OF_RANGE
+            metadata = ((OLDEST_REVISION_METADATA, str(error.oldest_revision)),)
+        case Overloaded():
+            status = Status.RESOURCE_EXHAUSTED
+        case Rejected() | UsersCountNow():
+            status = Status.UNAVAILABLE
+        case Unauthenticated():
+            status = Status.UNAUTHENTICATED
+        case PermissionDenied():
+            status = Status.PERMISSION_DENIED
+        case _:
+            status = Status.INVALID_ARGUMENT
+    return CallFailed(status, str(error), metadata)

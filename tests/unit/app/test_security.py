@@ -1,0 +1,102 @@
+"""Users that a new cluster begins with, from files as people save them."""
+
+import logging
+from pathlib import Path
+
+import pytest
+
+from kvorum.app.security import read_users, set_up_users
+from kvorum.errors import StartError
+from kvorum.mvcc.commands import Mode, SetMode
+from kvorum.mvcc.format_level import USERS_LEVEL
+from kvorum.node.users.administration import NewUser
+from tests.support.node_cluster import cluster_of
+from tests.support.virtual_time import in_virtual_time
+
+
+@pytest.mark.parametrize(
+    "content",
+    [
+        b"correct horse",
+        b"correct horse\n",
+        b"correct horse\r\n",
+        b"\xef\xbb\xbfcorrect horse\n",
+        b"correct horse\n# it is Bob's\n",
+    ],
+)
+def test_the_first_line_is_the_password(tmp_path: Path, content: bytes) -> None:
+    (tmp_path / "root").write_bytes(content)
+    (user,) = read_users(tmp_path)
+    assert (user.name, user.password) == ("root", "correct horse")
+
+
+@pytest.mark.parametrize(
+    ("name", "content", "why"),
+    [
+        ("ann", b"x" * 1200, "at most 1024 bytes"),
+        ("a:b", b"correct horse", "must not contain a colon"),
+        ("a\nb", b"correct horse", "only printable characters"),
+        ("n" * 129, b"correct horse", "at most 128 characters"),
+        ("ann", b"\xff\xfec\0o\0", "can't decode"),
+    ],
+)
+def test_a_file_that_makes_no_user_is_named(
+    tmp_path: Path, name: str, content: bytes, why: str
+) -> None:
+    (tmp_path / "root").write_bytes(b"correct horse")
+    (tmp_path / name).write_bytes(content)
+    with pytest.raises(StartError) as refused:
+        read_users(tmp_path)
+    told = str(refused.value)
+    assert [part in told for part in (repr(name), why, "remove the file")] == [True] * 3
+
+
+@pytest.mark.parametrize(
+    ("is_used", "level", "told"),
+    [
+        (False, logging.INFO, "users count from now on"),
+        (True, logging.WARNING, "users are optional"),
+    ],
+)
+@in_virtual_time
+async def test_the_log_says_whether_the_cluster_is_closed(
+    is_used: bool, level: int, told: str, caplog: pytest.LogCaptureFixture
+) -> None:
+    caplog.set_level(logging.INFO, "kvorum.node")
+    async with cluster_of(1) as cluster:
+        member = cluster[await cluster.leader()].member
+        await cluster.until(lambda: member.machine.level >= USERS_LEVEL)
+        if is_used:
+            assert (await member.guard.own.put("p", b"k", b"1")).success
+        await set_up_users(member.guard, lambda: [NewUser("root", roles=("root",))])
+    (record,) = [one for one in caplog.records if one.getMessage().startswith("users ")]
+    assert (record.levelno, told in record.getMessage()) == (level, True)
+    assert ("kvorum auth enable" in record.getMessage()) is is_used
+
+
+@in_virtual_time
+async def test_the_files_matter_only_while_there_are_no_users(tmp_path: Path) -> None:
+    (tmp_path / "root").touch()
+    async with cluster_of(1) as cluster:
+        member = cluster[await cluster.leader()].member
+        await cluster.until(lambda: member.machine.level >= USERS_LEVEL)
+        with pytest.raises(StartError, match="holds no file root"):
+            await set_up_users(member.guard, lambda: read_users(tmp_path))
+        await set_up_users(member.guard, lambda: [NewUser("root", roles=("root",))])
+        await set_up_users(member.guard, lambda: read_users(tmp_path))
+
+
+@pytest.mark.parametrize("mode", Mode)
+@in_virtual_time
+async def test_the_log_tells_that_the_files_do_not_close_an_open_cluster(
+    mode: Mode, tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    async with cluster_of(1) as cluster:
+        member = cluster[await cluster.leader()].member
+        await cluster.until(lambda: member.machine.level >= USERS_LEVEL)
+        await set_up_users(member.guard, lambda: [NewUser("root", roles=("root",))])
+        await member.guard.own.users.change(SetMode(mode))
+        caplog.clear()
+        await set_up_users(member.guard, lambda: read_users(tmp_path))
+    warnings = [one.getMessage() for one in caplog.records if one.levelno == logging.WARNING]
+    assert ["AUTH_SETUP_DIR is ignored" in one for one in warnings] == [True] * (mode is Mode.OFF)

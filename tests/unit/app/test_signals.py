@@ -1,0 +1,39 @@
+"""The terminal of a node: who closes it, and who only leaves."""
+
+import asyncio
+
+import pytest
+
+from kvorum.app import signals
+from kvorum.app.signals import Terminal
+from tests.support.virtual_time import in_virtual_time
+
+
+@in_virtual_time
+async def test_a_terminal_that_was_left_counts_no_longer(monkeypatch: pytest.MonkeyPatch) -> None:
+    is_there = [True]
+    monkeypatch.setattr(signals, "_is_there", lambda: is_there[0])
+    terminal = Terminal()
+    watching = asyncio.create_task(terminal.forget_if_left())
+    await asyncio.sleep(100)
+    seen = [terminal.is_closed]
+    is_there[0] = False
+    seen.append(terminal.is_closed)  # the signal comes at once
+    await watching
+    seen.append(terminal.is_closed)
+    assert seen == [False, True, False]
+
+
+@in_virtual_time
+async def test_a_shell_that_exits_tells_its_jobs_before_the_terminal_is_closed(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    is_there = [True]
+    monkeypatch.setattr(signals, "_is_there", lambda: is_there[0])
+    terminal, ended = Terminal(), asyncio.Event()
+    terminal.end_with_it(ended.set)
+    await asyncio.sleep(100)  # it was about the files
+    assert not ended.is_set()
+    terminal.end_with_it(ended.set)
+    is_there[0] = False
+    await ended.wait()

@@ -1,0 +1,103 @@
+"""Two nodes before they talk: who each is, and what it knows of the other."""
+
+from collections.abc import Iterable
+
+import msgspec
+
+from kvorum.raft.membership import address_of
+from kvorum.raft.types import Index, NodeId
+from kvorum.transport.handshake import Handshake
+from kvorum.transport.hello import Hello, HelloReply, Refusal
+from kvorum.transport.options import TransportOptions
+from tests.unit.transport.fakes import FakeOwnFacts
+
+# --- parties
+
+ONE, TWO, THREE, FOUR = (NodeId(f"localhost:800{number}") for number in (1, 2, 3, 4))
+FIRST = (ONE, TWO, THREE)
+
+
+def options_of(member: NodeId, members: Iterable[NodeId] = FIRST) -> TransportOptions:
+    address = address_of(member)
+    return TransportOptions(
+        self_address=address,
+        listen_address=address,
+        node_id=f"Node-{address[-1]}",
+        member_id=member,
+        uid=f"uid-{address[-1]}",
+        cluster_id="cluster-a",
+        members=tuple(members),
+        executed_commands_key="_executed",
+    )
+
+
+class Party:
+    """The rules of one node, in a state that the test chooses.
+
+    ``members`` are those of the log's entry ``index``; ``uids`` is what the log tells of them.
+    Those who were added later are learners unless they are among ``voters``. With ``is_told``
+    its driver has begun. ``founders`` are those of OTHER_NODES and itself.
+    """
+
+    def __init__(
+        self,
+        member: NodeId,
+        members: Iterable[NodeId] = FIRST,
+        *,
+        index: int = 0,
+        commit: int = 0,
+        has_empty_log: bool = False,
+        uids: dict[NodeId, str] | None = None,
+        voters: Iterable[NodeId] = (),
+        is_told: bool = True,
+        founders: Iterable[NodeId] = FIRST,
+        **changes: object,
+    ) -> None:
+        self.options = msgspec.structs.replace(options_of(member, founders), **changes)
+        self.own_node = FakeOwnFacts(has_empty_log=has_empty_log, commit=commit)
+        self.own_node.uids.update(uids or {})
+        self.own_node.voters.update(voters)
+        self.handshake = Handshake(self.options, self.own_node)
+        self.names, self.known = self.handshake.names, self.handshake.known
+        if is_told:
+            self.known.set(Index(index), tuple(members))
+
+    def hello(self, receiver: NodeId, **changes: object) -> Hello:
+        """What it says when it dials ``receiver``."""
+        hello = self.handshake.hello(receiver, address_of(receiver))
+        return msgspec.structs.replace(hello, **changes)
+
+    def judge(self, hello: Hello, *, streaming_as: str | None = None) -> Refusal | None:
+        return self.handshake.judge_caller(hello, streaming_as=streaming_as)
+
+    def answer(self, hello: Hello) -> HelloReply:
+        return self.handshake.reply(self.judge(hello))
+
+
+def dial(caller: Party, receiver: Party) -> Refusal | None:
+    """A whole handshake, as the caller sees it; None: both agree."""
+    target = receiver.options.member_id
+    return caller.handshake.conclude(target, receiver.answer(caller.hello(target)))
+
+
+def kind_of(refusal: Refusal | None) -> str | None:
+    return None if refusal is None else refusal.kind
+
+
+# --- directories:
+# Nodes with data directories of different pasts, to judge one another.
+
+FOUR_17 = NodeId(f"{FOUR}#17")
+TWO_1E = NodeId(f"{TWO}#1e")
+KNOWN = {ONE: "uid-1", TWO: "uid-2", THREE: "uid-3"}
+FIVE = (*FIRST, FOUR_17)
+
+
+def member_one(**state: object) -> Party:
+    """Node 1 of a cluster that runs: everybody has introduced himself."""
+    return Party(ONE, **{"commit": 99, "uids": KNOWN, **state})  # type: ignore[arg-type] # keywords
+
+
+def fresh(member: NodeId, **state: object) -> Party:
+    """A node with an empty data directory."""
+    return Party(member, **{"has_empty_log": True, "uid": "uid-new", **state})  # type: ignore[arg-type]

@@ -1,0 +1,50 @@
+"""What one follower after the other is sent has one frame, and only that."""
+
+import pytest
+from msgspec.structs import replace
+
+from kvorum.raft.messages import AppendEntries, Message, ReadIndex
+from kvorum.raft.types import Entry, EntryId, EntryKind, Index, NodeId, Term, Ticket
+from kvorum.transport.codec import FrameEncoder, encode_batch
+
+SENDER, ONE, OTHER = (NodeId(f"localhost:800{number}") for number in (1, 2, 3))
+ENTRY = Entry(Term(3), Index(8), EntryKind.COMMANDS, b"command")
+APPEND = AppendEntries(
+    to=ONE,
+    sender=SENDER,
+    term=Term(3),
+    prev=EntryId(Term(3), Index(7)),
+    entries=(ENTRY,),
+    commit=Index(7),
+    round=2,
+)
+
+
+@pytest.fixture
+def encoder() -> FrameEncoder:
+    return FrameEncoder(1 << 20)
+
+
+def test_two_followers_get_the_same_frame(encoder: FrameEncoder) -> None:
+    frame = encoder.encode([APPEND])
+    assert frame == encode_batch([APPEND])
+    assert encoder.encode([replace(APPEND, to=OTHER)]) is frame
+
+
+@pytest.mark.parametrize(
+    "other",
+    [
+        replace(APPEND, prev=EntryId(Term(2), Index(7))),
+        replace(APPEND, commit=Index(6)),
+        replace(APPEND, round=3),
+        replace(APPEND, term=Term(4)),
+        replace(APPEND, sender=OTHER),
+        replace(APPEND, entries=()),
+        replace(APPEND, entries=(replace(ENTRY, data=b"other"),)),
+        ReadIndex(to=ONE, sender=SENDER, term=Term(3), ticket=Ticket(1)),
+    ],
+)
+def test_whatever_differs_has_a_frame_of_its_own(encoder: FrameEncoder, other: Message) -> None:
+    encoder.encode([APPEND])
+    assert encoder.encode([other]) == encode_batch([other]) != encode_batch([APPEND])
+    assert encoder.encode([APPEND, other]) == encode_batch([APPEND, other])

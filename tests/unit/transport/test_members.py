@@ -1,0 +1,712 @@
+"""Which data directory may speak for which member: newcomers, lost disks, removed nodes."""
+
+import msgspec
+import pytest
+
+from kvorum.node.cluster.own_facts import Assignment
+from kvorum.raft.types import Index, NodeId
+from kvorum.transport.hello import RefusalKind
+from kvorum.transport.members import generation
+from tests.unit.transport.parties import (
+    FIRST,
+    FIVE,
+    FOUR,
+    FOUR_17,
+    KNOWN,
+    ONE,
+    THREE,
+    TWO,
+    TWO_1E,
+    Party,
+    dial,
+    fresh,
+    kind_of,
+    member_one,
+)
+
+# --- test_member_rules
+
+
+def test_the_entry_in_an_id() -> None:
+    assert generation(ONE) == 0
+    assert generation(FOUR_17) == 0x17
+
+
+# --- newcomers -------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    ("what", "receiver", "caller", "kind"),
+    [
+        ("first start of all", Party(ONE, has_empty_log=True), fresh(TWO), None),
+        ("no uid means anything yet", Party(ONE, has_empty_log=True, uids=KNOWN), fresh(TWO), None),
+        ("first start, the others are ahead", member_one(uids={}), fresh(TWO), None),
+        ("back before its first entry", member_one(), fresh(TWO, uid="uid-2"), None),
+        ("nobody's address", member_one(), fresh(FOUR), RefusalKind.STRANGER),
+        (
+            "nobody's address, configured as if it were a member",
+            member_one(),
+            fresh(FOUR, members=(*FIRST, FOUR), cluster_id="cluster-b"),
+            RefusalKind.OTHER_CLUSTER,
+        ),
+        (
+            "added under its address",
+            member_one(members=FIVE, index=0x17),
+            fresh(FOUR),
+            RefusalKind.ASSIGNED,
+        ),
+        (
+            "added; it comes from another first configuration",
+            member_one(members=FIVE, index=0x17),
+            fresh(FOUR, cluster_id="cluster-b"),
+            RefusalKind.ASSIGNED,
+        ),
+        (
+            "added, but that may yet be undone",
+            member_one(members=FIVE, index=0x17, commit=0x16),
+            fresh(FOUR),
+            RefusalKind.STRANGER,
+        ),
+        ("it has taken the id", member_one(members=FIVE, index=0x17), fresh(FOUR_17), None),
+        ("it knows an entry that we do not", member_one(commit=0x16), fresh(FOUR_17), None),
+        ("it was removed meanwhile", member_one(index=0x20), fresh(FOUR_17), RefusalKind.REMOVED),
+        ("a lost disk", member_one(), fresh(TWO), RefusalKind.LOST_DISK),
+        (
+            "a lost disk, started with other variables",
+            member_one(),
+            fresh(TWO, cluster_id="cluster-b"),
+            RefusalKind.LOST_DISK,
+        ),
+        (
+            "replaced: the old id may still be a voter of the joint membership",
+            member_one(members=(*FIRST, TWO_1E), index=0x1E),
+            fresh(TWO),
+            RefusalKind.ASSIGNED,
+        ),
+        (
+            "replaced, and lost again",
+            member_one(members=(ONE, THREE, TWO_1E), index=0x20, uids={**KNOWN, TWO_1E: "uid-5"}),
+            fresh(TWO),
+            RefusalKind.LOST_DISK,
+        ),
+        (
+            "added, and votes by now: whoever was given the id has introduced itself",
+            member_one(members=FIVE, index=0x17, voters=[FOUR_17]),
+            fresh(FOUR),
+            RefusalKind.LOST_DISK,
+        ),
+        (
+            "replaced; we have not heard of it",
+            member_one(commit=0x1D),
+            fresh(TWO_1E, members=()),
+            None,
+        ),
+    ],
+    ids=lambda value: value.replace(" ", "-") if isinstance(value, str) else "",
+)
+def test_a_caller_with_an_empty_log(
+    what: str, receiver: Party, caller: Party, kind: str | None
+) -> None:
+    refusal = receiver.judge(caller.hello(ONE))
+    assert kind_of(refusal) == kind, what
+
+
+@pytest.mark.parametrize("caller", [fresh(TWO), fresh(FOUR), fresh(FOUR_17)])
+def test_nobody_judges_an_empty_directory_before_it_applied_what_is_decided(caller: Party) -> None:
+    """The introduction of the one that was lost may be among that."""
+    one = member_one(members=FIVE, index=0x17, uids={})
+    one.own_node.caught_up = False
+    assert kind_of(one.judge(caller.hello(ONE))) == RefusalKind.NOT_READY
+    assert kind_of(dial(caller, one)) == RefusalKind.NOT_READY
+    assert not caller.known.exclusion
+    assert one.judge(Party(TWO).hello(ONE)) is None, "a node with a past is no riddle"
+    one.own_node.caught_up = True
+    assert kind_of(one.judge(caller.hello(ONE))) != RefusalKind.NOT_READY
+
+
+def test_nor_while_another_introduction_is_undecided() -> None:
+    """Let in, it would get entries, and once the other is decided, be neither new nor known."""
+    one, two = member_one(uids={}), fresh(TWO)
+    one.own_node.undecided[TWO] = ["lost"]
+    assert kind_of(one.judge(two.hello(ONE))) == RefusalKind.NOT_READY
+    assert kind_of(dial(one, two)) == RefusalKind.NOT_READY
+    one.own_node.undecided[TWO] = [two.options.uid]
+    assert one.judge(two.hello(ONE)) is None
+    assert dial(one, two) is None
+
+
+def test_nor_does_it_talk_to_one_that_it_dialled() -> None:
+    """What it says would give that one a past, and nobody would replace it any more."""
+    one, two = member_one(uids={}), fresh(TWO)
+    assert dial(one, two) is None
+    one.own_node.caught_up = False
+    assert kind_of(dial(one, two)) == RefusalKind.NOT_READY
+
+
+def test_nor_before_it_knows_what_its_own_disk_remembers() -> None:
+    one = Party(ONE, commit=99, is_told=False)
+    assert kind_of(one.judge(fresh(TWO).hello(ONE))) == RefusalKind.NOT_READY
+    empty = Party(ONE, has_empty_log=True, is_told=False)
+    assert empty.judge(fresh(TWO).hello(ONE)) is None, "its disk remembers nothing"
+
+
+def test_an_assignment_reaches_the_newcomer() -> None:
+    one = member_one(members=FIVE, index=0x17)
+    four = fresh(FOUR, cluster_id="cluster-b")
+    refusal = dial(four, one)
+    assert refusal is not None
+    assert refusal.kind == RefusalKind.ASSIGNED
+    assert f"{FOUR} is member {FOUR_17} of cluster cluster-a" in refusal.text
+    assert four.own_node.assigned == [Assignment(FOUR_17, "cluster-a")]
+    assert not four.own_node.removed
+    assert four.own_node.is_excluded, "it has yet to stop, and must not elect itself meanwhile"
+
+
+@pytest.mark.parametrize("assigned", ["", FOUR, f"{TWO}#17", f"{FOUR}#x", "nonsense"])
+def test_only_an_id_at_its_own_address_is_taken(assigned: str) -> None:
+    one, four = member_one(members=FIVE, index=0x17), fresh(FOUR)
+    reply = msgspec.structs.replace(one.answer(four.hello(ONE)), assigned=assigned)
+    assert four.handshake.conclude(ONE, reply) is not None
+    assert not four.own_node.assigned
+
+
+def test_nobody_with_a_past_takes_another_id() -> None:
+    one, four = member_one(members=FIVE, index=0x17), fresh(FOUR)
+    reply = one.answer(four.hello(ONE))
+    four.own_node.log_is_empty = False
+    four.handshake.conclude(ONE, reply)
+    assert not four.own_node.assigned
+
+
+def test_a_newcomer_without_peers_learns_its_later_id_from_a_call() -> None:
+    """Added, removed and added again before anybody reached it."""
+    four = fresh(FOUR_17, members=())
+    later = NodeId(f"{FOUR}#2a")
+    one = member_one(members=(*FIRST, later), index=0x2A)
+    refusal = four.judge(one.hello(later))
+    assert refusal is not None
+    assert refusal.kind == RefusalKind.RENAMED
+    assert refusal.assigned == later
+    assert four.own_node.is_excluded, "before the answer has left"
+    told = one.handshake.conclude(later, four.handshake.reply(refusal))
+    assert told is not None
+    assert told.kind == RefusalKind.RENAMED
+    four.handshake.take_id(one.hello(later), refusal)
+    assert four.own_node.assigned == [Assignment(later, "cluster-a")]
+    assert four.own_node.is_excluded
+
+
+def test_who_got_an_entry_while_it_answered_keeps_its_id() -> None:
+    four, later = fresh(FOUR_17, members=()), NodeId(f"{FOUR}#2a")
+    hello = member_one(members=(*FIRST, later), index=0x2A).hello(later)
+    refusal = four.judge(hello)
+    assert refusal is not None
+    four.own_node.log_is_empty = False
+    four.handshake.take_id(hello, refusal)
+    assert not four.own_node.assigned
+    assert not four.own_node.is_excluded
+
+
+def test_one_that_knows_only_its_first_configuration_joins_whoever_added_it() -> None:
+    """After `kvorum recover` the cluster has an id, and members, that OTHER_NODES never told."""
+    two, later = fresh(TWO), NodeId(f"{TWO}#2a")
+    added = (NodeId(f"{FOUR}#18"), later, NodeId(f"{THREE}#2b"))
+    four = Party(added[0], added, index=0x2B, commit=99, cluster_id="cluster-recovered")
+    refusal = two.judge(four.hello(later))
+    assert refusal is not None
+    assert refusal.kind == RefusalKind.RENAMED
+    assert refusal.assigned == later
+
+
+def test_nobody_joins_a_caller_that_proves_no_more_than_its_address() -> None:
+    two, later = fresh(TWO), NodeId(f"{TWO}#2a")
+    four = Party(FOUR_17, (FOUR_17, later), index=0x2A, commit=99)
+    hello = four.hello(later)
+    refusal = two.handshake.judge_unproven(hello, streaming_as=None)
+    assert refusal.kind == RefusalKind.WRONG_RECEIVER
+    assert refusal.assigned is None
+    assert kind_of(two.judge(hello)) == RefusalKind.RENAMED
+
+
+def test_one_that_is_about_to_form_a_cluster_joins_no_other_that_was_given_its_address() -> None:
+    two, later = fresh(TWO), NodeId(f"{TWO}#2a")
+    strange = NodeId("staging:8001")
+    other = Party(strange, (strange, later), index=0x2A, commit=99, cluster_id="cluster-staging")
+    assert kind_of(two.judge(other.hello(later))) == RefusalKind.OTHER_CLUSTER
+    two.own_node.has_waited_s = 61
+    assert kind_of(two.judge(other.hello(later))) == RefusalKind.RENAMED
+
+
+def test_one_that_founded_its_cluster_alone_joins_at_once() -> None:
+    """It would elect itself."""
+    two, later = fresh(TWO, founders=(TWO,)), NodeId(f"{TWO}#2a")
+    four = Party(NodeId(f"{FOUR}#18"), (NodeId(f"{FOUR}#18"), later), index=0x2A, commit=99)
+    hello = four.hello(later, cluster_id="cluster-recovered")
+    assert kind_of(two.judge(hello)) == RefusalKind.RENAMED
+
+
+def test_one_that_another_cluster_looks_for_says_so() -> None:
+    """Its disk was lost, and everybody in OTHER_NODES has left: it hears of nobody else."""
+    four, lost = fresh(FOUR), NodeId(f"{FOUR}#2a")
+    one = member_one(
+        members=(ONE, lost), index=0x2A, cluster_id="cluster-b", uids={lost: "uid-4"}, voters=[lost]
+    )
+    assert kind_of(four.judge(one.hello(lost))) == RefusalKind.OTHER_CLUSTER
+    (told,) = four.own_node.refused
+    assert f"looks for its member {lost} here" in told
+    assert f"let OTHER_NODES name members of that cluster ({ONE}, {FOUR})" in told
+    assert not four.known.exclusion, "an address may be used again"
+
+
+@pytest.mark.parametrize(
+    ("what", "changes"),
+    [
+        ("not decided", {"receiver_vacant": False}),
+        ("another cluster", {"cluster_id": "cluster-b"}),
+        ("no later id", {"receiver_member": NodeId(f"{FOUR}#16")}),
+        ("another address", {"receiver_member": NodeId(f"{TWO}#2a")}),
+        ("no id", {"receiver_member": NodeId("#2a")}),
+    ],
+)
+def test_no_other_call_renames_a_newcomer(what: str, changes: dict[str, object]) -> None:
+    later = NodeId(f"{FOUR}#2a")
+    one = member_one(members=(*FIRST, later), index=0x2A)
+    hello = one.hello(later, **changes)
+    refusal = fresh(FOUR_17, members=()).judge(hello)
+    assert refusal is not None
+    assert refusal.kind in {RefusalKind.WRONG_RECEIVER, RefusalKind.OTHER_CLUSTER}, what
+    old = Party(FOUR_17, members=())
+    assert kind_of(old.judge(one.hello(later))) == RefusalKind.WRONG_RECEIVER
+
+
+@pytest.mark.parametrize(
+    ("what", "state"),
+    [
+        ("it votes by now", {"voters": [NodeId(f"{FOUR}#2a")]}),
+        ("somebody introduced himself with it", {"uids": {NodeId(f"{FOUR}#2a"): "uid-4"}}),
+    ],
+)
+def test_nobody_takes_an_id_that_is_not_vacant_because_it_is_called_so(
+    what: str, state: dict[str, object]
+) -> None:
+    """Its disk was lost, and the empty one was started as if it were the first."""
+    later = NodeId(f"{FOUR}#2a")
+    one = member_one(members=(*FIRST, later), index=0x2A, **state)
+    four = fresh(FOUR_17, members=())
+    refusal = four.judge(one.hello(later))
+    assert refusal is not None
+    assert refusal.kind == RefusalKind.WRONG_RECEIVER, what
+
+
+def test_a_newcomer_listens_to_whoever_leads_it() -> None:
+    """It knows nobody; those who call it know the entry that added it."""
+    four = fresh(FOUR_17, members=())
+    assert four.judge(member_one(members=FIVE, index=0x17).hello(FOUR_17)) is None
+
+
+def test_a_newcomer_that_has_yet_to_take_its_id_is_no_refusal_to_worry_about() -> None:
+    one = member_one(members=FIVE, index=0x17)
+    four = fresh(FOUR, cluster_id="cluster-b")
+    reply = four.answer(one.hello(FOUR_17))
+    assert not reply.accepted
+    refusal = one.handshake.conclude(FOUR_17, reply)
+    assert refusal is not None
+    assert refusal.kind == RefusalKind.RENAMED
+    settled = Party(FOUR, cluster_id="cluster-b")
+    assert kind_of(dial(one, settled)) == RefusalKind.OTHER_CLUSTER
+
+
+def test_nor_is_a_member_that_was_replaced() -> None:
+    """Its successor answers, until the change is complete and the old link ends."""
+    one = member_one(members=(*FIRST, TWO_1E), index=0x1E)
+    successor = Party(TWO_1E, members=(*FIRST, TWO_1E), index=0x1E)
+    reply = successor.answer(one.hello(TWO))
+    assert reply.refusal == RefusalKind.WRONG_RECEIVER
+    assert "yet to hear" in reply.reason
+    refusal = one.handshake.conclude(TWO, reply)
+    assert refusal is not None
+    assert (refusal.kind, refusal.text) == (RefusalKind.RENAMED, f"{TWO_1E} has replaced it")
+    elsewhere = msgspec.structs.replace(reply, cluster_id="cluster-b")
+    assert kind_of(one.handshake.conclude(TWO, elsewhere)) == RefusalKind.WRONG_RECEIVER
+
+
+def test_who_is_looked_for_in_vain_says_what_to_do() -> None:
+    one = member_one(members=(*FIRST, TWO_1E), index=0x1E, commit=0x1D)
+    hello = one.hello(TWO_1E)
+    assert "as soon as the cluster has decided" in fresh(TWO).answer(hello).reason
+    assert f"if {TWO} was removed, it begins anew" in Party(TWO).answer(hello).reason
+
+
+# --- lost disks ------------------------------------------------------------------------
+
+
+def test_a_lost_disk_is_told_by_whoever_dials_its_place() -> None:
+    one, two = member_one(), fresh(TWO)
+    refusal = dial(one, two)
+    assert refusal is not None
+    assert refusal.kind == RefusalKind.LOST_DISK
+    assert one.own_node.lost == [TWO]
+    assert "If no majority of the voters has its data," in refusal.text
+    assert "`kvorum recover`" in refusal.text
+
+
+def test_what_a_caller_says_of_itself_costs_no_member_its_place() -> None:
+    """Somebody's SELF_ADDRESS may be wrong: only what answers at the address counts."""
+    one = member_one()
+    assert kind_of(one.judge(fresh(TWO).hello(ONE))) == RefusalKind.LOST_DISK
+    assert not one.own_node.lost
+
+
+@pytest.mark.parametrize(
+    ("what", "two", "is_lost"),
+    [
+        ("same cluster", fresh(TWO), True),
+        ("other variables, but it means us", fresh(TWO, cluster_id="cluster-b"), True),
+        (
+            "another cluster that forms there",
+            fresh(TWO, members=(TWO, FOUR), cluster_id="cluster-b"),
+            False,
+        ),
+        ("the same disk", fresh(TWO, uid="uid-2"), False),
+        ("a log with entries", Party(TWO, uid="uid-9"), False),
+    ],
+)
+def test_what_counts_as_a_lost_disk(what: str, two: Party, is_lost: bool) -> None:
+    one = member_one()
+    dial(one, two)
+    assert bool(one.own_node.lost) == is_lost, what
+
+
+def test_a_member_that_was_added_later_notices_a_lost_disk_too() -> None:
+    """It may lead, and those who were first do not name it."""
+    five = (*FIRST, FOUR_17)
+    four = Party(FOUR_17, members=five, index=0x17, commit=0x17, uids=KNOWN, cluster_id="cluster-b")
+    dial(four, fresh(TWO))
+    assert four.own_node.lost == [TWO]
+
+
+def test_a_node_with_an_empty_log_judges_nobodys_disk() -> None:
+    one = Party(ONE, has_empty_log=True, uids=KNOWN)
+    dial(one, fresh(TWO))
+    assert not one.own_node.lost
+
+
+def test_a_replaced_member_is_not_lost_again() -> None:
+    one = member_one(members=(*FIRST, TWO_1E), index=0x1E)
+    dial(one, fresh(TWO))
+    assert not one.own_node.lost
+
+
+def test_who_lost_its_disk_takes_no_part_until_it_is_replaced() -> None:
+    """Others, who do not know it yet, might believe its votes (§3.8)."""
+    one, two = member_one(), fresh(TWO)
+    assert two.judge(Party(THREE).hello(TWO)) is None
+    dial(two, one)
+    assert TWO in two.known.exclusion
+    assert kind_of(two.judge(Party(THREE).hello(TWO))) == RefusalKind.DISOWNED
+    assert kind_of(two.handshake.judge_again(Party(THREE).hello(TWO))) == RefusalKind.DISOWNED
+    replaced = member_one(members=(*FIRST, TWO_1E), index=0x1E)
+    assert kind_of(two.judge(replaced.hello(TWO_1E))) == RefusalKind.RENAMED
+
+
+def test_that_somebody_takes_no_part_says_nothing_of_its_callers() -> None:
+    """One that starts for the first time is not to blame for another's lost disk."""
+    two, three = fresh(TWO), fresh(THREE, uid="uid-3")
+    dial(two, member_one())
+    assert two.known.exclusion
+    assert kind_of(dial(three, two)) == RefusalKind.DISOWNED
+    assert not three.known.exclusion
+
+
+def test_a_disk_with_a_past_under_the_wrong_id() -> None:
+    one, two = member_one(), Party(TWO, uid="uid-9")
+    refusal = one.judge(two.hello(ONE))
+    assert refusal is not None
+    assert refusal.kind == RefusalKind.OTHER_DATA
+    assert "two processes" in refusal.text
+    assert kind_of(dial(one, two)) == RefusalKind.OTHER_DATA
+
+
+# --- known members ----------------------------------------------------------------------
+
+
+def test_who_leaves_stays_in_touch_until_that_is_decided_and_a_moment_longer() -> None:
+    one = member_one(commit=0x10)
+    one.known.set(Index(0x20), (ONE, THREE))
+    one.known.release(now_s=1000.0)
+    assert one.known.knows(TWO)
+    assert set(one.known.peers) == {TWO, THREE}
+    one.own_node.commit = 0x20
+    one.known.release(now_s=2000.0)
+    assert one.known.knows(TWO)
+    one.known.release(now_s=2000.9)
+    assert one.known.knows(TWO)
+    one.known.release(now_s=2001.1)
+    assert not one.known.knows(TWO)
+    assert one.known.peers == (THREE,)
+
+
+def test_a_membership_that_is_undone_brings_back_who_left() -> None:
+    one = member_one(commit=0x10)
+    one.known.set(Index(0x20), (ONE, THREE))
+    one.known.set(Index(0), FIRST)
+    one.known.release(now_s=1000.0)
+    one.known.release(now_s=2000.0)
+    assert one.known.peers == (TWO, THREE)
+
+
+def test_nobody_leaves_by_what_the_disk_remembers() -> None:
+    """The first members of long ago are not dialled again at every start."""
+    one = Party(ONE, members=(ONE, FOUR_17), index=0x20)
+    assert one.known.peers == (FOUR_17,)
+    assert not one.known.knows(TWO)
+
+
+# --- test_removed_members:
+# Removed members and strangers: what they are told, and what they make of it.
+
+ONE_A = NodeId(f"{ONE}#a")
+
+
+@pytest.mark.parametrize(
+    ("what", "receiver", "caller", "kind"),
+    [
+        (
+            "removed",
+            member_one(members=(ONE, THREE), index=0x20),
+            Party(TWO, index=0x10),
+            RefusalKind.REMOVED,
+        ),
+        (
+            "removed, though it knows later entries: it will be told by those who do, too",
+            member_one(members=(ONE, THREE), index=0x20),
+            Party(TWO, index=0x21),
+            None,
+        ),
+        (
+            "leaving, but that may yet be undone (it may lead until then, §4.2.2)",
+            member_one(members=(ONE, THREE), index=0x20, commit=0x1F),
+            Party(TWO, index=0x10),
+            None,
+        ),
+        (
+            "added later than we know",
+            member_one(commit=0x16),
+            Party(FOUR_17, FIVE, index=0x17),
+            None,
+        ),
+        (
+            "added later than we know; it catches up itself",
+            member_one(index=0x10, commit=0x16),
+            Party(FOUR_17, index=0x10),
+            None,
+        ),
+        (
+            "we know nobody",
+            Party(ONE, members=(), index=0, commit=5),
+            Party(TWO, index=0x17),
+            None,
+        ),
+        ("we know nobody, and it is behind, too", Party(ONE, members=()), Party(TWO), None),
+        ("never a member", member_one(), Party(FOUR), RefusalKind.STRANGER),
+    ],
+    ids=lambda value: value.replace(" ", "-") if isinstance(value, str) else "",
+)
+def test_a_caller_that_is_no_member(
+    what: str, receiver: Party, caller: Party, kind: str | None
+) -> None:
+    assert kind_of(receiver.judge(caller.hello(ONE))) == kind, what
+
+
+def test_a_removed_node_is_told() -> None:
+    one = member_one(members=(ONE, THREE), index=0x20)
+    two = Party(TWO, index=0x10)
+    refusal = dial(two, one)
+    assert refusal is not None
+    assert refusal.kind == RefusalKind.REMOVED
+    (why,) = two.own_node.removed
+    assert f"member {TWO} is not among {ONE}, {THREE}, the members since entry 32" in why
+    assert f"`kvorum member add {TWO}`" in why
+
+
+READDED = (ONE, THREE, TWO_1E)
+
+
+def test_a_removed_node_hears_that_its_place_is_taken() -> None:
+    """To add its address again would be refused."""
+    two = Party(TWO, commit=0x0F)
+    judge = member_one(members=READDED, index=0x1E, uids=KNOWN | {TWO_1E: "uid-other"})
+    refusal = dial(two, judge)
+    assert refusal is not None
+    assert f"Another data directory has taken its place, as member {TWO_1E}" in refusal.text
+    assert "kvorum member add" not in refusal.text
+
+
+def test_a_removed_node_whose_address_was_added_again_begins_anew() -> None:
+    two = Party(TWO, commit=0x0F)
+    refusal = dial(two, member_one(members=READDED, index=0x1E))
+    assert refusal is not None
+    assert refusal.kind == RefusalKind.REMOVED
+    assert f"added anew, as member {TWO_1E}" in refusal.text
+    assert two.own_node.assigned == [Assignment(TWO_1E, "cluster-a", begins_anew=True)]
+    assert not two.own_node.removed
+
+
+@pytest.mark.parametrize(
+    ("what", "one"),
+    [
+        ("not yet decided", {"members": READDED, "index": 0x1E, "commit": 0x1D}),
+        ("a voter", {"members": READDED, "index": 0x1E, "voters": (TWO_1E,)}),
+        (
+            "somebody introduced himself with it",
+            {"members": READDED, "index": 0x1E, "uids": KNOWN | {TWO_1E: "uid-other"}},
+        ),
+        (
+            "somebody is about to",
+            {"members": READDED, "index": 0x1E, "undecided": {TWO_1E: ["uid-other"]}},
+        ),
+        ("the removal is under way", {"members": (*FIRST, TWO_1E), "index": 0x1E}),
+        ("this node is behind", {"members": READDED, "index": 0x1E, "caught_up": False}),
+        ("another cluster", {"members": READDED, "index": 0x1E, "cluster_id": "cluster-b"}),
+    ],
+)
+def test_no_other_removed_node_does(what: str, one: dict[str, object]) -> None:
+    undecided, caught_up = one.pop("undecided", {}), one.pop("caught_up", True)
+    judge, two = member_one(**one), Party(TWO, commit=0x0F)
+    judge.own_node.undecided.update(undecided)  # type: ignore[call-overload]  # as written above
+    judge.own_node.caught_up = bool(caught_up)
+    dial(two, judge)
+    assert two.own_node.assigned == [], what
+
+
+@pytest.mark.parametrize("assigned", ["", TWO, FOUR_17, "localhost:8002#f", "nonsense#"])
+def test_only_a_later_id_at_its_own_address_makes_a_node_begin_anew(assigned: str) -> None:
+    """Whatever a peer says; without one it has only been removed."""
+    two = Party(NodeId(f"{TWO}#10"), members=(ONE, THREE), index=0x17, commit=0x17)
+    reply = member_one(members=READDED, index=0x1E).answer(two.hello(ONE))
+    two.handshake.conclude(ONE, msgspec.structs.replace(reply, assigned=assigned))
+    assert two.own_node.assigned == []
+    assert two.own_node.removed
+
+
+def test_who_knows_itself_for_a_member_behind_that_entry_does_not() -> None:
+    two = Party(TWO, members=FIRST, index=0x1F, commit=0x1F)
+    reply = member_one(members=READDED, index=0x1E).answer(Party(TWO).hello(ONE))
+    two.handshake.conclude(ONE, reply)
+    assert (two.own_node.assigned, two.own_node.removed) == ([], [])
+
+
+def test_a_removed_first_member_with_an_empty_directory_founds_nothing_again() -> None:
+    """Two of three first members, emptied, would be a majority beside the third."""
+    one = member_one(members=(ONE,), index=0x0A, commit=0x0A)
+    two, three = fresh(TWO), fresh(THREE)
+    assert dial(two, three) is None, "nobody told them yet"
+    assert kind_of(dial(two, one)) == RefusalKind.REMOVED
+    assert f"exists, without this node. To let it join, run `kvorum member add {TWO}`" in (
+        two.known.exclusion
+    )
+    assert kind_of(two.judge(three.hello(TWO))) == RefusalKind.DISOWNED
+    added = member_one(members=(ONE, TWO_1E), index=0x1E)
+    assert kind_of(dial(two, added)) == RefusalKind.ASSIGNED
+    assert two.own_node.assigned == [Assignment(TWO_1E, "cluster-a")]
+
+
+def test_nor_if_the_member_that_it_meets_has_taken_another_id_since() -> None:
+    one = Party(ONE_A, members=(ONE_A,), index=0x20, commit=0x20, voters=(ONE_A,))
+    two = fresh(TWO)
+    two.handshake.conclude(ONE, one.answer(two.hello(ONE)))
+    assert two.known.exclusion
+
+
+def test_a_removed_node_begins_anew_though_all_members_that_it_knows_have_other_ids() -> None:
+    one = Party(ONE_A, members=(ONE_A, TWO_1E), index=0x1E, commit=0x20, voters=(ONE_A,))
+    two = Party(TWO, commit=0x0F)
+    two.handshake.conclude(ONE, one.answer(two.hello(ONE)))
+    assert two.own_node.assigned == [Assignment(TWO_1E, "cluster-a", begins_anew=True)]
+
+
+def test_it_takes_part_if_its_removal_is_undone() -> None:
+    """A peer that has just started knows no more of a removal than that its log has it."""
+    one, two = member_one(members=(ONE, THREE), index=0x0A, commit=0x09), fresh(TWO, uid="uid-2")
+    assert kind_of(dial(two, one)) == RefusalKind.STRANGER
+    assert two.known.exclusion
+    one.known.set(Index(0), FIRST)
+    assert dial(two, one) is None
+    assert two.known.exclusion == ""
+
+
+@pytest.mark.parametrize("commits", [(0x0A,), (0x09, 0x0A)], ids=["at-once", "learned-later"])
+def test_a_peer_that_is_behind_lets_nobody_in_whose_removal_is_decided(
+    commits: tuple[int, ...],
+) -> None:
+    """It would be the third of five, with two first members that were removed and emptied."""
+    two = fresh(TWO)
+    for commit in commits:
+        dial(two, member_one(members=(ONE, THREE), index=0x0A, commit=commit, uids={}))
+    why = two.known.exclusion
+    assert why
+    behind = Party(THREE, commit=5)
+    assert dial(two, behind) is None, "it has yet to hear of the removal"
+    assert two.known.exclusion == why
+    assert kind_of(two.judge(behind.hello(TWO))) == RefusalKind.DISOWNED
+
+
+def test_a_peer_with_an_empty_log_pauses_nobody() -> None:
+    four = fresh(FOUR, cluster_id="cluster-a")
+    assert kind_of(dial(four, fresh(ONE))) == RefusalKind.STRANGER
+    assert four.known.exclusion == ""
+
+
+def test_who_was_not_added_is_told_so() -> None:
+    four = fresh(FOUR)
+    dial(four, member_one())
+    why = f"nobody added this node to the cluster of {ONE}; run `kvorum member add {FOUR}`, or"
+    assert four.own_node.refused == [f"{why} check OTHER_NODES on both"]
+    elsewhere = fresh(FOUR, members=(*FIRST, FOUR), cluster_id="cluster-b")
+    dial(elsewhere, member_one())
+    assert elsewhere.own_node.refused == four.own_node.refused
+
+
+def test_other_lasting_refusals_are_told_in_the_words_of_the_peer() -> None:
+    two = Party(TWO, commit=0x0F, executed_commands_key="other")
+    dial(two, member_one())
+    assert len(two.own_node.refused) == 1
+    assert two.own_node.refused[0].startswith(f"{ONE} refuses this node: EXECUTED_COMMANDS_KEY")
+
+
+def test_passing_refusals_are_no_news() -> None:
+    four, one = fresh(FOUR), member_one(members=FIVE, index=0x17)
+    dial(four, one)
+    one.own_node.caught_up = False
+    dial(four, one)
+    assert four.own_node.refused == []
+
+
+def test_a_peer_that_has_yet_to_hear_of_this_node_is_news_if_that_lasts() -> None:
+    """Where certificates prove no more than an address; nobody leads either of them."""
+    four, one = Party(FOUR_17, FIVE, index=0x17, commit=0x18), member_one()
+    for waited_s, told in ((1.0, 0), (11.0, 1)):
+        four.own_node.has_waited_s = waited_s
+        refusal = one.handshake.judge_unproven(four.hello(ONE), streaming_as=None)
+        four.handshake.conclude(ONE, one.handshake.reply(refusal))
+        assert len(four.own_node.refused) == told
+    assert "name them in its OTHER_NODES and start it again" in four.own_node.refused[0]
+
+
+def test_a_caller_whose_log_was_empty_once_is_removed_like_any_other() -> None:
+    four = fresh(FOUR_17)
+    one = member_one(members=FIVE, index=0x17)
+    hello = four.hello(ONE)
+    assert one.judge(hello) is None
+    one.known.set(Index(0x20), FIRST)
+    one.known.release(now_s=1000.0)
+    one.known.release(now_s=2000.0)
+    assert kind_of(one.handshake.judge_again(hello)) == RefusalKind.REMOVED
+
+
+def test_another_cluster_removes_nobody() -> None:
+    one = member_one(members=(ONE, THREE), index=0x20)
+    two = Party(TWO, index=0x10)
+    reply = one.answer(two.hello(ONE))
+    two.handshake.conclude(ONE, msgspec.structs.replace(reply, cluster_id="cluster-b"))
+    assert not two.own_node.removed
