@@ -39,6 +39,6 @@ def test_what_is_left_of_a_lease_is_no_difference(left: str) -> None:
     assert json_text(body, 0) == '{"TTL": "~", "grantedTTL": "60"}'
 
 
-def test_every_method_is_served() -> None:
+async def test_every_method_is_served() -> None:
     handlers = node_services(FakeService())
     assert {method.path for method in METHODS.values()} <= {*handlers.unary, *handlers.stream}

@@ -3,22 +3,22 @@
 from collections.abc import Iterator
 
 import pytest
-from prometheus_client import CollectorRegistry
 
-from kvorum.rest.app import create_app
-from kvorum.rest.http.options import RestOptions
 from tests.integration.rest.server import serving
-from tests.unit.rest.fake_guard import guarding
 from tests.unit.rest.fake_service import FakeService
 
 
 @pytest.fixture
-def service() -> FakeService:
-    return FakeService()
+def served() -> Iterator[tuple[FakeService, int]]:
+    with serving() as service_and_port:
+        yield service_and_port
 
 
 @pytest.fixture
-def endpoint(service: FakeService) -> Iterator[str]:
-    app = create_app(guarding(service), RestOptions(version="0.1.0"), registry=CollectorRegistry())
-    with serving(app) as port:
-        yield f"http://127.0.0.1:{port}"
+def service(served: tuple[FakeService, int]) -> FakeService:
+    return served[0]
+
+
+@pytest.fixture
+def endpoint(served: tuple[FakeService, int]) -> str:
+    return f"http://127.0.0.1:{served[1]}"

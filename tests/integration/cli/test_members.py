@@ -8,18 +8,14 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 import pytest
-from prometheus_client import CollectorRegistry
 
 from kvorum.cli.arguments import parse
 from kvorum.cli.console import Console
 from kvorum.cli.parsers.common import load
 from kvorum.errors import NoLeader
-from kvorum.rest.app import create_app
-from kvorum.rest.http.options import RestOptions
 from tests.integration.rest.server import serving
 from tests.support.command_line import Ran, Terminal
 from tests.support.dead_endpoint import dead_endpoint
-from tests.unit.rest.fake_guard import guarding
 from tests.unit.rest.fake_service import FakeService
 
 
@@ -135,12 +131,8 @@ class TestEndpoints:
         )
 
     def test_one_without_a_leader_is_passed_over(self, endpoint: str, service: FakeService) -> None:
-        cut_off = FakeService()
-        cut_off.failure = NoLeader("no leader is known")
-        app = create_app(
-            guarding(cut_off), RestOptions(version="0.1.0"), registry=CollectorRegistry()
-        )
-        with serving(app) as port:
+        with serving() as (cut_off, port):
+            cut_off.failure = NoLeader("no leader is known")
             other = f"http://127.0.0.1:{port}"
             alone = kvorum("member remove Node-3", other)
             assert (alone.code, alone.out) == (5, "")
@@ -149,12 +141,8 @@ class TestEndpoints:
         assert len(service.membership.members) == 2
 
     def test_the_leaders_list_is_preferred(self, endpoint: str) -> None:
-        follower = FakeService()
-        follower.leads, follower.leader_id = False, "Node-1"
-        app = create_app(
-            guarding(follower), RestOptions(version="0.1.0"), registry=CollectorRegistry()
-        )
-        with serving(app) as port:
+        with serving() as (follower, port):
+            follower.leads, follower.leader_id = False, "Node-1"
             other = f"http://127.0.0.1:{port}"
             assert (
                 "localhost:8001  Node-1  voter  leader  0"
@@ -166,12 +154,8 @@ class TestEndpoints:
             )
 
     def test_a_silent_one_is_waited_for_only_once(self) -> None:
-        follower = FakeService()
-        follower.leads, follower.leader_id = False, "Node-1"
-        app = create_app(
-            guarding(follower), RestOptions(version="0.1.0"), registry=CollectorRegistry()
-        )
-        with socket.create_server(("127.0.0.1", 0)) as silent, serving(app) as port:
+        with socket.create_server(("127.0.0.1", 0)) as silent, serving() as (follower, port):
+            follower.leads, follower.leader_id = False, "Node-1"
             other = f"http://127.0.0.1:{port}"
             assert kvorum("member list", other).code == 0  # its first answer takes longer
             endpoints = f"http://127.0.0.1:{silent.getsockname()[1]},{other}"

@@ -3,22 +3,23 @@
 from collections.abc import Iterator
 
 import pytest
-from prometheus_client import CollectorRegistry
 
-from kvorum.rest.app import create_app
 from kvorum.rest.http.options import RestOptions
 from tests.integration.rest.server import serving
-from tests.unit.rest.fake_guard import guarding
 from tests.unit.rest.fake_service import FakeService
 
 
 @pytest.fixture
-def service() -> FakeService:
-    return FakeService()
+def served() -> Iterator[tuple[FakeService, int]]:
+    with serving(RestOptions(version="0.1.0", value_bytes_max=100_000)) as service_and_port:
+        yield service_and_port
 
 
 @pytest.fixture
-def port(service: FakeService) -> Iterator[int]:
-    options = RestOptions(version="0.1.0", value_bytes_max=100_000)
-    with serving(create_app(guarding(service), options, registry=CollectorRegistry())) as port:
-        yield port
+def service(served: tuple[FakeService, int]) -> FakeService:
+    return served[0]
+
+
+@pytest.fixture
+def port(served: tuple[FakeService, int]) -> int:
+    return served[1]

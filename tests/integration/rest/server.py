@@ -1,24 +1,39 @@
-"""Serves an ASGI app on a loopback port, as a node does, from a thread of its own."""
+"""Serve the REST API of a ``FakeService`` on a loopback port, from its own thread."""
 
+import asyncio
 import socket
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 
 import uvicorn
-from litestar.types import ASGIApp
+import uvloop
+from prometheus_client import CollectorRegistry
+
+from kvorum.rest.app import create_app
+from kvorum.rest.http.options import RestOptions
+from tests.unit.rest.fake_guard import guarding
+from tests.unit.rest.fake_service import FakeService
 
 STOP_S_MAX = 10
+OPTIONS = RestOptions(version="0.1.0")
+
+
+async def _new_service() -> FakeService:
+    return FakeService()
 
 
 @contextmanager
-def serving(app: ASGIApp) -> Iterator[int]:
-    """Yields the port once the server accepts connections."""
-    with socket.create_server(("127.0.0.1", 0)) as listener:
+def serving(options: RestOptions = OPTIONS) -> Iterator[tuple[FakeService, int]]:
+    """Yield a new service and the port at which it is served."""
+    with (
+        socket.create_server(("127.0.0.1", 0)) as listener,
+        asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner,
+    ):
+        service = runner.run(_new_service())
         config = uvicorn.Config(
-            app,
+            create_app(guarding(service), options, registry=CollectorRegistry()),
             http="httptools",
-            loop="uvloop",
             ws="none",
             lifespan="off",
             access_log=False,
@@ -27,11 +42,11 @@ def serving(app: ASGIApp) -> Iterator[int]:
             timeout_graceful_shutdown=1,
         )
         server = uvicorn.Server(config)
-        thread = threading.Thread(target=server.run, args=([listener],), daemon=True)
+        thread = threading.Thread(target=runner.run, args=(server.serve([listener]),), daemon=True)
         thread.start()
         try:
             # The socket listens already: connections wait for the server to take them.
-            yield listener.getsockname()[1]
+            yield service, listener.getsockname()[1]
         finally:
             server.should_exit = True
             thread.join(STOP_S_MAX)

@@ -151,8 +151,7 @@ async def test_history_goes_on_into_the_present(node: FakeService, client: Clien
 
 
 async def test_a_slow_reader_misses_nothing() -> None:
-    node = FakeService()
-    node.buffer_events_max = 10
+    node = FakeService(watch_buffer_events_max=10)
     call = FakeStreamCall()
     client = Client(node, call)
     put(node)
@@ -169,8 +168,7 @@ async def test_a_slow_reader_misses_nothing() -> None:
 
 
 async def test_a_reader_is_told_when_what_it_misses_is_forgotten() -> None:
-    node = FakeService()
-    node.buffer_events_max = 10
+    node = FakeService(watch_buffer_events_max=10)
     call = FakeStreamCall()
     client = Client(node, call)
     put(node)

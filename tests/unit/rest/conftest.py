@@ -19,7 +19,7 @@ OPTIONS = RestOptions(version="0.1.0", key_bytes_max=64, value_bytes_max=1000, l
 
 
 @pytest.fixture
-def service() -> FakeService:
+async def service() -> FakeService:
     return FakeService()
 
 
@@ -28,7 +28,7 @@ def registry() -> CollectorRegistry:
     return CollectorRegistry()
 
 
-_guard = OpenGuard(FakeService())
+_guard = OpenGuard(cast("FakeService", None))
 
 
 @cache

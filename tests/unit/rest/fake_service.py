@@ -1,165 +1,117 @@
-"""A one-node ``KvService`` in memory, on the real state machine; answers can be held or failed."""
+"""The service of a real one-node ``Member``, with hooks that delay or fail its requests.
+
+Reads, writes, leases, watches and locks run the production code on an in-memory log. The member
+has no background task: it is stepped whenever it has work, so results are available at once. Its
+clock is frozen, so it does no periodic work. Only the cluster around the node is scripted (members,
+leader, readiness).
+"""
 
 import asyncio
 from asyncio import Future
-from typing import TypeVar, cast
+from collections.abc import Callable, Sequence
+from typing import Any, Self, TypeVar, cast
 
 import msgspec
 from prometheus_client import CollectorRegistry
 
 from kvorum.errors import Conflict
 from kvorum.health_issues import HealthIssue
-from kvorum.mvcc.commands import Command, Stamp, decode_batch, encode_batch, encode_command
+from kvorum.mvcc.commands import Command, encode_batch, encode_command
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Outcome
-from kvorum.node.apply.log_time import LogTime
-from kvorum.node.claims.queues import ClaimQueues
-from kvorum.node.cluster.first_revision import FirstRevision
 from kvorum.node.cluster.log_pages import LogEntry, LogPage
 from kvorum.node.cluster.members_list import MembersView, MemberView
-from kvorum.node.cluster.status import ClusterInfo, Leadership, PeerProgress, StoreInfo
-from kvorum.node.health.drain import Drain
-from kvorum.node.health.fence import Fence
-from kvorum.node.health.known_leader import KnownLeader
+from kvorum.node.cluster.status import ClusterInfo, Leadership, PeerProgress
+from kvorum.node.member import Member, Ports
 from kvorum.node.overview.member_report import MemberReport
 from kvorum.node.overview.overview import MemberStatus, Overview, Overviews
 from kvorum.node.overview.role_history import RoleChange
-from kvorum.node.reads.answered_reads import AnsweredReads
-from kvorum.node.reads.linearizable import LinearizableReads, Read
-from kvorum.node.reads.read_results import ReadResult, Staleness
-from kvorum.node.reads.read_service import ReadService
-from kvorum.node.rights import NODE, Rights
+from kvorum.node.reads.linearizable import Read
+from kvorum.node.reads.read_results import Staleness
 from kvorum.node.service import KvService
+from kvorum.node.start_state import Origin
 from kvorum.node.waiter import Waiter
-from kvorum.node.watches.hub import WatchHub
 from kvorum.node.watches.watch import Watch
-from kvorum.node.writes.proposals import Proposals
-from kvorum.node.writes.write_service import WriteService
-from kvorum.raft.core import Core
 from kvorum.raft.membership import Change, ChangeRefused, Membership, address_of, begin, leave_joint
-from kvorum.raft.types import Index, NodeId
-from kvorum.telemetry.metrics.store import WatchMetrics
-from tests.unit.node.fakes import FakeClock, options
+from kvorum.raft.types import Entry, EntryId, HardState, Index, NodeId, Ticket
+from kvorum.telemetry.metrics.all_metrics import MemberMetrics
+from tests.support.memory_snapshots import MemorySnapshots
+from tests.unit.node.fakes import FakeClock, RecordingPeers, options
 
 INTERNAL_KEY = b"_executed"
-_OPTIONS = options(
-    member=NodeId("localhost:8001"),
-    internal_key=INTERNAL_KEY,
-    key_bytes_max=2000,
-    value_bytes_max=1 << 22,
-)
-_STAMP = Stamp(
-    time_ms=1,
-    outcomes_count_max=1000,
-    outcomes_age_s_max=3600,
-    history_revisions_max=1000,
-    history_age_s_max=3600,
-    history_bytes_max=1 << 24,
-)
-
+_OPTIONS = {
+    "member": NodeId("localhost:8001"),
+    "internal_key": INTERNAL_KEY,
+    "key_bytes_max": 2000,
+    "value_bytes_max": 1 << 22,
+    "outcomes_age_s_max": 3600,
+    "history_revisions_max": 1000,
+    "history_age_s_max": 3600,
+    "history_bytes_max": 1 << 24,
+    "quota_bytes": 0,
+    "watchers_max": 10_000,
+    "watch_buffer_events_max": 10_000,
+    "pending_reads_max": 10_000,
+}
+_STEPS = 4
+"""Driver iterations that take a request from its queue to its result."""
 _T = TypeVar("_T")
 
 
-class FakeFence:
-    """Raises what the test wants every call to raise."""
+class _InstantLog:
+    """A log whose writes are durable at once."""
 
-    def __init__(self, service: "FakeService") -> None:
-        self._service = service
+    def __init__(self) -> None:
+        self._done: Future[None] = asyncio.get_running_loop().create_future()
+        self._done.set_result(None)
 
-    def check(self) -> None:
-        if self._service.raised is not None:
-            raise self._service.raised
+    def append(
+        self, _state: HardState | None, _entries: Sequence[Entry], _base: EntryId | None = None
+    ) -> "Future[None]":
+        return self._done
 
+    def release(self, _index: Index) -> "Future[None]":
+        return self._done
 
-class FakeReads:
-    """Reads are served at once, unless they are held or fail."""
-
-    def __init__(self, service: "FakeService") -> None:
-        self._service = service
-
-    def submit(self, read: Read) -> None:
-        self._service.serve(read)
+    def use_level(self, _level: int) -> "Future[None]":
+        return self._done
 
 
-class FakeProposals:
-    """Commands are applied at once, unless they are held or fail."""
+class _Relay:
+    """A waiter that passes its result on when ``gate`` is done."""
 
-    def __init__(self, service: "FakeService") -> None:
-        self._service = service
+    def __init__(self, waiter: Waiter[Any], gate: "Future[None]") -> None:
+        self.done = waiter.done
+        self._waiter = waiter
+        self._gate = gate
 
-    def submit(
-        self, _request_id: str, command: bytes, weight: int, _rights: Rights
-    ) -> "Future[Outcome]":
-        assert weight >= 1
-        return self._service.submit(command)
+    def set_result(self, result: object) -> None:
+        _after(self._gate, self._waiter, lambda: self._waiter.set_result(result))
 
-    def queue(
-        self,
-        _request_id: str,
-        command: bytes,
-        waiter: Waiter[Outcome],
-        weight: int,
-        _rights: Rights,
-    ) -> None:
-        """What a front end waits for by itself."""
-        assert weight >= 1
-        future = self._service.submit(command)
-        if future.done():
-            _hand_on(future, waiter)
+    def set_exception(self, error: Exception) -> None:
+        _after(self._gate, self._waiter, lambda: self._waiter.set_exception(error))
+
+
+def _after(gate: "Future[None]", waiter: Waiter[Any], action: Callable[[], None]) -> None:
+    """Run ``action`` when ``gate`` is done, or give its exception to ``waiter``."""
+
+    def proceed(_: object = None) -> None:
+        error = gate.exception()
+        if waiter.done():
+            return
+        if error is None:
+            action()
         else:
-            future.add_done_callback(lambda done: _hand_on(done, waiter))
+            waiter.set_exception(cast("Exception", error))
 
-
-class FakeReadService(ReadService):
-    """The real one, but for what it would ask a core."""
-
-    def __init__(self, service: "FakeService", machine: StateMachine, fence: Fence) -> None:
-        super().__init__(
-            _OPTIONS,
-            cast("Core", None),
-            machine,
-            cast("LinearizableReads", FakeReads(service)),
-            leadership=cast("KnownLeader", None),
-            fence=fence,
-            log_time=service.log_time,
-            recent=AnsweredReads(),
-            awaited=AnsweredReads(),
-        )
-        self._service = service
-
-    def find_command(self, request_id: str) -> Outcome | ReadResult | None:
-        return None if request_id in self._service.hidden else super().find_command(request_id)
-
-    def catch_up(self) -> "Future[None]":
-        self._service.caught_up += 1
-        self._service.hidden.clear()
-        return super().catch_up()
-
-    def staleness(self) -> Staleness:
-        leads, index = self._service.leads, self._machine.applied_index
-        return Staleness(0 if leads else None, index, index, 0 if leads else None)
-
-
-def _settle(read: Read, turn: "Future[None]") -> None:
-    if read.waiter.done():
-        return
-    failure = turn.exception()
-    if failure is None:
-        read.serve()
+    if gate.done():
+        proceed()
     else:
-        read.waiter.set_exception(cast("Exception", failure))  # tests cancel nothing
-
-
-def _hand_on(future: "Future[_T]", waiter: Waiter[_T]) -> None:
-    failure = future.exception()
-    if failure is None:
-        waiter.set_result(future.result())
-    else:
-        waiter.set_exception(cast("Exception", failure))
+        gate.add_done_callback(proceed)
 
 
 class FakeOverviews:
-    """Every member is heard; only this node tells of itself."""
+    """Cluster status in which every member is reachable and only this node sends a report."""
 
     def __init__(self, service: "FakeService") -> None:
         self._service = service
@@ -197,37 +149,48 @@ class FakeOverviews:
 
 
 class FakeService(KvService):
-    """Leads itself; reading and writing are the real ones, on a log that is applied at once.
+    """The service of a member that is its own leader. Create it inside the event loop.
 
-    Tests set the attributes to make it follow, fail or wait.
+    Keyword arguments replace node options. Tests set the attributes to make it follow, fail or
+    wait.
     """
 
-    def __init__(self) -> None:
-        self.machine = StateMachine()
-        self.first_revision = FirstRevision(
-            _OPTIONS,
-            self.machine,
-            proposals=cast("Proposals", None),
-            leadership=cast("KnownLeader", None),
-            clock=FakeClock(),
+    member: Member
+    clock: FakeClock
+
+    def __new__(cls, *_: Any, **changes: object) -> Self:
+        """Return the member's own service as this class, so that overrides apply everywhere."""
+        settings, clock = options(**_OPTIONS | changes), FakeClock()
+        member = Member(
+            settings,
+            Origin(Membership((settings.member,)), StateMachine()),
+            Ports(
+                log=_InstantLog(),
+                snapshots=MemorySnapshots(),
+                peers=RecordingPeers(),
+                clock=clock,
+                random_ticks=lambda low, _high: low,
+                name_of=str,
+            ),
+            MemberMetrics(CollectorRegistry()),
         )
-        self.log_time = LogTime(FakeClock())
-        self._use(self.machine)
-        self.log: list[LogEntry] = [LogEntry(1, 1, committed=True, commands=())]
-        self.machine.apply_noop(1)
-        self.quota_bytes = 0
+        service = cast("Self", member.guard.own)
+        service.__class__ = cls
+        service.member, service.clock = member, clock
+        return service
+
+    def __init__(self, **_: object) -> None:
+        self.machine, self.hub = self.member.machine, self.member.hub
         self.leads = True
         self.leader_id = "Node-1"
-        self.is_between_leaders = False  # nobody leads just now, but soon somebody will
-        self.failure: Exception | None = None  # of every future made from now on
-        self.raised: Exception | None = None  # by every call from now on
-        self.held: list[Future[None]] | None = None  # not None: futures wait in here
+        self.is_between_leaders = False  # there is no leader, but the grace period is not over
+        self.failure: Exception | None = None  # the result of every request from now on
+        self.raised: Exception | None = None  # raised at once by every request from now on
+        self.held: list[Future[None]] | None = None  # if a list, results wait for these gates
         self.ready = (True, "")
-        self.clock = FakeClock()
-        self.drain = Drain(self.clock)
         self.told = FakeOverviews(self)
         self.overviews = cast("Overviews", self.told)
-        self.hidden: set[str] = set()  # outcomes that only catching up brings here
+        self.hidden: set[str] = set()  # ids whose outcomes are unknown until the node catches up
         self.caught_up = 0
         self.ids = 0
         self.membership = Membership(
@@ -236,184 +199,72 @@ class FakeService(KvService):
         self.membership_index = 0
         self.names = {f"localhost:800{number}": f"Node-{number}" for number in (1, 2, 3)}
         self.transfers: list[NodeId | None] = []
-        self.first_index = 1  # entries before it are gone
-        self.watchers_max = 10_000
-        self.buffer_events_max = 10_000
-        self.time_ms = 1
+        self.first_index = 1  # earlier entries are reported as compacted
+        self._memberships: dict[int, Membership] = {}
+        self._is_stepping = False
+        while not self.member.leadership.is_leader:
+            self.member.core.tick()
+            self._step()
+        self.skip_time(0.001)
+        self._intercept()
 
-    @property
-    def hub(self) -> WatchHub:
-        """Made when it is first needed: inside the event loop."""
-        if not hasattr(self, "_hub"):
-            self._hub = WatchHub(
-                self.machine,
-                watchers_max=self.watchers_max,
-                buffer_events_max=self.buffer_events_max,
-                metrics=WatchMetrics(CollectorRegistry()),
-            )
-        return self._hub
+    def _step(self) -> None:
+        if self._is_stepping:  # a waiter has made another request; the driver is not re-entrant
+            asyncio.get_running_loop().call_soon(self._step)
+            return
+        self._is_stepping = True
+        for _ in range(_STEPS):
+            self.member.driver._turn()
+        self._is_stepping = False
 
-    def _use(self, machine: StateMachine) -> None:
-        """What reading and writing need of a node."""
-        proposals = cast("Proposals", FakeProposals(self))
-        fence = cast("Fence", FakeFence(self))
-        self._options, self._machine, self._fence = _OPTIONS, machine, fence
-        self._rights = NODE
-        writes = WriteService(
-            _OPTIONS, machine, proposals, fence, committed=lambda: machine.applied_index
-        )
-        self._offer(writes, FakeReadService(self, machine, fence), ClaimQueues(self.watch))
+    def _intercept(self) -> None:
+        """Apply ``raised``, ``failure``, ``held`` and ``hidden`` to the member's entry points."""
+        proposals, reads = self.member.proposals, self.member.reads
+        queue, submit = proposals.queue, reads.submit
+        catch_up, find_command = self.catch_up, self.find_command
 
-    def value(self, key: bytes) -> bytes | None:
-        record = self.machine.get(key)
-        return record.value if record else None
+        def write(request_id: str, command: bytes, waiter: Waiter[Outcome], *more: Any) -> None:
+            self.before_write()
+            self._check()
+            relay = _Relay(waiter, self._future(None))
+            if self.failure is not None:
+                relay.set_exception(self.failure)
+            else:  # applied at once; only the result is held
+                queue(request_id, command, relay, *more)
+                self._step()
 
-    def release(self) -> None:
-        """Let all held futures go on."""
-        held, self.held = self.held or [], None
-        for gate in held:
-            gate.set_result(None)
+        def read(request: Read) -> None:
+            def serve() -> None:
+                submit(request)
+                self._step()
 
-    def new_request_id(self) -> str:
-        self.ids += 1
-        return f"Node-1-{self.ids}"
+            self._check()
+            _after(self._future(None), request.waiter, serve)
 
-    def leadership(self) -> Leadership:
-        return Leadership(self.leads, self.leader_id)
+        def count_catch_up() -> "Future[None]":
+            self.caught_up += 1
+            self.hidden.clear()
+            return catch_up()
 
-    @property
-    def term(self) -> int:
-        return 1
+        def staleness() -> Staleness:
+            self._check()
+            index, age_ms = self.machine.applied_index, 0 if self.leads else None
+            return Staleness(age_ms, index, index, age_ms)
 
-    def cluster_info(self) -> ClusterInfo:
-        members = ("localhost:8001", "localhost:8002", "localhost:8003")
-        last = len(self.log)
-        peers = (
-            PeerProgress("Node-3", members[2], last, last - 1),
-            PeerProgress("Node-2", members[1], last + 1, last),
-        )
-        return ClusterInfo(
-            node_id="Node-1",
-            cluster_id="test",
-            role="leader" if self.leads else "follower",
-            current_term=self.term,
-            commit_index=last,
-            last_applied=self.machine.applied_index,
-            last_index=last,
-            last_term=self.log[-1].term,
-            revision=self.machine.revision,
-            members=members,
-            peers=peers if self.leads else (),
+        vars(proposals)["queue"], vars(reads)["submit"] = write, read
+        vars(cast("Any", self.staleness).__self__)["staleness"] = staleness
+        vars(self).update(
+            staleness=staleness,
+            catch_up=count_catch_up,
+            find_command=lambda name: None if name in self.hidden else find_command(name),
         )
 
-    def cluster_log(self, first_index: int, limit: int) -> LogPage:
-        first_index = max(first_index, self.first_index)
-        entries = tuple(self.log[first_index - 1 : first_index - 1 + limit])
-        following = first_index + len(entries)
-        more = bool(entries) and following <= len(self.log)
-        return LogPage(entries, len(self.log), following if more else None, self.first_index)
-
-    def watch(
-        self,
-        keys: KeyRange,
-        *,
-        from_revision: int | None = None,
-        puts: bool = True,
-        deletes: bool = True,
-    ) -> Watch:
-        assert self.hub is not None
-        return super().watch(keys, from_revision=from_revision, puts=puts, deletes=deletes)
-
-    def store_info(self) -> StoreInfo:
-        assert self.hub is not None
-        return msgspec.structs.replace(super().store_info(), quota_bytes=self.quota_bytes)
-
-    def members(self) -> MembersView:
+    def _check(self) -> None:
         if self.raised is not None:
             raise self.raised
-        membership = self.membership
-        members = tuple(self._member(member) for member in membership.members)
-        return MembersView("test", self.membership_index, membership.is_joint, members)
-
-    async def change_members(self, change: Change) -> MembersView:
-        if self.failure is None:
-            try:
-                self.change(change)
-            except ChangeRefused as refusal:
-                raise Conflict(str(refusal)) from refusal
-        return await self._future(self.members())
-
-    def change(self, change: Change) -> None:
-        """Begun, committed and completed at once."""
-        index = len(self.log) + 1
-        changed = begin(self.membership, change, Index(index))
-        self.log.append(LogEntry(index, 1, committed=True, commands=(), membership=changed))
-        self.machine.apply_noop(index)
-        self.membership = leave_joint(changed) if changed.is_joint else changed
-        self.membership_index = index
-
-    def _member(self, member: NodeId) -> MemberView:
-        name = self.names.get(member, "")
-        known = self.leads
-        return MemberView(
-            member=member,
-            name=name,
-            address=address_of(member),
-            role="voter" if self.membership.is_voter(member) else "learner",
-            is_leader=bool(name) and name == self.leader_id,
-            active=bool(name) if known else None,
-            match_index=len(self.log) if known else None,
-            lag=0 if known else None,
-        )
-
-    async def transfer_leadership(self, target: NodeId | None) -> Leadership:
-        self.transfers.append(target)
-        if self.failure is None:
-            self.leads, self.leader_id = False, self.names[target] if target else "Node-2"
-        return await self._future(self.leadership())
-
-    def is_leaderless(self) -> bool:
-        return not self.leader_id and not self.is_between_leaders
-
-    def is_ready(self) -> tuple[bool, str]:
-        return self.ready
-
-    def append(self, *commands: Command) -> list[Outcome]:
-        """One log entry, applied at once."""
-        index = len(self.log) + 1
-        self.log.append(LogEntry(index, 1, committed=True, commands=commands))
-        stamp = msgspec.structs.replace(_STAMP, time_ms=self.time_ms, quota_bytes=self.quota_bytes)
-        data = encode_batch([encode_command(command) for command in commands], stamp)
-        outcomes = self.machine.apply(index, data)
-        self.log_time.observe(self.machine.time_ms)
-        if hasattr(self, "_hub"):
-            self._hub.applied(index, len(data))
-        return outcomes
-
-    async def watched(self) -> None:
-        """Wait until somebody watches."""
-        while self.hub.watchers == 0:  # noqa: ASYNC110 - nobody tells when a watch is opened
-            await asyncio.sleep(0)
-
-    def pass_time(self, seconds: float) -> None:
-        """In the log: leases may end."""
-        self.time_ms += round(seconds * 1000)
-        self.append()
-
-    def submit(self, encoded: bytes) -> "Future[Outcome]":
-        if self.failure is not None:
-            return self._future(None)  # type: ignore[arg-type] # it fails before it has a result
-        return self._future(self.append(*decode_batch(encode_batch((encoded,)))[1])[0])
-
-    def serve(self, read: Read) -> None:
-        """Let a read have its turn, as ``held`` and ``failure`` say."""
-        turn = self._future(None)
-        if not turn.done():
-            turn.add_done_callback(lambda _: _settle(read, turn))
-        else:
-            _settle(read, turn)
 
     def _future(self, result: _T) -> "Future[_T]":
+        """Return a future of ``result`` that obeys ``failure`` and ``held``."""
         future: Future[_T] = asyncio.get_running_loop().create_future()
         failure = self.failure
 
@@ -430,3 +281,141 @@ class FakeService(KvService):
             gate.add_done_callback(settle)
             self.held.append(gate)
         return future
+
+    # --- for tests ---------------------------------------------------------------------
+
+    def before_write(self) -> None:
+        """Run before each command of a front end is proposed; subclasses override it."""
+
+    def release(self) -> None:
+        """Deliver all held results, and hold no more."""
+        held, self.held = self.held or [], None
+        for gate in held:
+            gate.set_result(None)
+
+    def append(self, *commands: Command) -> list[Outcome | None]:
+        """Commit and apply one log entry, and return the outcomes that were stored."""
+        batch = encode_batch(list(map(encode_command, commands)), self.member.stamps.now())
+        self.member.core.propose(Ticket(0), batch)
+        self._step()
+        return [self.machine.outcome(command.request_id) for command in commands]
+
+    def skip_time(self, seconds: float) -> None:
+        """Advance the time that the next log entry will carry."""
+        log_time = self.member.log_time
+        log_time.observe(log_time.now_ms() + round(seconds * 1000))
+
+    def pass_time(self, seconds: float) -> None:
+        """Advance the time of the log, which may expire leases."""
+        self.skip_time(seconds)
+        self.append()
+
+    def value(self, key: bytes) -> bytes | None:
+        record = self.machine.get(key)
+        return record.value if record else None
+
+    async def watched(self) -> None:
+        """Wait until a watch is open."""
+        while self.hub.watchers == 0:  # noqa: ASYNC110 - opening a watch sets no event
+            await asyncio.sleep(0)
+
+    @property
+    def log(self) -> tuple[LogEntry, ...]:
+        return self.cluster_log(1, 1 << 30).entries
+
+    @property
+    def quota_bytes(self) -> int:
+        return self.member.options.quota_bytes
+
+    @quota_bytes.setter
+    def quota_bytes(self, quota_bytes: int) -> None:
+        msgspec.structs.force_setattr(self.member.options, "quota_bytes", quota_bytes)
+
+    # --- the scripted cluster ----------------------------------------------------------
+
+    def new_request_id(self) -> str:
+        self.ids += 1
+        return f"Node-1-{self.ids}"
+
+    def leadership(self) -> Leadership:
+        return Leadership(self.leads, self.leader_id)
+
+    def cluster_info(self) -> ClusterInfo:
+        members = ("localhost:8001", "localhost:8002", "localhost:8003")
+        last = self.machine.applied_index
+        peers = (
+            PeerProgress("Node-3", members[2], last, last - 1),
+            PeerProgress("Node-2", members[1], last + 1, last),
+        )
+        return ClusterInfo(
+            node_id="Node-1",
+            cluster_id="test",
+            role="leader" if self.leads else "follower",
+            current_term=self.term,
+            commit_index=last,
+            last_applied=self.machine.applied_index,
+            last_index=last,
+            last_term=self.term,
+            revision=self.machine.revision,
+            members=members,
+            peers=peers if self.leads else (),
+        )
+
+    def cluster_log(self, first_index: int, limit: int) -> LogPage:
+        page = super().cluster_log(max(first_index, self.first_index), limit)
+        entries = tuple(
+            msgspec.structs.replace(entry, membership=self._memberships.get(entry.index))
+            for entry in page.entries
+        )
+        return msgspec.structs.replace(page, entries=entries, first_index=self.first_index)
+
+    def watch(self, keys: KeyRange, **filters: Any) -> Watch:
+        self._check()
+        return super().watch(keys, **filters)
+
+    def members(self) -> MembersView:
+        self._check()
+        membership = self.membership
+        members = tuple(self._member(member) for member in membership.members)
+        return MembersView("test", self.membership_index, membership.is_joint, members)
+
+    async def change_members(self, change: Change) -> MembersView:
+        if self.failure is None:
+            try:
+                self.change(change)
+            except ChangeRefused as refusal:
+                raise Conflict(str(refusal)) from refusal
+        return await self._future(self.members())
+
+    def change(self, change: Change) -> None:
+        """Complete a membership change at once."""
+        index = self.membership_index = self.machine.applied_index + 1
+        changed = self._memberships[index] = begin(self.membership, change, Index(index))
+        self.append()
+        self.membership = leave_joint(changed) if changed.is_joint else changed
+
+    def _member(self, member: NodeId) -> MemberView:
+        name = self.names.get(member, "")
+        known = self.leads
+        return MemberView(
+            member=member,
+            name=name,
+            address=address_of(member),
+            role="voter" if self.membership.is_voter(member) else "learner",
+            is_leader=bool(name) and name == self.leader_id,
+            active=bool(name) if known else None,
+            match_index=self.machine.applied_index if known else None,
+            lag=0 if known else None,
+        )
+
+    async def transfer_leadership(self, target: NodeId | None) -> Leadership:
+        self.transfers.append(target)
+        if self.failure is None:
+            self.leads, self.leader_id = False, self.names[target] if target else "Node-2"
+        return await self._future(self.leadership())
+
+    def is_leaderless(self) -> bool:
+        return not self.leader_id and not self.is_between_leaders
+
+    def is_ready(self) -> tuple[bool, str]:
+        return self.ready

@@ -22,7 +22,7 @@ from tests.unit.rest.fake_service import FakeService
 
 
 @pytest.fixture
-def service() -> FakeService:
+async def service() -> FakeService:
     service = FakeService()
     service.append(LeaseGrant("grant", "holder", 10_000))
     return service

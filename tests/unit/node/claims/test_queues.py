@@ -27,7 +27,7 @@ Lock = Callable[[str], Awaitable[object]]
 class Counted(FakeService):
     """Counts the keys that are read from it in ranges."""
 
-    def __init__(self, *leases: str) -> None:
+    def __init__(self, *leases: str, **_: object) -> None:
         super().__init__()
         self.append(*(LeaseGrant(f"grant {lease}", lease, 60_000) for lease in leases))
         self.keys_read = 0
@@ -99,8 +99,7 @@ async def test_a_queue_that_changes_faster_than_it_is_followed_is_read_anew(
     front_end: Callable[[FakeService], Lock],
 ) -> None:
     leases = [lease_id(number) for number in range(1, 4)]
-    service = Counted(*leases)
-    service.buffer_events_max = 5
+    service = Counted(*leases, watch_buffer_events_max=5)
     lock = front_end(service)
     await lock(leases[0])
     [(own, _)] = service.machine.store.range(prefix_range(b""), limit=1, bytes_max=1000).items

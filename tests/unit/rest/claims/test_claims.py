@@ -17,7 +17,7 @@ KINDS = pytest.mark.parametrize("kind", [b"locks", b"elections"])
 
 
 @pytest.fixture
-def service() -> FakeService:
+async def service() -> FakeService:
     service = FakeService()
     lease(service, "a", "b", "c")
     return service

@@ -242,7 +242,7 @@ class Unconfirmed(FakeService):
 
 class TestUnconfirmed:
     @pytest.fixture
-    def service(self) -> FakeService:
+    async def service(self) -> FakeService:
         return Unconfirmed()
 
     @pytest.mark.parametrize(("method", "target", "body"), CHANGES)
@@ -273,7 +273,7 @@ class Snatched(FakeService):
 
 class TestSnatched:
     @pytest.fixture
-    def service(self) -> FakeService:
+    async def service(self) -> FakeService:
         return Snatched()
 
     async def test_a_member_that_is_gone_again_is_left_out(self, app: ASGIApp) -> None:

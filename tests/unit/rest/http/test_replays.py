@@ -3,10 +3,10 @@
 import pytest
 from litestar.types import ASGIApp
 
-from kvorum.mvcc.commands import Put
+from kvorum.mvcc.state_machine import StateMachine
 from kvorum.rest.openapi.document import openapi_document
+from tests.unit.node.fakes import batch
 from tests.unit.rest.asgi import JSON, Reply, call
-from tests.unit.rest.fake_service import FakeService
 
 NAMED = (b"idempotency-key", b"job-7")
 PUT = ("PUT", b"/key/a", b'{"value":1}')
@@ -63,8 +63,9 @@ async def test_another_write_under_the_same_id_is_told(app: ASGIApp) -> None:
         assert "a request of another kind used the Idempotency-Key job-7" in reply.json["detail"]
 
 
-def test_a_node_that_hears_of_the_first_in_the_log_knows_too(service: FakeService) -> None:
-    first = service.append(Put("job-7", b"a", b"1"))
-    again = service.append(Put("job-7", b"b", b"1"))
+def test_a_duplicate_in_the_log_is_marked_as_repeated() -> None:
+    machine = StateMachine()
+    first = machine.apply(1, batch("job-7"))
+    again = machine.apply(2, batch("job-7"))
     assert again == first
     assert type(again[0]) is not type(first[0])

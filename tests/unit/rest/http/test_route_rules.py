@@ -6,6 +6,7 @@ import msgspec
 import pytest
 from litestar.types import ASGIApp
 
+from kvorum.errors import NoLeader
 from kvorum.rest.http.route_rules import ROUTES
 from tests.unit.rest.asgi import JSON, Reply, call
 from tests.unit.rest.fake_service import FakeService
@@ -87,11 +88,15 @@ async def test_the_whole_server_has_options(app: ASGIApp) -> None:
 
 
 @pytest.mark.parametrize(("path", "method"), [found[:2] for found in OPERATIONS])
-async def test_caches_keep_no_answer(app: ASGIApp, path: str, method: str) -> None:
+async def test_caches_keep_no_answer(
+    app: ASGIApp, service: FakeService, path: str, method: str
+) -> None:
     """Browsers would ask with the ETag by themselves, and show scripts an old revision at a 304.
 
     Errors too: a 404 may be kept for as long as a cache likes (RFC 9111 §4.2.2).
     """
+    if path == "/snapshot":  # needs a running member; test_maintenance checks its headers
+        service.failure = NoLeader("no leader is known")
     for query in ("", "?surely=1"):
         reply = await call(app, method.upper(), target(path, query))
         assert reply.headers[b"cache-control"] == b"no-store"

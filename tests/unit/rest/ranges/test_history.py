@@ -15,7 +15,7 @@ async def history(app: ASGIApp, query: bytes = b"") -> Reply:
 def write(service: FakeService, *values: bytes | None) -> None:
     """Ten seconds apart; None deletes."""
     for value in values:
-        service.time_ms += 10_000
+        service.skip_time(10)
         name = service.new_request_id()
         service.append(Delete(name, b"k") if value is None else Put(name, b"k", value))
 

@@ -1,5 +1,6 @@
 """``/keys``: pages of one state, counts, deletions."""
 
+import asyncio
 from collections.abc import AsyncIterator
 from typing import Any
 from urllib.parse import quote
@@ -11,8 +12,8 @@ from hypothesis import strategies as st
 from litestar.types import ASGIApp
 
 from kvorum.errors import InvalidRequest, NoLeader, OutcomeUnknown, Rejected
-from kvorum.mvcc.commands import Command, Compact, DeleteOp, LeaseGrant, Put
-from kvorum.mvcc.types import KeyRange, Outcome
+from kvorum.mvcc.commands import Compact, DeleteOp, LeaseGrant, Put
+from kvorum.mvcc.types import KeyRange
 from kvorum.rest.openapi.document import openapi_document
 from kvorum.rest.ranges.cursor import (
     Cursor,
@@ -21,6 +22,7 @@ from kvorum.rest.ranges.cursor import (
     new_level_cursor,
     parse_cursor,
 )
+from tests.support.wait import soon
 from tests.unit.rest.asgi import JSON, Reply, call
 from tests.unit.rest.fake_service import FakeService
 
@@ -311,18 +313,15 @@ async def test_a_limited_deletion_tells_whether_keys_are_left(app: ASGIApp) -> N
 
 
 async def test_what_was_deleted_is_told_by_a_node_that_serves_no_more(
-    app: ASGIApp, service: FakeService, monkeypatch: pytest.MonkeyPatch
+    app: ASGIApp, service: FakeService
 ) -> None:
     await fill(app, "a1", "a2")
-    append = service.append
-
-    def append_and_stop(*commands: Command) -> list[Outcome]:
-        outcomes = append(*commands)
-        service.raised = Rejected("this node stopped serving")
-        return outcomes
-
-    monkeypatch.setattr(service, "append", append_and_stop)
-    reply = await delete(app, b"?prefix=a&limit=2")
+    service.held = []
+    deleting = asyncio.create_task(delete(app, b"?prefix=a&limit=2"))
+    await soon(lambda: service.held)
+    service.raised = Rejected("this node stopped serving")
+    service.release()
+    reply = await deleting
     assert (reply.status, reply.json["deleted"], reply.json["more"]) == (200, 2, True)
 
 

@@ -287,10 +287,9 @@ async def test_a_node_that_stops_ends_its_streams_at_once(
     assert (await call(app, "GET", b"/watch?key=k")).status == 503
 
 
-async def test_whoever_reads_too_slowly_is_told_where_to_go_on(
-    app: ASGIApp, service: FakeService
-) -> None:
-    service.buffer_events_max = 100
+async def test_whoever_reads_too_slowly_is_told_where_to_go_on() -> None:
+    service = FakeService(watch_buffer_events_max=100)
+    app = app_of(service)
     async with streaming(app, b"/watch?prefix=") as client:
         await client.event()
         client.stop_reading()
@@ -363,8 +362,9 @@ async def test_other_methods_are_refused(app: ASGIApp) -> None:
     assert b"GET" in reply.headers[b"allow"]
 
 
-async def test_no_more_watches_than_allowed(app: ASGIApp, service: FakeService) -> None:
-    service.watchers_max = 1
+async def test_no_more_watches_than_allowed() -> None:
+    service = FakeService(watchers_max=1)
+    app = app_of(service)
     async with streaming(app, b"/watch?key=k"):
         reply = await call(app, "GET", b"/watch?key=k")
     assert reply.status == 429
