@@ -1,7 +1,6 @@
 """``etcdserverpb.KV`` on a node in memory; what etcd answers stands in ``tests/etcd``."""
 
 import asyncio
-from asyncio import Future
 from collections.abc import Iterable
 from functools import partial
 
@@ -16,7 +15,7 @@ from kvorum.etcd.ranges import SLICE_KEYS
 from kvorum.etcd.txn import REQUEST_BYTES_MAX
 from kvorum.http2.calls import CallFailed, Handlers, Status
 from kvorum.mvcc.commands import Begin, Command, Compact, Delete, LeaseGrant, LeaseRevoke, Put
-from kvorum.mvcc.types import KeyRange, Outcome
+from kvorum.mvcc.types import KeyRange
 from tests.unit.etcd.fake_calls import FakeUnaryCall, ask
 from tests.unit.etcd.node_services import node_services
 from tests.unit.rest.fake_service import INTERNAL_KEY, FakeService
@@ -427,11 +426,10 @@ class Contended(FakeService):
         self.failures: list[Exception | None] = []
         """Of the commands that are proposed, in order."""
 
-    def submit(self, encoded: bytes) -> "Future[Outcome]":
+    def before_write(self) -> None:
         if self.rivals:
             self.append(self.rivals.pop(0))
         self.failure = self.failures.pop(0) if self.failures else None
-        return super().submit(encoded)
 
 
 def by_value(end: bytes = b"") -> pb.Compare:
