@@ -38,10 +38,10 @@ def _spent() -> bytes:
 
 async def _own(port: Connection) -> None:
     def echo(call: UnaryCall, message: bytes) -> None:
-        call.answer(message)
+        call.respond(message)
 
     def spent(call: UnaryCall, _message: bytes) -> None:
-        call.answer(_spent())
+        call.respond(_spent())
 
     server = Server(Handlers({ECHO: echo, SPENT: spent}, {}))
     listener = await asyncio.get_running_loop().create_server(server, "127.0.0.1", 0)

@@ -12,7 +12,15 @@ import pytest
 
 from kvorum.addresses import split_address
 from kvorum.client import Client
-from kvorum.etcd.remote import Calls, Entry, EtcdStore, Forgotten, LeaseEnded, Mark, RefusedWrite
+from kvorum.etcd.remote import (
+    Entry,
+    EtcdStore,
+    FailoverClient,
+    LeaseExpired,
+    Mark,
+    RevisionCompacted,
+    WriteRejected,
+)
 from tests.support.command_line import CommandLine, ended
 from tests.support.nodes import NodeProcess
 from tests.support.plain_http import NO_TLS
@@ -125,21 +133,21 @@ def refusals(etcd_address: str) -> None:
     etcd = EtcdKeys(etcd_address)
     for number in range(4):
         etcd.change({"refusals": b"%d" % number})
-    asyncio.run(_refusals(etcd, Calls([split_address(etcd_address)], 10)))
+    asyncio.run(_refusals(etcd, FailoverClient([split_address(etcd_address)], 10)))
 
 
-async def _refusals(etcd: EtcdKeys, calls: Calls) -> None:
+async def _refusals(etcd: EtcdKeys, calls: FailoverClient) -> None:
     store, key = EtcdStore(calls, b"", print), f"{PREFIX}refused".encode()
     revision, mark = await store.revision(), Mark(b"_moves/refusals", b"1", 0)
     await asyncio.to_thread(etcd.ask, "kv/compaction", revision=revision - 1)
-    with pytest.raises(Forgotten):
+    with pytest.raises(RevisionCompacted):
         await store.page(revision=revision - 3)
-    with pytest.raises(Forgotten):
+    with pytest.raises(RevisionCompacted):
         await anext(store.changes(revision - 3))
-    with pytest.raises(LeaseEnded):
+    with pytest.raises(LeaseExpired):
         await store.write([Entry(key, b"1", "00000000000000ff")], mark)
     for size in (1_600_000, 2_500_000):
-        with pytest.raises(RefusedWrite, match="large"):
+        with pytest.raises(WriteRejected, match="large"):
             await store.write([Entry(key, b"1" * size)], mark)
     assert await store.write([Entry(key, b"1")], mark._replace(revision=1)) is None
     assert await store.get(key) is None

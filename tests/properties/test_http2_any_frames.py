@@ -43,7 +43,7 @@ def test_nothing_breaks_the_server(sent: list[bytes], reset: bool) -> None:
         for each in sent:
             wire.send(each)
             for call in wire.calls:
-                call.answer(b"late")
+                call.respond(b"late")
             wire.read()
             wire.now_s += 0.4
             wire.connection.expire()

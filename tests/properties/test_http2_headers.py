@@ -64,14 +64,14 @@ def test_any_bytes_are_refused_or_mean_the_same(blocks: list[bytes]) -> None:
 
 @given(st.binary(max_size=400))
 def test_huffman_texts(text: bytes) -> None:
-    assert hpack.decode(HUFFMAN.encode(text)) == text.decode("latin-1")
+    assert hpack.huffman_decode(HUFFMAN.encode(text)) == text.decode("latin-1")
 
 
 @given(st.binary(max_size=8))
 def test_any_bytes_as_huffman_texts(data: bytes) -> None:
     """Each text has one code: what can be read is what would be written."""
     try:
-        text = hpack.decode(data)
+        text = hpack.huffman_decode(data)
     except ValueError:
         return
     assert HUFFMAN.encode(text.encode("latin-1")) == data
@@ -80,4 +80,4 @@ def test_any_bytes_as_huffman_texts(data: bytes) -> None:
 @pytest.mark.parametrize("data", [b"\xff\xff\xff\xff", b"\xff", b"\x00"], ids=["end", "8", "zeros"])
 def test_codes_that_must_not_be_there(data: bytes) -> None:
     with pytest.raises(ValueError, match="Huffman"):
-        hpack.decode(data)
+        hpack.huffman_decode(data)

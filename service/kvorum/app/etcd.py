@@ -18,7 +18,7 @@ from kvorum.etcd.gateway import EtcdHttp
 from kvorum.etcd.metrics import CallCounts
 from kvorum.etcd.server import services
 from kvorum.http2.calls import Handlers
-from kvorum.http2.server import Handshakes, Refusing, Server
+from kvorum.http2.server import Handshakes, RejectingProtocol, Server
 from kvorum.node.health.availability import Serving
 from kvorum.rest.http.asgi import ASGIApp, HTTPScope
 from kvorum.settings import Settings
@@ -141,7 +141,7 @@ class EtcdServer:
         if self.free() > 0:
             return self._server()
         self._refused += 1
-        return Refusing()
+        return RejectingProtocol()
 
     async def run(self) -> None:
         """What clients asked for and is done later, and drains; until cancelled."""

@@ -41,7 +41,7 @@ from kvorum.app.signals import Terminal
 from kvorum.app.web import WebServer, allow_descriptors, bind
 from kvorum.compiling import is_compiled
 from kvorum.errors import StartError
-from kvorum.etcd.gateway import TwiceNamed
+from kvorum.etcd.gateway import EtcdAliasRegistry
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.audit.telling import Audit
 from kvorum.node.cluster.own_facts import Assignment
@@ -282,7 +282,7 @@ class _Process:
         self._directory = directory
         self._identity = directory.identity
         self._sockets = sockets
-        self._registry = TwiceNamed() if sockets.etcd else CollectorRegistry()
+        self._registry = EtcdAliasRegistry() if sockets.etcd else CollectorRegistry()
         self._metrics = ServiceMetrics(self._registry, version=_RELEASE)
         self._tls = NodeTls(settings, self._metrics.tls)
         self._terminal = Terminal()

@@ -45,18 +45,18 @@ from kvorum.client.model import JSON_TYPE, Event, KeyValue
 from kvorum.client.txn import Write, delete, key, put
 from kvorum.etcd.convert import content_type_of
 from kvorum.etcd.remote import (
-    Calls,
     Change,
     Entry,
     EtcdStore,
-    Forgotten,
-    LeaseEnded,
+    FailoverClient,
+    LeaseExpired,
     Mark,
-    OutOfReach,
     Page,
-    RefusedWrite,
+    RevisionCompacted,
     Store,
     StoreFailed,
+    Unreachable,
+    WriteRejected,
 )
 
 # --- kvorum as a source or target ------------------------------------------------------------
@@ -127,7 +127,7 @@ class KvorumStore:
         try:
             operations = [*map(_operation, entries), _operation(Entry(mark.key, mark.value))]
         except UnicodeDecodeError as error:
-            raise RefusedWrite("the key is not UTF-8") from error
+            raise WriteRejected("the key is not UTF-8") from error
         unchanged = key(mark.key.decode()).mod_revision == mark.revision
         with _translated():
             result = await self._client.txn(when=unchanged, then=operations)
@@ -194,15 +194,15 @@ def _translated() -> Iterator[None]:
     except NotSignedIn:
         raise
     except Compacted as error:
-        raise Forgotten from error
+        raise RevisionCompacted from error
     except LeaseNotFound as error:
-        raise LeaseEnded from error
+        raise LeaseExpired from error
     except Full as error:
         raise StoreFailed(f"kvorum: {error}") from error
     except Refused as error:
-        raise RefusedWrite(str(error)) from error
+        raise WriteRejected(str(error)) from error
     except DeadlineExceeded as error:
-        raise OutOfReach(f"kvorum: {error}") from error
+        raise Unreachable(f"kvorum: {error}") from error
     except ClientError as error:
         raise StoreFailed(f"kvorum: {error}") from error
 
@@ -280,9 +280,9 @@ class _Migration:
     def run(self) -> int:
         try:
             asyncio.run(self._until_signal())
-        except (OutOfReach, RefusedWrite, StoreFailed) as error:
+        except (Unreachable, WriteRejected, StoreFailed) as error:
             self._conclude()
-            if isinstance(error, OutOfReach):
+            if isinstance(error, Unreachable):
                 raise CommandFailed(Exit.UNAVAILABLE, str(error)) from error
             raise failed(str(error)) from error
         except (KeyboardInterrupt, NotSignedIn):
@@ -312,7 +312,7 @@ class _Migration:
     async def _migrate(self) -> None:
         arguments = self._arguments
         timeout_s = timeout_of(arguments)
-        calls = Calls(arguments.etcd.addresses, timeout_s, _tls_of(arguments))
+        calls = FailoverClient(arguments.etcd.addresses, timeout_s, _tls_of(arguments))
         client = AsyncClient(arguments.endpoint, timeout_s=timeout_s, **access_of(arguments))
         async with client:
             try:
@@ -340,7 +340,7 @@ class _Migration:
                 follows=not self._arguments.once, replaces=self._arguments.replace
             )
         except asyncio.CancelledError:
-            with suppress(OutOfReach, StoreFailed, TimeoutError):
+            with suppress(Unreachable, StoreFailed, TimeoutError):
                 async with asyncio.timeout(PRESENT_S):
                     await self._migrator.confirm()
                     self._present = await source.revision()

@@ -22,14 +22,14 @@ from kvorum.cli.output import Progress
 from kvorum.etcd.remote import (
     Change,
     Entry,
-    Forgotten,
-    LeaseEnded,
+    LeaseExpired,
     Mark,
-    OutOfReach,
     Page,
-    RefusedWrite,
+    RevisionCompacted,
     Store,
     StoreFailed,
+    Unreachable,
+    WriteRejected,
 )
 
 # --- Planning writes -------------------------------------------------------------------------
@@ -175,7 +175,7 @@ class Leases:
         while True:
             await asyncio.sleep(POLL_S)
             due = [lease for lease, held in self._held.items() if held.due_s <= clock()]
-            with suppress(OutOfReach):  # the copy task reports outages
+            with suppress(Unreachable):  # the copy task reports outages
                 await self._renew_all(due)
 
     async def _renew_all(self, leases: Sequence[str]) -> None:
@@ -284,7 +284,7 @@ class Writer:
         """Write entries. If they are rejected, bisect them to find the offending ones."""
         try:
             await self._put(entries, revision)
-        except RefusedWrite as error:
+        except WriteRejected as error:
             if not entries:
                 name = self._target.name
                 raise StoreFailed(f"{name} rejected the migration's marker key: {error}") from error
@@ -397,11 +397,11 @@ class Migrator:
                     lapsed = asyncio.create_task(self._leases.lapsed.wait())
                     await _first_of(following, lapsed)
                 reason = f"a lease expired in {self._target.name} only"
-            except Forgotten:
+            except RevisionCompacted:
                 reason = f"{self._source.name} compacted revisions that are still needed"
             except TargetRolledBack:
                 reason = f"{self._target.name} has lost migrated data"
-            except LeaseEnded:
+            except LeaseExpired:
                 self._leases.forget()
                 reason = f"a lease expired in {self._target.name} only"
             if copies >= COPIES_MAX:
@@ -478,7 +478,7 @@ class Migrator:
         while True:
             try:
                 await step()
-            except OutOfReach as error:
+            except Unreachable as error:
                 if not is_lost:
                     self._callbacks.note(f"{error}; retrying")
                 is_lost = True

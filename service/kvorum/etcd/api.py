@@ -22,7 +22,7 @@ from google.protobuf.message import DecodeError, Message
 
 from kvorum.errors import KvorumError, Unauthenticated
 from kvorum.etcd.convert import fill_pair
-from kvorum.etcd.errors import Refusal, failure_of
+from kvorum.etcd.errors import EtcdError, failure_of
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import (
     Call,
@@ -61,7 +61,7 @@ def service(
     )
 
 
-class Answer(ABC, Generic[_Result]):
+class CallWaiter(ABC, Generic[_Result]):
     """Waits for a result on behalf of a call: a waiter of the node's service."""
 
     __slots__ = ("_call", "_is_done")
@@ -84,9 +84,9 @@ class Answer(ABC, Generic[_Result]):
 
     def wait_for(self, future: "Future[_Result]") -> None:
         """Where the service gives a future."""
-        future.add_done_callback(self._take)
+        future.add_done_callback(self._on_done)
 
-    def _take(self, future: "Future[_Result]") -> None:
+    def _on_done(self, future: "Future[_Result]") -> None:
         error = future.exception()
         if error is None:
             self.set_result(future.result())
@@ -95,24 +95,24 @@ class Answer(ABC, Generic[_Result]):
             self.set_exception(error)
 
 
-class Reply(Answer[_Result]):
+class Reply(CallWaiter[_Result]):
     """Answers a call with the bytes that ``form`` makes of a result; None: somebody else does."""
 
-    __slots__ = ("_form",)
+    __slots__ = ("_encode",)
 
-    def __init__(self, call: UnaryCall, form: Callable[[_Result], bytes | None]) -> None:
+    def __init__(self, call: UnaryCall, encode: Callable[[_Result], bytes | None]) -> None:
         super().__init__(call)
-        self._form = form
+        self._encode = encode
 
     def set_result(self, result: _Result) -> None:
         self._is_done = True
         try:
-            answer = self._form(result)
+            response = self._encode(result)
         except Exception as error:  # noqa: BLE001 - every one becomes an answer
             self.set_exception(error)
         else:
-            if answer is not None:
-                self._call.answer(answer)
+            if response is not None:
+                self._call.respond(response)
 
 
 def unary(
@@ -129,18 +129,18 @@ def unary(
     return handler
 
 
-def steps(
+def async_unary(
     request_type: type[_Request], handle: Callable[[_Request], Coroutine[Any, Any, Message]]
 ) -> StreamHandler:
     """One request and one answer: on the wire a unary call is a stream like any other."""
 
-    async def converse(messages: "Messages[_Request]") -> None:
+    async def run(messages: "Messages[_Request]") -> None:
         request = await messages.receive()
         if request is None:
             raise CallFailed(Status.INTERNAL, "the call ended without a request")
         await messages.send(await handle(request))
 
-    return stream(request_type, converse)
+    return stream(request_type, run)
 
 
 class Messages(Generic[_Request]):
@@ -164,13 +164,13 @@ class Messages(Generic[_Request]):
 
 def stream(
     request_type: type[_Request],
-    converse: Callable[[Messages[_Request]], Coroutine[Any, Any, None]],
+    run: Callable[[Messages[_Request]], Coroutine[Any, Any, None]],
 ) -> StreamHandler:
     """``converse`` lasts as long as the call."""
 
     async def handler(call: StreamCall) -> None:
         try:
-            await converse(Messages(call, request_type))
+            await run(Messages(call, request_type))
         except KvorumError as error:
             raise failure_of(error) from error
 
@@ -222,12 +222,12 @@ _SERVICES = {
     "v3lockpb.Lock": "Lock Unlock",
     "v3electionpb.Election": "Campaign Proclaim Leader Observe Resign",
 }
-_NAMED_OTHERWISE = {"Compact": "Compaction", "Observe": "Leader"}
+_MESSAGE_STEMS = {"Compact": "Compaction", "Observe": "Leader"}
 
 
 def _method(service: str, name: str) -> Method:
     """A method's messages are called after it; those that are not there are empty."""
-    stem = _NAMED_OTHERWISE.get(name, name)
+    stem = _MESSAGE_STEMS.get(name, name)
     if service.endswith(".Auth") and not name.startswith("Auth"):
         stem = f"Auth{name}"
     request: type[Message] = getattr(pb, f"{stem}Request", pb.EmptyRequest)
@@ -261,7 +261,7 @@ def find_member(node: KvService, number: int) -> MemberView:
     for member in node.members().members:
         if member_number(member.member) == number:
             return member
-    raise Refusal.MEMBER_NOT_FOUND.error()
+    raise EtcdError.MEMBER_NOT_FOUND.error()
 
 
 def member_named(node: KvService, number: int) -> str:
@@ -307,7 +307,7 @@ class Callers:
     def __init__(self, guard: Guard) -> None:
         self._guard = guard
 
-    def known(self, call: Call) -> KvService | None:
+    def cached_service(self, call: Call) -> KvService | None:
         """If that takes no time; else ask :meth:`service_for`."""
         guard = self._guard
         return guard.open if guard.ignores_callers else guard.known(caller_of(call))
@@ -321,13 +321,13 @@ class Callers:
         try:
             return await self._guard.service_for(caller, is_patient=is_patient)
         except Unauthenticated as error:
-            raise _refusal(caller).error() from error
+            raise _authentication_error(caller).error() from error
 
 
-def _refusal(caller: Caller) -> Refusal:
+def _authentication_error(caller: Caller) -> EtcdError:
     if caller.authorization:
-        return Refusal.INVALID_TOKEN  # clients sign in again, and repeat the call
-    return Refusal.USER_EMPTY if caller.certificate is None else Refusal.PERMISSION_DENIED
+        return EtcdError.INVALID_TOKEN  # clients sign in again, and repeat the call
+    return EtcdError.USER_EMPTY if caller.certificate is None else EtcdError.PERMISSION_DENIED
 
 
 def caller_of(call: Call) -> Caller:
@@ -346,7 +346,7 @@ def caller_of(call: Call) -> Caller:
 # To make a message costs several times as much as to fill one, so each kind is made once.
 
 
-class QuickAnswers:
+class CachedResponses:
     """Of one node, encoded."""
 
     def __init__(self, headers: Headers) -> None:

@@ -15,9 +15,9 @@ from kvorum.errors import (
     Unauthenticated,
     UserChangeRefused,
 )
-from kvorum.etcd.api import Headers, Messages, service, steps, stream
+from kvorum.etcd.api import Headers, Messages, async_unary, service, stream
 from kvorum.etcd.convert import key_range
-from kvorum.etcd.errors import Refusal, send_on
+from kvorum.etcd.errors import EtcdError, raise_unavailable
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed, Handlers, StreamHandler, host_of
 from kvorum.mvcc.auth import FIXED_ROLES, ROOT
@@ -38,8 +38,8 @@ from kvorum.mvcc.commands import (
     SetPassword,
 )
 from kvorum.mvcc.types import EVERYTHING, KeyRange, single_key
-from kvorum.node.asked import Asked
 from kvorum.node.guard import Guard
+from kvorum.node.asked import Asked
 from kvorum.node.service import KvService
 from kvorum.security import NAME_CHARACTERS_MAX
 
@@ -47,14 +47,17 @@ from kvorum.security import NAME_CHARACTERS_MAX
 # The part of ``etcdserverpb.Auth`` that is about users, who are those of all front ends.
 
 
-def changing(
-    node: KvService, headers: Headers, request_type: type[Message], form: Callable[[Any], Change]
+def change_handler(
+    node: KvService,
+    headers: Headers,
+    request_type: type[Message],
+    to_change: Callable[[Any], Change],
 ) -> StreamHandler:
     """A method that makes one change, which ``form`` finds in its request; only ``root`` may."""
 
     async def handle(request: Message) -> pb.HeaderResponse:
         try:
-            change = form(request)
+            change = to_change(request)
         except CallFailed:  # only who may make a change is told what is wrong with it
             node.check_role(ROOT, Asked("changeUsers"))
             raise
@@ -62,7 +65,7 @@ def changing(
         await node.users.change(change)
         return pb.HeaderResponse(header=headers.now())
 
-    return steps(request_type, handle)
+    return async_unary(request_type, handle)
 
 
 class Users:
@@ -73,22 +76,26 @@ class Users:
         self._headers = headers
 
     def handlers(self) -> Handlers:
-        change = partial(changing, self._node, self._headers)
+        change = partial(change_handler, self._node, self._headers)
         return service(
             "etcdserverpb.Auth",
             stream={
-                "UserAdd": steps(pb.AuthUserAddRequest, self._add),
-                "UserGet": steps(pb.AuthUserGetRequest, self._get),
-                "UserList": steps(pb.EmptyRequest, self._list),
-                "UserChangePassword": steps(pb.AuthUserChangePasswordRequest, self._set_password),
+                "UserAdd": async_unary(pb.AuthUserAddRequest, self._add),
+                "UserGet": async_unary(pb.AuthUserGetRequest, self._get),
+                "UserList": async_unary(pb.EmptyRequest, self._list),
+                "UserChangePassword": async_unary(
+                    pb.AuthUserChangePasswordRequest, self._set_password
+                ),
                 "UserDelete": change(
-                    pb.AuthUserDeleteRequest, lambda asked: DeleteUser(asked.name)
+                    pb.AuthUserDeleteRequest, lambda request: DeleteUser(request.name)
                 ),
                 "UserGrantRole": change(
-                    pb.AuthUserGrantRoleRequest, lambda asked: GrantRole(asked.user, asked.role)
+                    pb.AuthUserGrantRoleRequest,
+                    lambda request: GrantRole(request.user, request.role),
                 ),
                 "UserRevokeRole": change(
-                    pb.AuthUserRevokeRoleRequest, lambda asked: RevokeRole(asked.name, asked.role)
+                    pb.AuthUserRevokeRoleRequest,
+                    lambda request: RevokeRole(request.name, request.role),
                 ),
             },
         )
@@ -106,7 +113,7 @@ class Users:
         if request.password:
             await users.set_password(request.name, request.password, characters_min=1)
         elif request.name == ROOT and (await users.status()).mode is not Mode.OFF:
-            raise Refusal.INVALID_AUTH.error()
+            raise EtcdError.INVALID_AUTH.error()
         else:
             await users.change(SetPassword(request.name, ""))
         return pb.HeaderResponse(header=self._headers.now())
@@ -134,9 +141,9 @@ class Auth:
         return service(
             "etcdserverpb.Auth",
             stream={
-                "AuthStatus": steps(pb.EmptyRequest, self._status),
-                "AuthEnable": steps(pb.EmptyRequest, self._enable),
-                "AuthDisable": changing(
+                "AuthStatus": async_unary(pb.EmptyRequest, self._status),
+                "AuthEnable": async_unary(pb.EmptyRequest, self._enable),
+                "AuthDisable": change_handler(
                     self._node, self._headers, pb.EmptyRequest, lambda _: SetMode(Mode.OFF)
                 ),
             },
@@ -155,7 +162,7 @@ class Auth:
         if root is None or ROOT not in root.roles or root.has_password:
             return
         if not await users.tokens(ROOT):
-            raise Refusal.ROOT_WITHOUT_PASSWORD.error()
+            raise EtcdError.ROOT_WITHOUT_PASSWORD.error()
 
     async def _status(self, _request: pb.EmptyRequest) -> pb.AuthStatusResponse:
         self._node.check_role(ROOT, Asked("view"))
@@ -183,11 +190,11 @@ class Logins:
     async def _authenticate(self, messages: Messages[pb.AuthenticateRequest]) -> None:
         """Go's client signs in before it opens its watches anew, and ends them at etcd's words."""
         try:
-            await self._sign_in(messages)
+            await self._login(messages)
         except (NoLeader, OutcomeUnknown, PasswordsWait, Stopped) as error:
-            await send_on(error)
+            await raise_unavailable(error)
 
-    async def _sign_in(self, messages: Messages[pb.AuthenticateRequest]) -> None:
+    async def _login(self, messages: Messages[pb.AuthenticateRequest]) -> None:
         """Clients find out by the refusal that they need no token.
 
         While users are optional, one whose login fails is told so, too, and noted: most clients end
@@ -198,7 +205,7 @@ class Logins:
             return
         mode = (await self._guard.own.users.status()).mode
         if mode is Mode.OFF and not self._guard.awaits_users:
-            raise Refusal.AUTH_NOT_ENABLED.error()
+            raise EtcdError.AUTH_NOT_ENABLED.error()
         address = host_of(messages.call.peer)
         try:
             token = await self._guard.login(request.name, request.password, address=address)
@@ -206,10 +213,10 @@ class Logins:
             if self._guard.serves_strangers:
                 user = request.name[:NAME_CHARACTERS_MAX]
                 self._guard.visitors.note(user, address, str(error))
-                raise Refusal.AUTH_NOT_ENABLED.error() from error
+                raise EtcdError.AUTH_NOT_ENABLED.error() from error
             if isinstance(error, Overloaded):
                 raise
-            raise Refusal.AUTH_FAILED.error() from error
+            raise EtcdError.AUTH_FAILED.error() from error
         await messages.send(pb.AuthenticateResponse(header=self._headers.now(), token=token.text))
 
 
@@ -228,15 +235,15 @@ class Roles:
         self._headers = headers
 
     def handlers(self) -> Handlers:
-        change = partial(changing, self._node, self._headers)
+        change = partial(change_handler, self._node, self._headers)
         return service(
             "etcdserverpb.Auth",
             stream={
-                "RoleAdd": change(pb.AuthRoleAddRequest, lambda asked: AddRole(asked.name)),
-                "RoleGet": steps(pb.AuthRoleGetRequest, self._get),
-                "RoleList": steps(pb.EmptyRequest, self._list),
+                "RoleAdd": change(pb.AuthRoleAddRequest, lambda request: AddRole(request.name)),
+                "RoleGet": async_unary(pb.AuthRoleGetRequest, self._get),
+                "RoleList": async_unary(pb.EmptyRequest, self._list),
                 "RoleDelete": change(
-                    pb.AuthRoleDeleteRequest, lambda asked: DeleteRole(asked.role)
+                    pb.AuthRoleDeleteRequest, lambda request: DeleteRole(request.role)
                 ),
                 "RoleGrantPermission": change(pb.AuthRoleGrantPermissionRequest, _granted),
                 "RoleRevokePermission": change(pb.AuthRoleRevokePermissionRequest, _revoked),
@@ -245,7 +252,7 @@ class Roles:
 
     async def _get(self, request: pb.AuthRoleGetRequest) -> pb.AuthRoleGetResponse:
         role = await self._node.users.role(request.role)
-        permissions = (_ALL,) if role.name == ROOT else map(_shown, role.permissions)
+        permissions = (_ALL,) if role.name == ROOT else map(_permission_to_pb, role.permissions)
         return pb.AuthRoleGetResponse(header=self._headers.now(), perm=permissions)
 
     async def _list(self, _request: pb.EmptyRequest) -> pb.AuthRoleListResponse:
@@ -257,10 +264,10 @@ class Roles:
 def _granted(request: pb.AuthRoleGrantPermissionRequest) -> GrantPermission:
     """Raises ``CallFailed``."""
     if not request.HasField("perm") or request.perm.permType not in pb.Permission.Type.values():
-        raise Refusal.NO_PERMISSION_GIVEN.error()
+        raise EtcdError.NO_PERMISSION_GIVEN.error()
     key, end = request.perm.key, request.perm.range_end
     if end not in (b"", b"\0") and not b"" < key < end:
-        raise Refusal.INVALID_AUTH.error()
+        raise EtcdError.INVALID_AUTH.error()
     keys = key_range(key, end)
     return GrantPermission(request.name, Permission(Access(request.perm.permType), keys))
 
@@ -269,7 +276,7 @@ def _revoked(request: pb.AuthRoleRevokePermissionRequest) -> RevokePermission:
     return RevokePermission(request.role, key_range(request.key, request.range_end))
 
 
-def _shown(permission: Permission) -> pb.Permission:
+def _permission_to_pb(permission: Permission) -> pb.Permission:
     """All keys as etcd's clients ask for them."""
     keys = permission.keys
     return pb.Permission(

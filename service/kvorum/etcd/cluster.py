@@ -13,14 +13,14 @@ from kvorum.errors import Conflict, KvorumError, OutcomeUnknown
 from kvorum.etcd.api import (
     Headers,
     Reply,
+    async_unary,
     find_member,
     member_named,
     member_number,
     service,
-    steps,
     unary,
 )
-from kvorum.etcd.errors import Refusal
+from kvorum.etcd.errors import EtcdError
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import Handlers, UnaryCall
 from kvorum.mvcc.auth import OPERATOR
@@ -36,7 +36,7 @@ from kvorum.raft.types import NodeId
 _log = logging.getLogger("kvorum.etcd")
 
 INTERVAL_S = 1.0
-LOOKS: Final = 60
+POLLS_MAX: Final = 60
 """So often a new member is looked for that may have been added, or not."""
 
 
@@ -76,7 +76,7 @@ class Promotions:
 
     def want(self, address: str) -> None:
         """Promote the learner there; it may not have come yet."""
-        self._wanted[address] = LOOKS
+        self._wanted[address] = POLLS_MAX
         self._wake.set()
 
     async def run(self) -> None:
@@ -84,13 +84,13 @@ class Promotions:
         while True:
             await self._wake.wait()
             members = {member.address: member for member in self._node.members().members}
-            for address, looks in tuple(self._wanted.items()):
+            for address, polls in tuple(self._wanted.items()):
                 member = members.get(address)
                 if member is not None and member.role == "learner":
                     self._wanted[address] = 0  # once it is gone it does not come back
                     await self._promote(address, NodeId(member.member))
-                elif member is None and looks:
-                    self._wanted[address] = looks - 1
+                elif member is None and polls:
+                    self._wanted[address] = polls - 1
                 else:
                     del self._wanted[address]  # it was promoted, or removed
             if not self._wanted:
@@ -131,24 +131,24 @@ class Cluster:
             "etcdserverpb.Cluster",
             unary={"MemberList": unary(pb.MemberListRequest, self._list)},
             stream={
-                "MemberAdd": steps(pb.MemberAddRequest, self._add),
-                "MemberRemove": steps(pb.MemberRemoveRequest, self._remove),
-                "MemberPromote": steps(pb.MemberPromoteRequest, self._promote),
-                "MemberUpdate": steps(pb.MemberUpdateRequest, self._update),
+                "MemberAdd": async_unary(pb.MemberAddRequest, self._add),
+                "MemberRemove": async_unary(pb.MemberRemoveRequest, self._remove),
+                "MemberPromote": async_unary(pb.MemberPromoteRequest, self._promote),
+                "MemberUpdate": async_unary(pb.MemberUpdateRequest, self._update),
             },
         )
 
     def _list(self, call: UnaryCall, request: pb.MemberListRequest) -> None:
-        reply = Reply(call, partial(self._listed, call.is_secret))
+        reply = Reply(call, partial(self._list_response, call.is_tls))
         if request.linearizable:
             reply.wait_for(self._node.catch_up())
         else:
             reply.set_result(None)
 
-    def _listed(self, is_secret: bool, _: None) -> bytes:
-        members = self._shown(self._node.members().members, is_secret=is_secret)
-        answer = pb.MemberListResponse(header=self._headers.at(0), members=members)
-        return answer.SerializeToString()
+    def _list_response(self, is_tls: bool, _: None) -> bytes:
+        members = self._to_pb(self._node.members().members, is_tls=is_tls)
+        response = pb.MemberListResponse(header=self._headers.at(0), members=members)
+        return response.SerializeToString()
 
     async def _add(self, request: pb.MemberAddRequest) -> pb.MemberAddResponse:
         """A voter begins as a learner, too: before it has caught up it would only be in the way."""
@@ -156,7 +156,7 @@ class Cluster:
         address = _address_in(request.peerURLs)
         await self._node.catch_up()
         if any(member.address == address for member in self._node.members().members):
-            raise Refusal.PEER_URL_EXISTS.error()
+            raise EtcdError.PEER_URL_EXISTS.error()
         if request.isLearner:
             view = await self._node.change_members(AddLearner(address))
         else:
@@ -164,8 +164,8 @@ class Cluster:
         added = [member for member in view.members if member.address == address]
         return pb.MemberAddResponse(
             header=self._headers.at(0),
-            member=next(iter(self._shown(added)), None),
-            members=self._shown(view.members),
+            member=next(iter(self._to_pb(added)), None),
+            members=self._to_pb(view.members),
         )
 
     async def _remove(self, request: pb.MemberRemoveRequest) -> pb.MemberRemoveResponse:
@@ -173,7 +173,7 @@ class Cluster:
         await self._node.catch_up()
         member = find_member(self._node, request.ID)
         view = await self._node.change_members(Remove(NodeId(member.member)))
-        members = self._shown(view.members)
+        members = self._to_pb(view.members)
         return pb.MemberRemoveResponse(header=self._headers.at(0), members=members)
 
     async def _promote(self, request: pb.MemberPromoteRequest) -> pb.MemberPromoteResponse:
@@ -181,12 +181,12 @@ class Cluster:
         await self._node.catch_up()
         member = find_member(self._node, request.ID)
         if member.role != "learner":
-            raise Refusal.NO_LEARNER.error()
+            raise EtcdError.NO_LEARNER.error()
         try:
             view = await self._node.change_members(Promote(NodeId(member.member)))
         except Conflict as error:
-            raise Refusal.LEARNER_BEHIND.error() from error
-        members = self._shown(view.members)
+            raise EtcdError.LEARNER_BEHIND.error() from error
+        members = self._to_pb(view.members)
         return pb.MemberPromoteResponse(header=self._headers.at(0), members=members)
 
     async def _update(self, request: pb.MemberUpdateRequest) -> pb.MemberUpdateResponse:
@@ -197,17 +197,17 @@ class Cluster:
         view = self._node.members()
         if address != member.address:
             if any(other.address == address for other in view.members):
-                raise Refusal.PEER_URL_EXISTS.error()
-            raise Refusal.ADDRESS_STAYS.error()
-        members = self._shown(view.members)
+                raise EtcdError.PEER_URL_EXISTS.error()
+            raise EtcdError.ADDRESS_IMMUTABLE.error()
+        members = self._to_pb(view.members)
         return pb.MemberUpdateResponse(header=self._headers.at(0), members=members)
 
     def _asked(self, operation: str, member: int) -> Asked:
         return Asked(operation, member_named(self._node, member))
 
-    def _shown(self, members: Iterable[MemberView], *, is_secret: bool = False) -> list[pb.Member]:
+    def _to_pb(self, members: Iterable[MemberView], *, is_tls: bool = False) -> list[pb.Member]:
         """With URLs for a client that came by TLS, or not: where both are served it goes on so."""
-        return [self._member(member, "https" if is_secret else "http") for member in members]
+        return [self._member(member, "https" if is_tls else "http") for member in members]
 
     def _member(self, view: MemberView, scheme: str) -> pb.Member:
         address = self._etcd_address_of(view.member)
@@ -225,7 +225,7 @@ def _address_in(urls: Iterable[str]) -> str:
     try:
         [url] = map(urlsplit, urls)
         if url.scheme not in ("http", "https") or url.path or url.query or url.fragment:
-            raise Refusal.MEMBER_URLS.error()
+            raise EtcdError.MEMBER_URLS.error()
         return peer_address(url.netloc)
     except ValueError as error:
-        raise Refusal.MEMBER_URLS.error() from error
+        raise EtcdError.MEMBER_URLS.error() from error

@@ -10,31 +10,31 @@ from functools import partial
 from typing import Final, NamedTuple
 
 from kvorum.errors import WatchEnded
-from kvorum.etcd.api import Headers, Messages, service, steps, stream
+from kvorum.etcd.api import Headers, Messages, async_unary, service, stream
 from kvorum.etcd.convert import content_type_of, lease_id, lease_number, pair
-from kvorum.etcd.errors import Refusal, check
-from kvorum.etcd.lease import KnownLeases
+from kvorum.etcd.errors import EtcdError, check
+from kvorum.etcd.lease import LeaseIndex
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed, Handlers, Status, StreamCall, StreamHandler
 from kvorum.mvcc.commands import Access, Compare, DeleteOp, Field, PutOp, Relation
 from kvorum.mvcc.types import KeyRange, Outcome, Record, prefix_range, single_key
-from kvorum.mvcc.types import Status as Ending
+from kvorum.mvcc.types import Status as WriteStatus
 from kvorum.node.claims.leader_watch import LeaderWatch
 from kvorum.node.claims.new_lease import Renewal, insist_on_withdrawal, revoke
 from kvorum.node.claims.queue import ClaimQueue, Item, until_gone
 from kvorum.node.claims.queues import ClaimQueues
 from kvorum.node.service import KvService
 
-# --- claims
+# --- candidates
 
 _TTL_MS: Final = 60_000
 """Of a lease that is made for a claim without one."""
-_LOOK_S: Final = 60.0
+_POLL_S: Final = 60.0
 """Whoever waits looks at the queue so often, also if nothing happens."""
 _HELD_MAX: Final = 10_000
 
 
-class Claim(NamedTuple):
+class Candidate(NamedTuple):
     """``create_revision`` tells it from later ones of the same key."""
 
     key: bytes
@@ -47,12 +47,12 @@ class Claim(NamedTuple):
 class Held(NamedTuple):
     """``revision``: of the store when it was the claim's turn."""
 
-    claim: Claim
+    candidate: Candidate
     revision: int
 
 
-class Claims:
-    def __init__(self, node: KvService, leases: KnownLeases, queues: ClaimQueues) -> None:
+class Candidates:
+    def __init__(self, node: KvService, leases: LeaseIndex, queues: ClaimQueues) -> None:
         """For one caller; ``queues`` are those of the node."""
         self._node = node
         self._leases = leases
@@ -65,39 +65,41 @@ class Claims:
         Without a lease it gets a new one, whose time begins when the claim holds.
         Raises ``CallFailed`` if the claim goes first.
         """
-        claims = prefix_range(name + b"/")
-        self._node.checked((Access.READ, claims), (Access.WRITE, claims))
+        prefix = prefix_range(name + b"/")
+        self._node.checked((Access.READ, prefix), (Access.WRITE, prefix))
         if lease:
-            kept = await self._held_already(b"%s/%x" % (name, lease), lease, value)
+            kept = await self._already_held(b"%s/%x" % (name, lease), lease, value)
             if kept is not None:
                 return kept
-        began_s = asyncio.get_running_loop().time()
+        started_s = asyncio.get_running_loop().time()
         number = lease or await self._new_lease()
-        renewal = None if lease else Renewal(self._node, lease_id(number), _TTL_MS, began_s)
-        making = asyncio.ensure_future(self._make(claims, b"%s/%x" % (name, number), number, value))
+        renewal = None if lease else Renewal(self._node, lease_id(number), _TTL_MS, started_s)
+        enqueuing = asyncio.ensure_future(
+            self._enqueue(prefix, b"%s/%x" % (name, number), number, value)
+        )
         has_waited = False
         try:
-            claim = await asyncio.shield(making)
-            with self._queues.waiting(claims):
+            candidate = await asyncio.shield(enqueuing)
+            with self._queues.waiting(prefix):
                 while True:
-                    queue = await self._queues.look_here(self._node, claims)
-                    before = _before(queue, claim)
-                    if before is None:
+                    queue = await self._queues.look_here(self._node, prefix)
+                    predecessor = _predecessor(queue, candidate)
+                    if predecessor is None:
                         if renewal is not None:
                             await renewal.hand_over()
-                        self._remember(claim)
-                        return Held(claim, queue.revision)
+                        self._remember(candidate)
+                        return Held(candidate, queue.revision)
                     has_waited, revision = True, queue.revision  # others follow the queue, too
-                    pause_s = _LOOK_S if renewal is None else await renewal.go_on()
-                    await until_gone(self._node, before, revision, pause_s)
+                    pause_s = _POLL_S if renewal is None else await renewal.go_on()
+                    await until_gone(self._node, predecessor, revision, pause_s)
         except BaseException:  # a client that gave up has cancelled this
             if lease:
-                making.add_done_callback(partial(self._withdraw, has_waited=has_waited))
+                enqueuing.add_done_callback(partial(self._withdraw, has_waited=has_waited))
             else:
                 revoke(self._node, lease_id(number))
             raise
 
-    async def _held_already(self, key: bytes, lease: int, value: bytes) -> Held | None:
+    async def _already_held(self, key: bytes, lease: int, value: bytes) -> Held | None:
         """If it is as this node made and answered it: then nobody is about to withdraw it."""
         made = self._held.get(key)
         if made is None:
@@ -106,18 +108,18 @@ class Claims:
         record, revision = self._node.get_stale("", key).record, self._node.revision
         if record is None or record.mod_revision != made:
             return None
-        claim = Claim(key, lease, record.create_revision, revision)
+        candidate = Candidate(key, lease, record.create_revision, revision)
         if record.value != value:
-            outcome = await self.put_if(key, claim.create_revision, lease, value)
-            if outcome.status is Ending.OTHERWISE:
+            outcome = await self.put_if(key, candidate.create_revision, lease, value)
+            if outcome.status is WriteStatus.OTHERWISE:
                 return None
             self._held[key] = outcome.revision
-        return Held(claim, revision)
+        return Held(candidate, revision)
 
-    def _remember(self, claim: Claim) -> None:
+    def _remember(self, candidate: Candidate) -> None:
         if len(self._held) >= _HELD_MAX:
             self._held.clear()
-        self._held[claim.key] = claim.revision
+        self._held[candidate.key] = candidate.revision
 
     async def _new_lease(self) -> int:
         request_id = self._node.new_request_id()
@@ -125,16 +127,16 @@ class Claims:
         check(await self._node.grant_lease(request_id, lease_id(number), _TTL_MS))
         return number
 
-    async def _make(self, claims: KeyRange, key: bytes, lease: int, value: bytes) -> Claim:
+    async def _enqueue(self, prefix: KeyRange, key: bytes, lease: int, value: bytes) -> Candidate:
         """A write in any case: whoever gave up an earlier request cannot withdraw it then."""
-        if not await self._queues.has_room(self._node, claims, key):
-            raise Refusal.TOO_MANY_REQUESTS.error()
+        if not await self._queues.has_room(self._node, prefix, key):
+            raise EtcdError.TOO_MANY_REQUESTS.error()
         put = await self._put(key, lease, value)
         outcome = check(await self._node.write(self._node.new_request_id(), (), (put,)))
         record = self._node.get_stale("", key).record
         if record is None:
-            raise Refusal.LEASE_NOT_FOUND.error()
-        return Claim(key, lease, record.create_revision, outcome.revision)
+            raise EtcdError.LEASE_NOT_FOUND.error()
+        return Candidate(key, lease, record.create_revision, outcome.revision)
 
     async def put_if(self, key: bytes, create_revision: int, lease: int, value: bytes) -> Outcome:
         """OTHERWISE if the key was not created then; without a lease it gets a new one."""
@@ -142,7 +144,7 @@ class Claims:
         compare = Compare(key, Field.CREATE_REVISION, Relation.EQUAL, create_revision)
         put = await self._put(key, number, value)
         outcome = check(await self._node.write(self._node.new_request_id(), (compare,), (put,)))
-        if outcome.status is Ending.OTHERWISE and not lease:
+        if outcome.status is WriteStatus.OTHERWISE and not lease:
             revoke(self._node, lease_id(number))
         return outcome
 
@@ -157,17 +159,17 @@ class Claims:
             await self._leases.find(lease)
         return PutOp(key, value, self._leases.id_of(lease), 0, content_type_of(value))
 
-    def _withdraw(self, making: "Future[Claim]", *, has_waited: bool) -> None:
+    def _withdraw(self, enqueuing: "Future[Candidate]", *, has_waited: bool) -> None:
         """Without waiting.
 
         A claim that was there before stays if its client may hold the lock. So does one that was
         asked for again meanwhile.
         """
-        if making.cancelled() or making.exception() is not None:
+        if enqueuing.cancelled() or enqueuing.exception() is not None:
             return
-        claim = making.result()
-        if has_waited or claim.revision == claim.create_revision:
-            insist_on_withdrawal(self._node, claim.key, claim.revision)
+        candidate = enqueuing.result()
+        if has_waited or candidate.revision == candidate.create_revision:
+            insist_on_withdrawal(self._node, candidate.key, candidate.revision)
 
     # --- who leads -------------------------------------------------------------------------
 
@@ -183,11 +185,11 @@ class Claims:
         )
 
 
-def _before(queue: ClaimQueue, claim: Claim) -> bytes | None:
+def _predecessor(queue: ClaimQueue, candidate: Candidate) -> bytes | None:
     """The next older key; None if the claim holds. Raises ``CallFailed`` if it has gone."""
-    place = queue.place(claim.key)
-    if place is None or place.record.create_revision != claim.create_revision:
-        raise Refusal.LEASE_NOT_FOUND.error()
+    place = queue.place(candidate.key)
+    if place is None or place.record.create_revision != candidate.create_revision:
+        raise EtcdError.LEASE_NOT_FOUND.error()
     return place.before
 
 
@@ -228,28 +230,28 @@ def _with_unknown_status(handler: StreamHandler) -> StreamHandler:
 
 
 class Locks:
-    def __init__(self, node: KvService, headers: Headers, claims: Claims) -> None:
+    def __init__(self, node: KvService, headers: Headers, candidates: Candidates) -> None:
         self._node = node
         self._headers = headers
-        self._claims = claims
+        self._candidates = candidates
 
     def handlers(self) -> Handlers:
         return service(
             "v3lockpb.Lock",
             stream={
-                "Lock": steps(pb.LockRequest, self._lock),
-                "Unlock": steps(pb.UnlockRequest, self._unlock),
+                "Lock": async_unary(pb.LockRequest, self._lock),
+                "Unlock": async_unary(pb.UnlockRequest, self._unlock),
             },
         )
 
     async def _lock(self, request: pb.LockRequest) -> pb.LockResponse:
         """Answered once the lock is held; a client that gives up leaves the queue."""
-        claim, revision = await self._claims.hold(request.name, request.lease, b"")
-        return pb.LockResponse(header=self._headers.at(revision), key=claim.key)
+        candidate, revision = await self._candidates.hold(request.name, request.lease, b"")
+        return pb.LockResponse(header=self._headers.at(revision), key=candidate.key)
 
     async def _unlock(self, request: pb.UnlockRequest) -> pb.HeaderResponse:
         if not request.key:
-            raise Refusal.KEY_EMPTY.error()
+            raise EtcdError.KEY_EMPTY.error()
         outcome = await self._node.delete(self._node.new_request_id(), request.key)
         return pb.HeaderResponse(header=self._headers.at(outcome.revision))
 
@@ -263,18 +265,18 @@ _NO_KEY: Final = '"leader" field must be provided'
 
 
 class Elections:
-    def __init__(self, headers: Headers, claims: Claims) -> None:
+    def __init__(self, headers: Headers, candidates: Candidates) -> None:
         self._headers = headers
-        self._claims = claims
+        self._candidates = candidates
 
     def handlers(self) -> Handlers:
         return service(
             "v3electionpb.Election",
             stream={
-                "Campaign": steps(pb.CampaignRequest, self._campaign),
-                "Proclaim": steps(pb.ProclaimRequest, self._proclaim),
-                "Resign": steps(pb.ResignRequest, self._resign),
-                "Leader": steps(pb.LeaderRequest, self._leader),
+                "Campaign": async_unary(pb.CampaignRequest, self._campaign),
+                "Proclaim": async_unary(pb.ProclaimRequest, self._proclaim),
+                "Resign": async_unary(pb.ResignRequest, self._resign),
+                "Leader": async_unary(pb.LeaderRequest, self._leader),
                 "Observe": stream(pb.LeaderRequest, self._observe),
             },
         )
@@ -282,52 +284,54 @@ class Elections:
     async def _campaign(self, request: pb.CampaignRequest) -> pb.CampaignResponse:
         """Answered once elected; a client that gives up leaves the queue."""
         name = request.name
-        claim, _ = await self._claims.hold(name, request.lease, request.value)
-        key = pb.LeaderKey(name=name, key=claim.key, rev=claim.create_revision, lease=claim.lease)
-        return pb.CampaignResponse(header=self._headers.at(claim.revision), leader=key)
+        candidate, _ = await self._candidates.hold(name, request.lease, request.value)
+        key = pb.LeaderKey(
+            name=name, key=candidate.key, rev=candidate.create_revision, lease=candidate.lease
+        )
+        return pb.CampaignResponse(header=self._headers.at(candidate.revision), leader=key)
 
     async def _proclaim(self, request: pb.ProclaimRequest) -> pb.HeaderResponse:
         leader = _key_of(request)
-        outcome = await self._claims.put_if(leader.key, leader.rev, leader.lease, request.value)
-        if outcome.status is Ending.OTHERWISE:
+        outcome = await self._candidates.put_if(leader.key, leader.rev, leader.lease, request.value)
+        if outcome.status is WriteStatus.OTHERWISE:
             raise CallFailed(Status.UNKNOWN, _NOT_LEADER)
         return pb.HeaderResponse(header=self._headers.at(outcome.revision))
 
     async def _resign(self, request: pb.ResignRequest) -> pb.HeaderResponse:
         """Whoever does not lead has nothing to give up, which is no error."""
         leader = _key_of(request)
-        outcome = await self._claims.delete_if(leader.key, leader.rev)
+        outcome = await self._candidates.delete_if(leader.key, leader.rev)
         return pb.HeaderResponse(header=self._headers.at(outcome.revision))
 
     async def _leader(self, request: pb.LeaderRequest) -> pb.LeaderResponse:
-        leader = await self._claims.first(request.name)
+        leader = await self._candidates.first(request.name)
         if leader is None:
             raise CallFailed(Status.UNKNOWN, _NO_LEADER)
-        return self._told(leader)
+        return self._leader_response(leader)
 
     async def _observe(self, messages: Messages[pb.LeaderRequest]) -> None:
         """The present leader, then each new one and each new value."""
         request = await messages.receive()
         if request is None:
             return
-        told = None
+        last_sent = None
         while True:
-            leaders = await self._claims.observe(request.name)
+            leaders = await self._candidates.observe(request.name)
             try:
                 found = [leaders.leader]
                 while True:
                     for leader in found:
-                        if leader is not None and leader != told:
-                            told = leader
-                            await messages.send(self._told(leader))
-                    found = await leaders.next(_LOOK_S)
+                        if leader is not None and leader != last_sent:
+                            last_sent = leader
+                            await messages.send(self._leader_response(leader))
+                    found = await leaders.next(_POLL_S)
             except WatchEnded as end:
                 if end.reason == "stopping":
                     raise
             finally:
                 leaders.close()
 
-    def _told(self, leader: Item) -> pb.LeaderResponse:
+    def _leader_response(self, leader: Item) -> pb.LeaderResponse:
         return pb.LeaderResponse(header=self._headers.now(), kv=pair(*leader))
 
 
@@ -335,5 +339,5 @@ def _key_of(request: pb.ProclaimRequest | pb.ResignRequest) -> pb.LeaderKey:
     if not request.HasField("leader"):
         raise CallFailed(Status.UNKNOWN, _NO_KEY)
     if not request.leader.key:
-        raise Refusal.KEY_EMPTY.error()
+        raise EtcdError.KEY_EMPTY.error()
     return request.leader

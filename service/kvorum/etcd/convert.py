@@ -23,7 +23,7 @@ from kvorum.mvcc.types import KeyRange, Record, single_key
 
 _BITS: Final = 64
 _ALL: Final = (1 << _BITS) - 1
-_GRANTED_HERE: Final = re.compile(r"[0-9a-f]{16}")
+_ETCD_LEASE_ID: Final = re.compile(r"[0-9a-f]{16}")
 
 
 def lease_id(number: int) -> str:
@@ -35,7 +35,7 @@ def lease_number(lease: str) -> int:
     """What clients are told; 0 for no lease, and for no other."""
     if not lease:
         return 0
-    if _GRANTED_HERE.fullmatch(lease):
+    if _ETCD_LEASE_ID.fullmatch(lease):
         number = int(lease, 16)
         return number - (1 << _BITS) if number >> (_BITS - 1) else number
     return int.from_bytes(sha256(lease.encode()).digest()[:8]) >> 1 or 1
@@ -46,7 +46,7 @@ def lease_number(lease: str) -> int:
 BYTES_TYPE: Final = "application/octet-stream"
 JSON_BYTES_MAX: Final = 64 << 10
 """Longer values are not looked into: that would take as long as to store them."""
-_JSON_BEGINS: Final = frozenset(b'{["-0123456789tfn')
+_JSON_FIRST_BYTES: Final = frozenset(b'{["-0123456789tfn')
 
 _PAIR_OVERHEAD_BYTES: Final = 32
 """An estimate for the revisions, version, lease and framing of an encoded pair."""
@@ -92,7 +92,7 @@ def content_type_of(value: bytes) -> str:
 
     JSON is what they would have stored: strict, in UTF-8, without white space around it.
     """
-    if not value or value[0] not in _JSON_BEGINS or len(value) > JSON_BYTES_MAX:
+    if not value or value[0] not in _JSON_FIRST_BYTES or len(value) > JSON_BYTES_MAX:
         return BYTES_TYPE
     try:
         if not value.isascii():
@@ -108,7 +108,7 @@ def content_type_of(value: bytes) -> str:
 # --- key_ranges:
 # Ranges of keys, as etcd's clients name them, and several of them together.
 
-_ENDLESS: Final = b"\0"
+_TO_END: Final = b"\0"
 
 
 def key_range(key: bytes, range_end: bytes) -> KeyRange:
@@ -118,7 +118,7 @@ def key_range(key: bytes, range_end: bytes) -> KeyRange:
     """
     if not range_end:
         return single_key(key)
-    return KeyRange(key, None if range_end == _ENDLESS else range_end)
+    return KeyRange(key, None if range_end == _TO_END else range_end)
 
 
 def union(ranges: Iterable[KeyRange]) -> list[KeyRange]:

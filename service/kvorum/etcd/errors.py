@@ -32,12 +32,12 @@ from kvorum.errors import (
 )
 from kvorum.http2.calls import CallFailed, Status
 from kvorum.mvcc.types import LEASES_FULL_MESSAGE, TOO_MANY_COMPARED_MESSAGE, Outcome
-from kvorum.mvcc.types import Status as Ending
+from kvorum.mvcc.types import Status as WriteStatus
 
 _PREFIX = "etcdserver: "
 
 
-class Refusal(Enum):
+class EtcdError(Enum):
     """A status, and the text behind the prefix that all texts have."""
 
     KEY_EMPTY = Status.INVALID_ARGUMENT, "key is not provided"
@@ -73,17 +73,17 @@ class Refusal(Enum):
     PERMISSION_DENIED = Status.PERMISSION_DENIED, "permission denied"
     NO_SPACE = Status.RESOURCE_EXHAUSTED, "mvcc: database space exceeded"
     TOO_MANY_REQUESTS = Status.RESOURCE_EXHAUSTED, "too many requests"
-    ANSWER_TOO_LARGE = (
+    RESPONSE_TOO_LARGE = (
         Status.RESOURCE_EXHAUSTED,
         "the answer to the transaction would be larger than 64 MiB: read less at a time",
     )
-    APPLIED_UNTOLD = (
+    APPLIED_RESPONSE_TOO_LARGE = (
         Status.RESOURCE_EXHAUSTED,
         "the transaction was applied, but its answer would be larger than 64 MiB",
     )
     LEASE_EXISTS = Status.FAILED_PRECONDITION, "lease already exists"
     PEER_URL_EXISTS = Status.FAILED_PRECONDITION, "Peer URLs already exists"
-    ADDRESS_STAYS = (
+    ADDRESS_IMMUTABLE = (
         Status.FAILED_PRECONDITION,
         "a member keeps its address: add one with the new address, then remove this one",
     )
@@ -99,11 +99,11 @@ class Refusal(Enum):
         "the user root has no password, so nobody could disable authentication: set one first",
     )
     AUTH_NOT_ENABLED = Status.FAILED_PRECONDITION, "authentication is not enabled"
-    NOT_CORRUPT = (
+    CORRUPT_ALARM_UNSUPPORTED = (
         Status.FAILED_PRECONDITION,
         "nodes find damaged data by themselves, and stop serving: nobody can raise this alarm",
     )
-    DATA_STAYS = (
+    DOWNGRADE_UNSUPPORTED = (
         Status.FAILED_PRECONDITION,
         "data is never made older: restore a backup that the older release has written",
     )
@@ -128,50 +128,50 @@ class Refusal(Enum):
         return CallFailed(self.status, self.text)
 
 
-_REFUSALS: Mapping[type[KvorumError], Refusal] = MappingProxyType(
+_BY_EXCEPTION: Mapping[type[KvorumError], EtcdError] = MappingProxyType(
     {
-        Compacted: Refusal.COMPACTED,
-        Forbidden: Refusal.PERMISSION_DENIED,
-        Full: Refusal.NO_SPACE,
-        FutureRevision: Refusal.FUTURE_REVISION,
-        LeaseNotFound: Refusal.LEASE_NOT_FOUND,
-        NoLeader: Refusal.NO_LEADER,
-        OutcomeUnknown: Refusal.TIMED_OUT,
-        Overloaded: Refusal.TOO_MANY_REQUESTS,
-        Stopped: Refusal.STOPPED,
-        TooLarge: Refusal.TOO_LARGE,
-        Unauthenticated: Refusal.INVALID_TOKEN,
-        WatchEnded: Refusal.STOPPED,
+        Compacted: EtcdError.COMPACTED,
+        Forbidden: EtcdError.PERMISSION_DENIED,
+        Full: EtcdError.NO_SPACE,
+        FutureRevision: EtcdError.FUTURE_REVISION,
+        LeaseNotFound: EtcdError.LEASE_NOT_FOUND,
+        NoLeader: EtcdError.NO_LEADER,
+        OutcomeUnknown: EtcdError.TIMED_OUT,
+        Overloaded: EtcdError.TOO_MANY_REQUESTS,
+        Stopped: EtcdError.STOPPED,
+        TooLarge: EtcdError.TOO_LARGE,
+        Unauthenticated: EtcdError.INVALID_TOKEN,
+        WatchEnded: EtcdError.STOPPED,
     }
 )
 
 _OWN_LIMITS: Final = (TooLarge, UserLimited)
 """Limits that etcd does not have: its words come first, then which limit it is."""
-_WITHOUT_WORDS = frozenset((TOO_MANY_COMPARED_MESSAGE, LEASES_FULL_MESSAGE))
+_OWN_LIMIT_MESSAGES = frozenset((TOO_MANY_COMPARED_MESSAGE, LEASES_FULL_MESSAGE))
 """The same of writes that were refused as they were applied."""
 
-_ENDINGS: Mapping[Ending, Refusal] = MappingProxyType(
+_BY_WRITE_STATUS: Mapping[WriteStatus, EtcdError] = MappingProxyType(
     {
-        Ending.COMPACTED: Refusal.COMPACTED,
-        Ending.CONFLICT: Refusal.LEASE_EXISTS,
-        Ending.EXPIRED: Refusal.TIMED_OUT,
-        Ending.FULL: Refusal.NO_SPACE,
-        Ending.FUTURE_REVISION: Refusal.FUTURE_REVISION,
-        Ending.KEY_NOT_FOUND: Refusal.KEY_NOT_FOUND,
-        Ending.LEASE_NOT_FOUND: Refusal.LEASE_NOT_FOUND,
-        Ending.TOO_MANY: Refusal.TOO_LARGE,
+        WriteStatus.COMPACTED: EtcdError.COMPACTED,
+        WriteStatus.CONFLICT: EtcdError.LEASE_EXISTS,
+        WriteStatus.EXPIRED: EtcdError.TIMED_OUT,
+        WriteStatus.FULL: EtcdError.NO_SPACE,
+        WriteStatus.FUTURE_REVISION: EtcdError.FUTURE_REVISION,
+        WriteStatus.KEY_NOT_FOUND: EtcdError.KEY_NOT_FOUND,
+        WriteStatus.LEASE_NOT_FOUND: EtcdError.LEASE_NOT_FOUND,
+        WriteStatus.TOO_MANY: EtcdError.TOO_LARGE,
     }
 )
 
 
-_USER_REFUSALS: Mapping[str, Refusal] = MappingProxyType(
+_USER_ERRORS: Mapping[str, EtcdError] = MappingProxyType(
     {
-        refusal.value[1]: refusal
-        for refusal in (
-            Refusal.USER_EMPTY,
-            Refusal.ROLE_EMPTY,
-            Refusal.AUTH_FAILED,
-            Refusal.INVALID_AUTH,
+        kind.value[1]: kind
+        for kind in (
+            EtcdError.USER_EMPTY,
+            EtcdError.ROLE_EMPTY,
+            EtcdError.AUTH_FAILED,
+            EtcdError.INVALID_AUTH,
         )
     }
 )
@@ -181,46 +181,46 @@ _USER_REFUSALS: Mapping[str, Refusal] = MappingProxyType(
 def failure_of(error: KvorumError) -> CallFailed:
     """What the caller is told of an error of the node's service."""
     for base in type(error).__mro__:
-        refusal = _REFUSALS.get(base)
-        if refusal is not None:
+        kind = _BY_EXCEPTION.get(base)
+        if kind is not None:
             if isinstance(error, _OWN_LIMITS):
-                return CallFailed(refusal.status, f"{refusal.text}: {error}")
-            return refusal.error()
-    if isinstance(error, UserChangeRefused) and str(error) in _USER_REFUSALS:
-        return _USER_REFUSALS[str(error)].error()
+                return CallFailed(kind.status, f"{kind.text}: {error}")
+            return kind.error()
+    if isinstance(error, UserChangeRefused) and str(error) in _USER_ERRORS:
+        return _USER_ERRORS[str(error)].error()
     if isinstance(error, Rejected):
-        return sent_on(error)
+        return unavailable(error)
     if isinstance(error, Conflict):
         return CallFailed(Status.FAILED_PRECONDITION, f"{_PREFIX}{error}")
     status = Status.INVALID_ARGUMENT if isinstance(error, InvalidRequest) else Status.INTERNAL
     return CallFailed(status, f"{_PREFIX}{error}")
 
 
-_SENT_ON_AFTER_S: Final = 0.5
+_RECONNECT_DELAY_S: Final = 0.5
 """Older clients for Go open an ended stream anew at once, again and again."""
 
 
-def sent_on(error: KvorumError) -> CallFailed:
+def unavailable(error: KvorumError) -> CallFailed:
     """Clients go on at another node. Not by etcd's words, some of which end Go's watches."""
     return CallFailed(Status.UNAVAILABLE, f"{_PREFIX}{error}")
 
 
-async def send_on(error: KvorumError) -> NoReturn:
+async def raise_unavailable(error: KvorumError) -> NoReturn:
     """The same after a moment, for who opens streams."""
-    await asyncio.sleep(_SENT_ON_AFTER_S)
-    raise sent_on(error) from error
+    await asyncio.sleep(_RECONNECT_DELAY_S)
+    raise unavailable(error) from error
 
 
-def name_of(status: Status) -> str:
+def go_status_name(status: Status) -> str:
     """As Go spells it."""
     if status is Status.CANCELLED:
         return "Canceled"
     return "OK" if status is Status.OK else status.name.title().replace("_", "")
 
 
-def in_words(failure: CallFailed) -> str:
+def go_error_string(failure: CallFailed) -> str:
     """As Go's clients look for it where an answer has no status of its own."""
-    return f"rpc error: code = {name_of(failure.status)} desc = {failure.text}"
+    return f"rpc error: code = {go_status_name(failure.status)} desc = {failure.text}"
 
 
 def check(outcome: Outcome) -> Outcome:
@@ -228,9 +228,9 @@ def check(outcome: Outcome) -> Outcome:
 
     A transaction that took its other branch did, too.
     """
-    refusal = _ENDINGS.get(outcome.status)
-    if refusal is None:
+    kind = _BY_WRITE_STATUS.get(outcome.status)
+    if kind is None:
         return outcome
-    if outcome.message in _WITHOUT_WORDS:
-        raise CallFailed(refusal.status, f"{refusal.text}: {outcome.message}")
-    raise refusal.error()
+    if outcome.message in _OWN_LIMIT_MESSAGES:
+        raise CallFailed(kind.status, f"{kind.text}: {outcome.message}")
+    raise kind.error()

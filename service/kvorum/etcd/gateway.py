@@ -28,9 +28,9 @@ from prometheus_client.metrics_core import Metric
 
 from kvorum.errors import InvalidRequest, KvorumError
 from kvorum.etcd.api import METHODS, STREAMS, Callers, Method, failure
-from kvorum.etcd.errors import Refusal
+from kvorum.etcd.errors import EtcdError
 from kvorum.etcd.maintenance import VERSION
-from kvorum.etcd.slicing import TURN_S
+from kvorum.etcd.slicing import TIME_SLICE_S
 from kvorum.etcd.txn import ALL_OPERATIONS_MAX
 from kvorum.http2.calls import CallFailed, Handlers, Status
 from kvorum.http2.server_calls import read_timeout
@@ -68,23 +68,23 @@ _STATUSES = {
 """Others are 500."""
 
 
-class Answer(NamedTuple):
+class Response(NamedTuple):
     status: int
     body: bytes
     content_type: str = JSON_TYPE
 
 
-def json_answer(status: int, content: Mapping[str, Any]) -> Answer:
-    return Answer(status, json.dumps(content, separators=(",", ":")).encode())
+def json_response(status: int, content: Mapping[str, Any]) -> Response:
+    return Response(status, json.dumps(content, separators=(",", ":")).encode())
 
 
-def failed(failure: CallFailed) -> Answer:
+def error_response(failure: CallFailed) -> Response:
     """As the gateway of etcd 3.5 tells it; later ones leave out ``error``, which programs read."""
     content = {"error": failure.text, "code": int(failure.status), "message": failure.text}
-    return json_answer(_http_status(failure), content)
+    return json_response(_http_status(failure), content)
 
 
-def failed_later(failure: CallFailed) -> bytes:
+def stream_error(failure: CallFailed) -> bytes:
     """The same within a stream, whose status has been sent."""
     status = _http_status(failure)
     content = {
@@ -94,14 +94,16 @@ def failed_later(failure: CallFailed) -> bytes:
         "http_status": responses.get(status, ""),
         "code": int(failure.status),  # as etcd 3.6 names it
     }
-    return json_answer(status, {"error": content}).body
+    return json_response(status, {"error": content}).body
 
 
 def _http_status(failure: CallFailed) -> int:
     return _STATUSES.get(failure.status, 500)
 
 
-async def begin(send: Send, status: int, content_type: str, size_bytes: int | None = None) -> None:
+async def start_response(
+    send: Send, status: int, content_type: str, size_bytes: int | None = None
+) -> None:
     """The head; a body whose size is not known comes in pieces."""
     headers = [(b"content-type", content_type.encode("latin-1")), (b"cache-control", b"no-store")]
     if size_bytes is not None:
@@ -109,12 +111,12 @@ async def begin(send: Send, status: int, content_type: str, size_bytes: int | No
     await send({"type": "http.response.start", "status": status, "headers": headers})
 
 
-async def respond(send: Send, answer: Answer) -> None:
-    await begin(send, answer.status, answer.content_type, len(answer.body))
+async def respond(send: Send, answer: Response) -> None:
+    await start_response(send, answer.status, answer.content_type, len(answer.body))
     await send({"type": "http.response.body", "body": answer.body})
 
 
-class Bodies:
+class BodyReader:
     """Reads them; bounds each, and what all that are not complete hold together."""
 
     def __init__(self) -> None:
@@ -132,9 +134,9 @@ class Bodies:
                 body += part
                 self._all_bytes += len(part)
                 if len(body) > _BODY_BYTES_MAX:
-                    raise Refusal.TOO_LARGE.error()
+                    raise EtcdError.TOO_LARGE.error()
                 if self._all_bytes > _ALL_BYTES_MAX:
-                    raise Refusal.TOO_MANY_REQUESTS.error()
+                    raise EtcdError.TOO_MANY_REQUESTS.error()
         finally:
             self._all_bytes -= len(body)
         return bytes(body)
@@ -159,7 +161,7 @@ class JsonCall:
         }
         client = scope.get("client")
         self.peer = f"{client[0]}:{client[1]}" if client else "unknown"
-        self.is_secret = scope.get("scheme") == "https"
+        self.is_tls = scope.get("scheme") == "https"
         self.certificate = certificate_in(scope)
 
     def on_end(self, ended: Callable[[], None]) -> None:
@@ -187,7 +189,7 @@ class JsonUnaryCall(JsonCall):
         self._held_bytes = 0
         self.result: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
 
-    def answer(self, message: bytes) -> None:
+    def respond(self, message: bytes) -> None:
         if not self.result.done():
             self.result.set_result(message)
             self._held_bytes = len(message) * _CONVERSION_FACTOR
@@ -238,7 +240,7 @@ _LINE_ENDS: Final = str.maketrans("", "", "\r\n")
 _SHOWN_MAX: Final = 100
 _WHOLE_BYTES: Final = 4096
 """Longer messages are converted in parts."""
-_VALUES_TOGETHER: Final = 1000
+_VALUES_PER_PART: Final = 1000
 """Of a list, unless it is one of messages."""
 
 
@@ -253,7 +255,7 @@ _decoder: Final = json.JSONDecoder(object_pairs_hook=_unique)
 _encoder: Final = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False)
 
 
-def first_of(request_type: type[Message], body: bytes) -> bytes:
+def first_request(request_type: type[Message], body: bytes) -> bytes:
     """The request's bytes; what stands behind its text is ignored. Raises ``CallFailed``."""
     return next(requests_in(request_type, body))
 
@@ -264,7 +266,7 @@ def requests_in(request_type: type[Message], body: bytes) -> Iterator[bytes]:
     Raises ``CallFailed``.
     """
     if body.count(b"{") > _OBJECTS_MAX:
-        raise Refusal.TOO_MANY_OPERATIONS.error()
+        raise EtcdError.TOO_MANY_OPERATIONS.error()
     try:
         text = body.decode().strip() or "{}"
         at = 0
@@ -324,12 +326,12 @@ async def to_json(kind: type[Message], encoded: bytes) -> bytes:
     if len(encoded) <= _WHOLE_BYTES:
         return _text(message)
     loop = asyncio.get_running_loop()
-    text, until_s = BytesIO(), loop.time() + TURN_S
+    text, until_s = BytesIO(), loop.time() + TIME_SLICE_S
     for part in _parts(message):
         text.write(part)
         if loop.time() >= until_s:
             await asyncio.sleep(0)
-            until_s = loop.time() + TURN_S
+            until_s = loop.time() + TIME_SLICE_S
     return text.getvalue()  # to join as many parts would take a long turn
 
 
@@ -369,8 +371,8 @@ def _list_parts(messages: Iterable[Message]) -> Iterator[bytes]:
 def _value_parts(kind: type[Message], name: str, values: Sequence[Any]) -> Iterator[bytes]:
     """Of a list of anything else: each part comes from a message that has no other field."""
     before = b"["
-    for start in range(0, len(values), _VALUES_TOGETHER):
-        text = _text(kind(**{name: values[start : start + _VALUES_TOGETHER]}))
+    for start in range(0, len(values), _VALUES_PER_PART):
+        text = _text(kind(**{name: values[start : start + _VALUES_PER_PART]}))
         yield before + text[text.index(b"[") + 1 : text.rindex(b"]")]
         before = b","
     yield b"]"
@@ -385,22 +387,22 @@ def _text(message: Message) -> bytes:
 # ``POST /v3/…``: the API for clients that have no gRPC.
 
 
-class Lines:
+class JsonLines:
     """Answers of a stream, each a JSON text on a line of its own."""
 
     def __init__(self, send: Send, response_type: type[Message]) -> None:
         self._send = send
         self._response_type = response_type
-        self._has_begun = False
+        self._has_started = False
 
     async def add(self, message: bytes) -> None:
         text = await to_json(self._response_type, message)
         await self._put(b'{"result":%b}\n' % text)
 
     async def _put(self, line: bytes, *, more: bool = True) -> None:
-        if not self._has_begun:
-            self._has_begun = True
-            await begin(self._send, 200, JSON_TYPE)
+        if not self._has_started:
+            self._has_started = True
+            await start_response(self._send, 200, JSON_TYPE)
         await self._send({"type": "http.response.body", "body": line, "more_body": more})
 
     async def end(self) -> None:
@@ -408,18 +410,18 @@ class Lines:
 
     async def fail(self, failure: CallFailed) -> None:
         """Behind an answer the status has been sent already."""
-        if self._has_begun:
-            await self._put(failed_later(failure) + b"\n", more=False)
+        if self._has_started:
+            await self._put(stream_error(failure) + b"\n", more=False)
         else:
-            await respond(self._send, failed(failure))
+            await respond(self._send, error_response(failure))
 
 
 @asynccontextmanager
 async def _deadline(call: JsonCall) -> AsyncIterator[None]:
     """Of a client that says for how long it waits; raises ``CallFailed`` after it."""
-    told = call.metadata.get("grpc-timeout")
+    timeout = call.metadata.get("grpc-timeout")
     try:
-        async with asyncio.timeout(None if told is None else read_timeout(told)):
+        async with asyncio.timeout(None if timeout is None else read_timeout(timeout)):
             yield
     except TimeoutError as late:
         raise CallFailed(Status.DEADLINE_EXCEEDED, "context deadline exceeded") from late
@@ -430,26 +432,26 @@ class Gateway:
 
     def __init__(self, handlers: Handlers) -> None:
         self._handlers = handlers
-        self._bodies = Bodies()
+        self._bodies = BodyReader()
         self._memory = GatewayMemory()
 
-    async def answer(self, method: Method, scope: Scope, receive: Receive, send: Send) -> None:
+    async def unary(self, method: Method, scope: Scope, receive: Receive, send: Send) -> None:
         """Sends the whole answer of a method that has one message, whatever it is."""
         call = JsonUnaryCall(method.path, scope, self._memory)
         try:
-            request = first_of(method.request, await self._bodies.read(receive))
+            request = first_request(method.request, await self._bodies.read(receive))
             async with _deadline(call):
-                answered = await self._ask(call, request, receive)
-            response = Answer(200, await to_json(method.response, answered))
+                encoded = await self._call(call, request, receive)
+            response = Response(200, await to_json(method.response, encoded))
         except CallFailed as failure:
-            response = failed(failure)
+            response = error_response(failure)
         finally:
             call.release()
         await respond(send, response)
 
     async def stream(self, method: Method, scope: Scope, receive: Receive, send: Send) -> None:
         """The same for one that has many."""
-        lines = Lines(send, method.response)
+        lines = JsonLines(send, method.response)
         try:
             body = await self._bodies.read(receive)
             call = JsonStreamCall(
@@ -459,27 +461,27 @@ class Gateway:
                 send=lines.add,
             )
             async with _deadline(call):
-                await self._converse(call, receive)
+                await self._run_until_disconnect(call, receive)
         except CallFailed as failure:
             await lines.fail(failure)
         else:
             await lines.end()
 
-    async def _ask(self, call: JsonUnaryCall, request: bytes, receive: Receive) -> bytes:
+    async def _call(self, call: JsonUnaryCall, request: bytes, receive: Receive) -> bytes:
         unary = self._handlers.unary.get(call.path)
         if unary is not None:
             unary(call, request)
             return await call.result
-        answers: list[bytes] = []
+        messages: list[bytes] = []
 
         async def keep(message: bytes) -> None:
-            answers.append(message)
+            messages.append(message)
 
         steps = JsonStreamCall(call.path, call.scope, requests=iter((request,)), send=keep)
-        await self._converse(steps, receive)  # whoever left must not get a lock
-        if not answers:
+        await self._run_until_disconnect(steps, receive)  # whoever left must not get a lock
+        if not messages:
             raise CallFailed(Status.CANCELLED, "the client left before it was answered")
-        return answers[0]
+        return messages[0]
 
     async def _stream(self, call: JsonStreamCall) -> None:
         stream = self._handlers.stream.get(call.path)
@@ -487,18 +489,18 @@ class Gateway:
             raise CallFailed(Status.UNIMPLEMENTED, f"unknown method {call.path}")
         await stream(call)
 
-    async def _converse(self, call: JsonStreamCall, receive: Receive) -> None:
+    async def _run_until_disconnect(self, call: JsonStreamCall, receive: Receive) -> None:
         """Until the handler ends, or the client leaves."""
-        conversation = asyncio.ensure_future(self._stream(call))
-        leaving = asyncio.ensure_future(receive())
+        handling = asyncio.ensure_future(self._stream(call))
+        disconnect = asyncio.ensure_future(receive())
         try:
-            await asyncio.wait((conversation, leaving), return_when=asyncio.FIRST_COMPLETED)
-            if conversation.done():
-                conversation.result()
+            await asyncio.wait((handling, disconnect), return_when=asyncio.FIRST_COMPLETED)
+            if handling.done():
+                handling.result()
         finally:
-            leaving.cancel()
-            conversation.cancel()
-            await asyncio.wait((conversation, leaving))
+            disconnect.cancel()
+            handling.cancel()
+            await asyncio.wait((handling, disconnect))
 
 
 # --- metrics:
@@ -531,7 +533,7 @@ _LABELS = {
 """What ``peer`` is called there."""
 
 
-class TwiceNamed(CollectorRegistry):
+class EtcdAliasRegistry(CollectorRegistry):
     """A registry whose metrics have etcd's names, too."""
 
     def collect(self) -> Iterator[Metric]:
@@ -551,13 +553,13 @@ def _renamed(metric: Metric, name: str) -> Metric:
     return renamed
 
 
-def metrics(registry: CollectorRegistry, accept: str) -> Answer:
+def metrics(registry: CollectorRegistry, accept: str) -> Response:
     """Prometheus text or, if ``accept`` asks for it, OpenMetrics."""
     try:
         encoder, content_type = choose_encoder(accept)
     except (TypeError, ValueError):  # a version that it cannot compare: any format will do
         encoder, content_type = choose_encoder("")
-    return Answer(200, encoder(registry), content_type)
+    return Response(200, encoder(registry), content_type)
 
 
 # --- probes:
@@ -566,17 +568,17 @@ def metrics(registry: CollectorRegistry, accept: str) -> Answer:
 Query = Mapping[str, Sequence[str]]
 
 
-async def health(node: KvService, query: Query) -> Answer:
+async def health(node: KvService, query: Query) -> Response:
     """Unhealthy without a leader, with an alarm, or if nothing can be read.
 
     ``serializable`` asks about this node alone, as probes do that may restart it.
     """
-    reason = await _illness(node, query)
+    reason = await _health_problem(node, query)
     content = {"health": "false" if reason else "true", "reason": reason}
-    return json_answer(503 if reason else 200, content)
+    return json_response(503 if reason else 200, content)
 
 
-async def _illness(node: KvService, query: Query) -> str:
+async def _health_problem(node: KvService, query: Query) -> str:
     if node.store_info().is_full and "NOSPACE" not in query.get("exclude", ()):
         return "ALARM NOSPACE"
     if query.get("serializable") == ["true"]:
@@ -595,22 +597,22 @@ def _has_leader(node: KvService) -> bool:
     return leadership.is_leader or bool(leadership.leader_id)
 
 
-def live() -> Answer:
+def live() -> Response:
     """That it is sent at all is the news."""
-    return Answer(200, b"ok\n", TEXT_TYPE)
+    return Response(200, b"ok\n", TEXT_TYPE)
 
 
-def ready(node: KvService, query: Query, *, is_known: bool) -> Answer:
+def ready(node: KvService, query: Query, *, is_authenticated: bool) -> Response:
     """``is_known``: whoever asks may be told reasons."""
     is_ready, reason = node.is_ready()
     if not is_ready:
-        reason = reason if is_known else "not ready"
-        return Answer(503, f"[-]serving failed: {reason}\n".encode(), TEXT_TYPE)
-    return Answer(200, b"[+]serving ok\nok\n" if "verbose" in query else b"ok\n", TEXT_TYPE)
+        reason = reason if is_authenticated else "not ready"
+        return Response(503, f"[-]serving failed: {reason}\n".encode(), TEXT_TYPE)
+    return Response(200, b"[+]serving ok\nok\n" if "verbose" in query else b"ok\n", TEXT_TYPE)
 
 
-def version() -> Answer:
-    return json_answer(200, dict.fromkeys(("etcdserver", "etcdcluster", "storage"), VERSION))
+def version() -> Response:
+    return json_response(200, dict.fromkeys(("etcdserver", "etcdcluster", "storage"), VERSION))
 
 
 # --- routes:
@@ -655,14 +657,14 @@ def method_at(path: str) -> tuple[Method, bool] | None:
 
 # --- app
 
-_NOT_FOUND = json_answer(404, {"code": int(Status.NOT_FOUND), "message": "Not Found"})
-_NOT_ALLOWED = json_answer(
+_NOT_FOUND = json_response(404, {"code": int(Status.NOT_FOUND), "message": "Not Found"})
+_NOT_ALLOWED = json_response(
     501, {"code": int(Status.UNIMPLEMENTED), "message": "Method Not Allowed"}
 )
 
 
-_NO_PAGE = Answer(404, b"404 page not found\n", TEXT_TYPE)
-_NO_PROBE = Answer(405, b"Method Not Allowed\n", TEXT_TYPE)
+_NO_PAGE = Response(404, b"404 page not found\n", TEXT_TYPE)
+_NO_PROBE = Response(405, b"Method Not Allowed\n", TEXT_TYPE)
 _PROBES = frozenset(("/health", "/livez", "/readyz", "/version"))
 
 
@@ -689,20 +691,20 @@ class EtcdHttp:
             self._check(scope)
         except InvalidRequest as error:
             content = {"code": int(Status.PERMISSION_DENIED), "message": str(error)}
-            await respond(send, json_answer(403, content))
+            await respond(send, json_response(403, content))
             return
         found = method_at(scope["path"])
         if found is None:
-            is_refused = scope["path"] in _PROBES and scope["method"] not in ("GET", "HEAD")
-            await respond(send, _NO_PROBE if is_refused else await self._probe(scope))
+            is_bad_method = scope["path"] in _PROBES and scope["method"] not in ("GET", "HEAD")
+            await respond(send, _NO_PROBE if is_bad_method else await self._probe(scope))
         elif scope["method"] != "POST":
             await respond(send, _NOT_ALLOWED)
         else:
             method, is_stream = found
-            ask = self._gateway.stream if is_stream else self._gateway.answer
-            await ask(method, scope, receive, send)
+            handle = self._gateway.stream if is_stream else self._gateway.unary
+            await handle(method, scope, receive, send)
 
-    async def _probe(self, scope: Scope) -> Answer:
+    async def _probe(self, scope: Scope) -> Response:
         query = parse_qs(scope["query_string"].decode("latin-1"), keep_blank_values=True)
         match scope["path"]:
             case "/health":
@@ -710,26 +712,28 @@ class EtcdHttp:
             case "/livez":
                 return live()
             case "/readyz":
-                is_known = await self._refusal(scope) is None
-                return ready(self._node, query, is_known=is_known)
+                is_authenticated = await self._authentication_error(scope) is None
+                return ready(self._node, query, is_authenticated=is_authenticated)
             case "/version":
                 return version()
             case "/metrics":
-                refusal = None if self._guard.awaits_users else await self._refusal(scope)
-                return refusal or self._metrics(scope)
+                rejection = (
+                    None if self._guard.awaits_users else await self._authentication_error(scope)
+                )
+                return rejection or self._metrics(scope)
             case path:
                 return _NOT_FOUND if path.startswith("/v3/") else _NO_PAGE
 
-    def _metrics(self, scope: Scope) -> Answer:
+    def _metrics(self, scope: Scope) -> Response:
         accept = dict(scope["headers"]).get(b"accept", b"").decode("latin-1")
         return metrics(self._registry, accept)
 
-    async def _refusal(self, scope: Scope) -> Answer | None:
+    async def _authentication_error(self, scope: Scope) -> Response | None:
         """For whoever would be served by no method, either."""
         try:
             await self._callers.service_for(JsonCall(scope["path"], scope))
         except (CallFailed, KvorumError) as error:
-            refusal = failed(failure(error))
+            rejection = error_response(failure(error))
             # Methods call it an invalid argument if somebody does not say who they are.
-            return refusal._replace(status=401) if refusal.status == 400 else refusal
+            return rejection._replace(status=401) if rejection.status == 400 else rejection
         return None

@@ -16,29 +16,33 @@ from typing import Final, NamedTuple
 from google.protobuf.message import Message
 
 from kvorum.errors import Compacted, KvorumError
-from kvorum.etcd import txn as needs
-from kvorum.etcd.api import Headers, QuickAnswers, Reply, service, steps, unary
+from kvorum.etcd.api import CachedResponses, Headers, Reply, async_unary, service, unary
 from kvorum.etcd.convert import key_range, pair, size_of_pairs
-from kvorum.etcd.errors import Refusal, check, failure_of
-from kvorum.etcd.lease import KnownLeases
+from kvorum.etcd.errors import EtcdError, check, failure_of
+from kvorum.etcd.lease import LeaseIndex
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.etcd.ranges import KnownCounts, LocalState, Ranges, check_range, is_of_one_pair
-from kvorum.etcd.slicing import Reservation, Steps, Then, Turns, handed_on
+from kvorum.etcd.ranges import CountCache, LocalState, Ranges, check_range, is_simple_get
+from kvorum.etcd.slicing import Reservation, Scheduler, Steps, Then, delegated
 from kvorum.etcd.txn import (
+    Accesses,
     Comparisons,
-    PlainTxn,
-    TxnAnswer,
+    NativeTxn,
+    TxnResponseBuilder,
     Writes,
     applied,
     check_delete,
     check_put,
     check_size,
     check_txn,
+    conditional_put,
+    delete_accesses,
     delete_op,
-    guarded_put,
     lease_numbers_in,
-    plain_txn,
+    native_txn,
+    put_accesses,
     put_op,
+    range_accesses,
+    txn_accesses,
 )
 from kvorum.http2.calls import Handlers, UnaryCall, UnaryHandler
 from kvorum.mvcc.auth import OPERATOR
@@ -57,60 +61,60 @@ from kvorum.node.writes.txn_results import revision_before
 # Without them each would try again at once, and of a hundred only one a time would get through.
 
 
-class Place:
+class Slot:
     """At the head of a line: nobody behind it tries before it has left."""
 
-    __slots__ = ("_leave",)
+    __slots__ = ("_release",)
 
-    def __init__(self, leave: Callable[[], None] | None) -> None:
-        self._leave = leave
+    def __init__(self, release: Callable[[], None] | None) -> None:
+        self._release = release
 
-    def leave(self) -> None:
+    def release(self) -> None:
         """More than once does no harm."""
-        leave, self._leave = self._leave, None
-        if leave is not None:
-            leave()
+        release, self._release = self._release, None
+        if release is not None:
+            release()
 
 
-NO_PLACE: Final = Place(None)
+NO_SLOT: Final = Slot(None)
 """Of who has not lost a race yet, and is in no line."""
 
-Begin = Callable[[Place], None]
+Start = Callable[[Slot], None]
 
 WAITING_MAX: Final = 1000
 """In one line. A transaction takes a millisecond or two, and nobody waits for ever."""
 
 
-class Lines:
+class RetryQueues:
     """Of one node, by key."""
 
     def __init__(self) -> None:
-        self._waiting: dict[bytes, deque[tuple[Begin, Context]]] = {}
+        self._waiting: dict[bytes, deque[tuple[Start, Context]]] = {}
 
     def __contains__(self, key: bytes) -> bool:
         """Whether somebody tries or waits."""
         return key in self._waiting
 
-    def join(self, key: bytes, begin: Begin) -> None:
+    def join(self, key: bytes, start: Start) -> None:
         """``begin`` is called when it is its turn, and never at once. Raises ``CallFailed``."""
         context = copy_context()  # that of who leaves is another one
         waiting = self._waiting.get(key)
         if waiting is None:
             self._waiting[key] = deque()
-            self._let_begin(key, begin, context)
+            self._start(key, start, context)
         elif len(waiting) < WAITING_MAX:
-            waiting.append((begin, context))
+            waiting.append((start, context))
         else:
-            raise Refusal.TOO_MANY_REQUESTS.error()
+            raise EtcdError.TOO_MANY_REQUESTS.error()
 
-    def _let_begin(self, key: bytes, begin: Begin, context: Context) -> None:
-        place = Place(lambda: self._next(key))
-        asyncio.get_running_loop().call_soon(begin, place, context=context)
+    def _start(self, key: bytes, start: Start, context: Context) -> None:
+        slot = Slot(lambda: self._next(key))
+        asyncio.get_running_loop().call_soon(start, slot, context=context)
 
     def _next(self, key: bytes) -> None:
         waiting = self._waiting[key]
         if waiting:
-            self._let_begin(key, *waiting.popleft())
+            self._start(key, *waiting.popleft())
         else:
             del self._waiting[key]
 
@@ -119,21 +123,21 @@ class Lines:
 # What the requests of all callers share.
 
 
-class Common(NamedTuple):
+class SharedState(NamedTuple):
     headers: Headers
-    quick: QuickAnswers
+    responses: CachedResponses
     own: LocalState  # as the node itself may read it
-    turns: Turns
-    lines: Lines
-    leases: KnownLeases
-    counts: KnownCounts
+    scheduler: Scheduler
+    retry_queues: RetryQueues
+    leases: LeaseIndex
+    counts: CountCache
 
     @classmethod
-    def of_node(cls, own: KvService, headers: Headers, leases: KnownLeases) -> "Common":
+    def of_node(cls, own: KvService, headers: Headers, leases: LeaseIndex) -> "SharedState":
         """``own`` is the node's service for itself."""
         state = LocalState(own, leases)
-        quick = QuickAnswers(headers)
-        return cls(headers, quick, state, Turns(), Lines(), leases, KnownCounts())
+        responses = CachedResponses(headers)
+        return cls(headers, responses, state, Scheduler(), RetryQueues(), leases, CountCache())
 
 
 # --- guarded_txns:
@@ -150,7 +154,7 @@ class Common(NamedTuple):
 ATTEMPTS: Final = 64
 """So often may others be faster."""
 
-Form = Callable[[pb.TxnResponse], Message]
+Transform = Callable[[pb.TxnResponse], Message]
 """What the caller is told of it."""
 
 
@@ -172,7 +176,7 @@ class _Decision:
         """Hold as long as it is the right one."""
         return tuple(self._comparisons.guards)
 
-    def take(self, request: pb.TxnRequest) -> Generator[None, None, None]:
+    def evaluate(self, request: pb.TxnRequest) -> Generator[None, None, None]:
         """Raises ``CallFailed`` for the first operation that is impossible."""
         succeeded = yield from self._comparisons.all_hold(request.compare)
         self.branches.append(succeeded)
@@ -186,29 +190,29 @@ class _Decision:
                 case "request_delete_range":
                     self.writes.delete(op.request_delete_range)
                 case "request_txn":
-                    yield from self.take(op.request_txn)
+                    yield from self.evaluate(op.request_txn)
 
     def _put(self, request: pb.PutRequest) -> None:
         record: Record | None = None
         if request.ignore_value or request.ignore_lease:
             record = self._state.get(request.key, self._revision)
             if record is None:
-                raise Refusal.KEY_NOT_FOUND.error()
+                raise EtcdError.KEY_NOT_FOUND.error()
             self._comparisons.keep(request.key, record)
         if request.lease:
             self._state.check_lease(request.lease)
         self.writes.put(request, record)
 
 
-class _Task(NamedTuple):
+class _Txn(NamedTuple):
     """What a client wants, and what it is told of it."""
 
     call: UnaryCall
     request: pb.TxnRequest
-    form: Form
+    transform: Transform
 
 
-class _Interest:
+class _Cancellation:
     """Whether anybody still waits for the answer."""
 
     __slots__ = ("is_over",)
@@ -221,102 +225,110 @@ class _Interest:
         self.is_over = True
 
 
-class _Ended(Then[Outcome]):
+class _SlotWaiter(Then[Outcome]):
     """Nobody waits behind a write that failed."""
 
-    __slots__ = ("_place",)
+    __slots__ = ("_slot",)
 
     def __init__(
         self,
         call: UnaryCall,
-        answer: Callable[[UnaryCall, Steps], None],
-        go_on: Callable[[Outcome], Steps],
-        place: Place,
+        submit: Callable[[UnaryCall, Steps], None],
+        proceed: Callable[[Outcome], Steps],
+        slot: Slot,
     ) -> None:
-        super().__init__(call, answer, go_on)
-        self._place = place
+        super().__init__(call, submit, proceed)
+        self._slot = slot
 
     def set_exception(self, error: Exception) -> None:
-        self._place.leave()
+        self._slot.release()
         super().set_exception(error)
 
 
-class GuardedTxns:
-    def __init__(self, node: KvService, state: LocalState, ranges: Ranges, common: Common) -> None:
+class OptimisticTxns:
+    def __init__(
+        self, node: KvService, state: LocalState, ranges: Ranges, shared: SharedState
+    ) -> None:
         self._node = node
         self._state = state
         self._ranges = ranges
-        self._headers, self._turns, self._lines = common.headers, common.turns, common.lines
+        self._headers, self._scheduler, self._retry_queues = (
+            shared.headers,
+            shared.scheduler,
+            shared.retry_queues,
+        )
 
-    def attempt(self, call: UnaryCall, request: pb.TxnRequest, form: Form) -> Steps:
+    def attempt(self, call: UnaryCall, request: pb.TxnRequest, transform: Transform) -> Steps:
         """Once this node has everything that was acknowledged before."""
-        return self._attempt(_Task(call, request, form), ATTEMPTS, NO_PLACE)
+        return self._attempt(_Txn(call, request, transform), ATTEMPTS, NO_SLOT)
 
-    def _attempt(self, task: _Task, attempts: int, place: Place) -> Steps:
+    def _attempt(self, pending: _Txn, attempts: int, slot: Slot) -> Steps:
         """``place``: in a line, which goes on as soon as this is over."""
         try:
-            answer = yield from self._try(task, attempts, place)
+            encoded = yield from self._try(pending, attempts, slot)
         except BaseException:  # the client may have gone, too
-            place.leave()
+            slot.release()
             raise
-        if answer is not None:
-            place.leave()
-        return answer
+        if encoded is not None:
+            slot.release()
+        return encoded
 
-    def _try(self, task: _Task, attempts: int, place: Place) -> Steps:
+    def _try(self, pending: _Txn, attempts: int, slot: Slot) -> Steps:
         if not attempts:
-            raise Refusal.TOO_MANY_REQUESTS.error()
+            raise EtcdError.TOO_MANY_REQUESTS.error()
         revision = self._state.revision
         decision = _Decision(self._state, revision)
         try:
-            yield from decision.take(task.request)
+            yield from decision.evaluate(pending.request)
             if not decision.writes.ops:
-                return (yield from self._told(task, decision, revision, revision))
+                return (yield from self._build_response(pending, decision, revision, revision))
         except Compacted:  # it took so long that this state is forgotten
-            return (yield from self._try(task, attempts - 1, place))
+            return (yield from self._try(pending, attempts - 1, slot))
         writes, guards = decision.writes.ops, decision.guards
         if max(len(writes), len(guards)) > TXN_OPS_MAX:
-            raise Refusal.TOO_MUCH_WRITTEN.error()
-        if place is NO_PLACE and guards and guards[0].key in self._lines:
-            self._wait(task, guards[0].key)
+            raise EtcdError.TOO_MUCH_WRITTEN.error()
+        if slot is NO_SLOT and guards and guards[0].key in self._retry_queues:
+            self._wait(pending, guards[0].key)
             return None
 
         def ended(outcome: Outcome) -> Steps:
             if check(outcome).success:
-                place.leave()
+                slot.release()
                 before = revision_before(outcome)
-                return applied(self._told(task, decision, before, outcome.revision))
-            if place is not NO_PLACE:
-                return self._attempt(task, attempts - 1, place)
-            self._wait(task, guards[0].key)
-            return handed_on()
+                return applied(self._build_response(pending, decision, before, outcome.revision))
+            if slot is not NO_SLOT:
+                return self._attempt(pending, attempts - 1, slot)
+            self._wait(pending, guards[0].key)
+            return delegated()
 
-        then = _Ended(task.call, self._turns.answer, ended, place)
+        then = _SlotWaiter(pending.call, self._scheduler.start, ended, slot)
         self._node.txn_for(then, self._node.new_request_id(), guards, writes, ())
         return None
 
-    def _wait(self, task: _Task, key: bytes) -> None:
+    def _wait(self, pending: _Txn, key: bytes) -> None:
         """Until those are done who were here before. Raises ``CallFailed``."""
-        interest = _Interest(task.call)
+        cancellation = _Cancellation(pending.call)
 
-        def begin(place: Place) -> None:
-            if interest.is_over:
-                place.leave()
+        def start(slot: Slot) -> None:
+            if cancellation.is_over:
+                slot.release()
             else:
-                self._turns.answer(task.call, self._attempt(task, ATTEMPTS, place))
+                self._scheduler.start(pending.call, self._attempt(pending, ATTEMPTS, slot))
 
-        self._lines.join(key, begin)
+        self._retry_queues.join(key, start)
 
-    def _told(self, task: _Task, decision: _Decision, before: int, after: int) -> Steps:
-        answer = TxnAnswer(self._state, self._ranges, decision.branches, before=before, after=after)
-        response = yield from answer.steps(task.request, self._headers.at(after))
-        return task.form(response).SerializeToString()
+    def _build_response(self, pending: _Txn, decision: _Decision, before: int, after: int) -> Steps:
+        builder = TxnResponseBuilder(
+            self._state, self._ranges, decision.branches, before=before, after=after
+        )
+        response = yield from builder.steps(pending.request, self._headers.at(after))
+        return pending.transform(response).SerializeToString()
 
 
 # --- requests:
 # Requests for keys, carried out for somebody who may make them.
 
-_ATTEMPTS: Final = 3
+_READ_ATTEMPTS: Final = 3
 """To read a range as it is now: history may be too short for how long that takes."""
 _KEY_NOT_FOUND: Final = Status.KEY_NOT_FOUND  # a member of an enum costs more than a name
 
@@ -327,13 +339,17 @@ class KeyRequests:
     What gives steps has to be begun once this node has everything that was acknowledged before.
     """
 
-    def __init__(self, node: KvService, common: Common) -> None:
+    def __init__(self, node: KvService, shared: SharedState) -> None:
         self._node = node
-        self._headers, self._turns, self._leases = common.headers, common.turns, common.leases
-        self._quick = common.quick
-        self._state = LocalState(node, common.leases)
-        self._ranges = Ranges(self._state, common.counts)
-        self._guarded = GuardedTxns(node, self._state, self._ranges, common)
+        self._headers, self._scheduler, self._leases = (
+            shared.headers,
+            shared.scheduler,
+            shared.leases,
+        )
+        self._responses = shared.responses
+        self._state = LocalState(node, shared.leases)
+        self._ranges = Ranges(self._state, shared.counts)
+        self._optimistic = OptimisticTxns(node, self._state, self._ranges, shared)
 
     def read(self, request: pb.RangeRequest) -> Steps:
         """Any range; a ``serializable`` one can be read at once."""
@@ -342,26 +358,32 @@ class KeyRequests:
             self._state.check(request.revision)
             parts = ((keys, request.revision),)
             return (
-                yield from self._ranges.answer(request, parts, self._headers.now(), Reservation())
+                yield from self._ranges.build_response(
+                    request, parts, self._headers.now(), Reservation()
+                )
             )
-        for _ in range(_ATTEMPTS):
+        for _ in range(_READ_ATTEMPTS):
             revision = self._state.revision
             header = self._headers.at(revision)  # whoever watches on from there misses nothing
             try:
                 return (
-                    yield from self._ranges.answer(
+                    yield from self._ranges.build_response(
                         request, ((keys, revision),), header, Reservation()
                     )
                 )
             except Compacted:
                 yield None
-        raise Refusal.TIMED_OUT.error()
+        raise EtcdError.TIMED_OUT.error()
 
     def put(self, call: UnaryCall, request: pb.PutRequest) -> None:
         op, request_id = put_op(request, self._leases), self._node.new_request_id()
-        form = partial(self._was_put, request) if request.prev_kv else self._was_just_put
+        transform = (
+            partial(self._put_response_with_previous, request)
+            if request.prev_kv
+            else self._put_response
+        )
         self._node.put_for(
-            Reply(call, form),
+            Reply(call, transform),
             request_id,
             op.key,
             op.value,
@@ -369,47 +391,49 @@ class KeyRequests:
             content_type=op.content_type,
         )
 
-    def put_keeping(self, call: UnaryCall, request: pb.PutRequest) -> Steps:
+    def put_preserving(self, call: UnaryCall, request: pb.PutRequest) -> Steps:
         """The value or the lease that the key has."""
         if request.lease:
             self._state.check_lease(request.lease)
         txn = pb.TxnRequest(success=[pb.RequestOp(request_put=request)])
-        return (yield from self._guarded.attempt(call, txn, _put_alone))
+        return (yield from self._optimistic.attempt(call, txn, _unwrap_put))
 
-    def _was_just_put(self, outcome: Outcome) -> bytes:
-        return self._quick.put(check(outcome).revision)
+    def _put_response(self, outcome: Outcome) -> bytes:
+        return self._responses.put(check(outcome).revision)
 
-    def _was_put(self, request: pb.PutRequest, outcome: Outcome) -> bytes:
+    def _put_response_with_previous(self, request: pb.PutRequest, outcome: Outcome) -> bytes:
         response = pb.PutResponse(header=self._headers.at(check(outcome).revision))
-        former = self._previous(outcome, request.key)
-        if former is not None:
-            response.prev_kv.CopyFrom(pair(request.key, former))
+        previous = self._previous(outcome, request.key)
+        if previous is not None:
+            response.prev_kv.CopyFrom(pair(request.key, previous))
         return response.SerializeToString()
 
     def delete(self, call: UnaryCall, request: pb.DeleteRangeRequest) -> None:
         request_id = self._node.new_request_id()
         if not request.range_end:
-            reply = Reply(call, partial(self._was_deleted, request))
+            reply = Reply(call, partial(self._delete_response, request))
             self._node.delete_for(reply, request_id, request.key)
             return
         keys = key_range(request.key, request.range_end)
         then: Then[Outcome] = Then(
-            call, self._turns.answer, lambda outcome: applied(self._were_deleted(request, outcome))
+            call,
+            self._scheduler.start,
+            lambda outcome: applied(self._delete_range_response(request, outcome)),
         )
         self._node.txn_for(then, request_id, (), (delete_op(keys),), ())
 
-    def _was_deleted(self, request: pb.DeleteRangeRequest, outcome: Outcome) -> bytes:
+    def _delete_response(self, request: pb.DeleteRangeRequest, outcome: Outcome) -> bytes:
         header = self._headers.at(outcome.revision)
         if outcome.status is _KEY_NOT_FOUND:
             return pb.DeleteRangeResponse(header=header).SerializeToString()
         response = pb.DeleteRangeResponse(header=header, deleted=check(outcome).changed)
         if request.prev_kv:
-            former = self._previous(outcome, request.key)
-            assert former is not None, "a key that was deleted had been there"
-            response.prev_kvs.append(pair(request.key, former))
+            previous = self._previous(outcome, request.key)
+            assert previous is not None, "a key that was deleted had been there"
+            response.prev_kvs.append(pair(request.key, previous))
         return response.SerializeToString()
 
-    def _were_deleted(self, request: pb.DeleteRangeRequest, outcome: Outcome) -> Steps:
+    def _delete_range_response(self, request: pb.DeleteRangeRequest, outcome: Outcome) -> Steps:
         header = self._headers.at(check(outcome).revision)
         response = pb.DeleteRangeResponse(header=header, deleted=outcome.changed)
         body, reservation = BytesIO(), Reservation()
@@ -428,37 +452,41 @@ class KeyRequests:
         try:
             return self._node.previous(outcome, key)
         except Compacted as gone:
-            raise Refusal.TIMED_OUT.error() from gone
+            raise EtcdError.TIMED_OUT.error() from gone
 
     def txn(self, call: UnaryCall, request: pb.TxnRequest) -> Steps:
         """Any transaction."""
-        return (yield from self._guarded.attempt(call, request, _unchanged))
+        return (yield from self._optimistic.attempt(call, request, _unchanged))
 
-    def plain_txn(self, call: UnaryCall, request: pb.TxnRequest, plain: PlainTxn) -> None:
+    def native_txn(self, call: UnaryCall, request: pb.TxnRequest, native: NativeTxn) -> None:
         """One that the store carries out by itself."""
         then: Then[Outcome] = Then(
-            call, self._turns.answer, lambda outcome: applied(self._carried_out(request, outcome))
+            call,
+            self._scheduler.start,
+            lambda outcome: applied(self._txn_response(request, outcome)),
         )
-        self._node.txn_for(then, self._node.new_request_id(), *plain)
+        self._node.txn_for(then, self._node.new_request_id(), *native)
 
-    def guarded_put(self, call: UnaryCall, request: pb.TxnRequest, put: PlainTxn) -> None:
-        """One of :func:`~kvorum.etcd.txn.guarded_put`."""
-        reply = Reply(call, partial(self._was_put_if, call, request))
+    def conditional_put(self, call: UnaryCall, request: pb.TxnRequest, put: NativeTxn) -> None:
+        """One of :func:`~kvorum.etcd.txn.conditional_put`."""
+        reply = Reply(call, partial(self._conditional_put_response, call, request))
         self._node.txn_for(reply, self._node.new_request_id(), *put)
 
-    def _was_put_if(
+    def _conditional_put_response(
         self, call: UnaryCall, request: pb.TxnRequest, outcome: Outcome
     ) -> bytes | None:
         if outcome.success:
-            return self._quick.put_by_txn(outcome.revision)
-        self._turns.answer(call, applied(self._carried_out(request, outcome)))
+            return self._responses.put_by_txn(outcome.revision)
+        self._scheduler.start(call, applied(self._txn_response(request, outcome)))
         return None
 
-    def _carried_out(self, request: pb.TxnRequest, outcome: Outcome) -> Steps:
+    def _txn_response(self, request: pb.TxnRequest, outcome: Outcome) -> Steps:
         after = check(outcome).revision
         before, branches = revision_before(outcome), (outcome.success,)
-        answer = TxnAnswer(self._state, self._ranges, branches, before=before, after=after)
-        response = yield from answer.steps(request, self._headers.at(after))
+        builder = TxnResponseBuilder(
+            self._state, self._ranges, branches, before=before, after=after
+        )
+        response = yield from builder.steps(request, self._headers.at(after))
         return response.SerializeToString()
 
 
@@ -466,7 +494,7 @@ def _unchanged(response: pb.TxnResponse) -> pb.TxnResponse:
     return response
 
 
-def _put_alone(response: pb.TxnResponse) -> pb.PutResponse:
+def _unwrap_put(response: pb.TxnResponse) -> pb.PutResponse:
     """The answer to a put that was carried out as a transaction."""
     put = response.responses[0].response_put
     put.header.CopyFrom(response.header)
@@ -482,33 +510,37 @@ _SHORT: Final = 0x80  # lengths below take one byte
 class KeyValues:
     """For one caller. What a request needs is asked before anything is done."""
 
-    def __init__(self, node: KvService, common: Common) -> None:
+    def __init__(self, node: KvService, shared: SharedState) -> None:
         self._node = node
-        self._common = common
-        self._headers, self._turns, self._leases = common.headers, common.turns, common.leases
-        self._requests = KeyRequests(node, common)
+        self._shared = shared
+        self._headers, self._scheduler, self._leases = (
+            shared.headers,
+            shared.scheduler,
+            shared.leases,
+        )
+        self._requests = KeyRequests(node, shared)
 
     def handlers(self) -> Handlers:
         return service(
             "etcdserverpb.KV",
             unary={
-                "Range": self._read_or(unary(pb.RangeRequest, self._range)),
+                "Range": self._range_fast_path(unary(pb.RangeRequest, self._range)),
                 "Put": unary(pb.PutRequest, self._put),
                 "DeleteRange": unary(pb.DeleteRangeRequest, self._delete),
                 "Txn": unary(pb.TxnRequest, self._txn),
             },
-            stream={"Compact": steps(pb.CompactionRequest, self._compact)},
+            stream={"Compact": async_unary(pb.CompactionRequest, self._compact)},
         )
 
-    def _with(self, needed: needs.Needs, leases: Iterable[str] = ()) -> KeyRequests:
+    def _authorize(self, accesses: Accesses, leases: Iterable[str] = ()) -> KeyRequests:
         """For one request that needs all of this. Raises ``PermissionDenied``."""
         if not self._node.is_bounded:
             return self._requests
-        return KeyRequests(self._node.checked(*needed, leases=leases), self._common)
+        return KeyRequests(self._node.checked(*accesses, leases=leases), self._shared)
 
     # --- reading -------------------------------------------------------------------------
 
-    def _read_or(self, other: UnaryHandler) -> UnaryHandler:
+    def _range_fast_path(self, other: UnaryHandler) -> UnaryHandler:
         """Most requests are nothing but a key: they need not be taken apart."""
 
         def handle(call: UnaryCall, request: bytes) -> None:
@@ -525,33 +557,33 @@ class KeyValues:
         return handle
 
     def _get(self, call: UnaryCall, key: bytes) -> None:
-        self._node.get_for(Reply(call, partial(self._found, key)), "", key)
+        self._node.get_for(Reply(call, partial(self._get_response, key)), "", key)
 
     def _range(self, call: UnaryCall, request: pb.RangeRequest) -> None:
         check_range(request)
-        if not request.serializable and is_of_one_pair(request):
+        if not request.serializable and is_simple_get(request):
             self._get(call, request.key)
             return
-        read = partial(self._with(needs.of_range(request)).read, request)
+        read = partial(self._authorize(range_accesses(request)).read, request)
         if not request.serializable:
-            self._after_all(call, read)
+            self._after_read_index(call, read)
         elif is_present(self._node):
-            self._turns.answer_later(call, read())
+            self._scheduler.start_later(call, read())
         else:
             self._after(asyncio.ensure_future(reach_present(self._node)), call, read)
 
-    def _found(self, key: bytes, result: ReadResult) -> bytes:
+    def _get_response(self, key: bytes, result: ReadResult) -> bytes:
         record = result.record
         if record is None:
             return pb.RangeResponse(header=self._headers.at(result.revision)).SerializeToString()
-        return self._common.quick.found(result.revision, key, record)
+        return self._shared.responses.found(result.revision, key, record)
 
-    def _after_all(self, call: UnaryCall, read: Callable[[], Steps]) -> None:
+    def _after_read_index(self, call: UnaryCall, read: Callable[[], Steps]) -> None:
         """Once everything that was acknowledged is here."""
         self._after(self._node.catch_up(), call, read)
 
     def _after(self, future: "Future[None]", call: UnaryCall, read: Callable[[], Steps]) -> None:
-        then: Then[None] = Then(call, self._turns.answer_later, lambda _: read())
+        then: Then[None] = Then(call, self._scheduler.start_later, lambda _: read())
         then.wait_for(future)
 
     # --- writing -------------------------------------------------------------------------
@@ -560,57 +592,57 @@ class KeyValues:
         check_put(request)
         check_size(request)
         if request.lease:
-            self._with_leases(call, (request.lease,), partial(self._put_it, call, request))
+            self._with_leases(call, (request.lease,), partial(self._submit_put, call, request))
         else:
-            self._put_it(call, request)
+            self._submit_put(call, request)
 
     def _with_leases(
-        self, call: UnaryCall, numbers: Iterable[int], go_on: Callable[[], None]
+        self, call: UnaryCall, numbers: Iterable[int], proceed: Callable[[], None]
     ) -> None:
         """Those of other front ends have to be found first."""
         unknown = self._leases.unknown(numbers)
         if unknown:
             then: Then[list[LeaseView | None]] = Then(
-                call, self._turns.answer_later, lambda _: _gone_on(go_on)
+                call, self._scheduler.start_later, lambda _: _run_as_steps(proceed)
             )
             then.wait_for(asyncio.gather(*map(self._leases.find, unknown)))
         else:
-            go_on()
+            proceed()
 
-    def _put_it(self, call: UnaryCall, request: pb.PutRequest) -> None:
+    def _submit_put(self, call: UnaryCall, request: pb.PutRequest) -> None:
         if request.ignore_value or request.ignore_lease:
-            allowed = self._with(needs.of_put(request))
-            self._after_all(call, lambda: allowed.put_keeping(call, request))
+            allowed = self._authorize(put_accesses(request))
+            self._after_read_index(call, lambda: allowed.put_preserving(call, request))
         elif request.prev_kv:
-            self._with(needs.of_put(request)).put(call, request)
+            self._authorize(put_accesses(request)).put(call, request)
         else:
             self._requests.put(call, request)
 
     def _delete(self, call: UnaryCall, request: pb.DeleteRangeRequest) -> None:
         check_delete(request)
-        allowed = self._with(needs.of_delete(request)) if request.prev_kv else self._requests
+        allowed = self._authorize(delete_accesses(request)) if request.prev_kv else self._requests
         allowed.delete(call, request)
 
     # --- transactions --------------------------------------------------------------------
 
     def _txn(self, call: UnaryCall, request: pb.TxnRequest) -> None:
-        put = None if self._node.is_bounded else guarded_put(request)
+        put = None if self._node.is_bounded else conditional_put(request)
         if put is None:
             check_txn(request)
         check_size(request)
         if put is not None:
-            self._requests.guarded_put(call, request, put)
+            self._requests.conditional_put(call, request, put)
             return
-        self._with_leases(call, lease_numbers_in(request), partial(self._check_txn, call, request))
+        self._with_leases(call, lease_numbers_in(request), partial(self._submit_txn, call, request))
 
-    def _check_txn(self, call: UnaryCall, request: pb.TxnRequest) -> None:
+    def _submit_txn(self, call: UnaryCall, request: pb.TxnRequest) -> None:
         leases = (self._leases.id_of(number) for number in lease_numbers_in(request) if number)
-        allowed = self._with(needs.of_txn(request), leases)
-        plain = plain_txn(request, self._leases)
-        if plain is None:
-            self._after_all(call, lambda: allowed.txn(call, request))
+        allowed = self._authorize(txn_accesses(request), leases)
+        native = native_txn(request, self._leases)
+        if native is None:
+            self._after_read_index(call, lambda: allowed.txn(call, request))
         else:
-            allowed.plain_txn(call, request, plain)
+            allowed.native_txn(call, request, native)
 
     # --- the past ------------------------------------------------------------------------
 
@@ -621,17 +653,17 @@ class KeyValues:
         """
         self._node.check_role(OPERATOR, Asked("compact"))
         await self._node.catch_up()
-        state = self._common.own
+        state = self._shared.own
         state.check(request.revision)
         if request.revision == 1:  # nothing was before, so there is nothing to forget
             return pb.HeaderResponse(header=self._headers.now())
         if request.revision == state.compacted_revision:
-            raise Refusal.COMPACTED.error()
+            raise EtcdError.COMPACTED.error()
         outcome = await self._node.compact(self._node.new_request_id(), request.revision - 1)
         return pb.HeaderResponse(header=self._headers.at(check(outcome).revision))
 
 
-def _gone_on(go_on: Callable[[], None]) -> Steps:
-    go_on()
+def _run_as_steps(proceed: Callable[[], None]) -> Steps:
+    proceed()
     yield from ()
     return None

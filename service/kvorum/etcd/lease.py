@@ -8,9 +8,9 @@ from itertools import islice
 from typing import Final, TypeVar
 
 from kvorum.errors import LeaseNotFound, PermissionDenied
-from kvorum.etcd.api import Callers, Headers, Messages, Reply, service, steps, stream, unary
+from kvorum.etcd.api import Callers, Headers, Messages, Reply, async_unary, service, stream, unary
 from kvorum.etcd.convert import lease_id, lease_number
-from kvorum.etcd.errors import Refusal, check
+from kvorum.etcd.errors import EtcdError, check
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import Handlers, StreamCall, UnaryCall
 from kvorum.mvcc.leases import Lease
@@ -22,8 +22,8 @@ from kvorum.node.writes.write_checks import TTL_MS_MAX
 # --- known_leases:
 # Leases by the numbers that clients know, whichever front end granted them.
 
-LEASES_PER_TURN: Final = 1000
-FOUND_MAX: Final = 10_000
+LEASES_PER_SLICE: Final = 1000
+CACHE_MAX: Final = 10_000
 """And so many that are not there."""
 
 _T = TypeVar("_T")
@@ -41,7 +41,7 @@ class _Search:
         self.is_over = False
 
 
-class KnownLeases:
+class LeaseIndex:
     """Of one node. Only a look at all leases finds one of another front end; its id is kept."""
 
     def __init__(self, node: KvService) -> None:
@@ -49,7 +49,7 @@ class KnownLeases:
         self._found: dict[int, str] = {}
         self._missed: dict[int, Lease] = {}  # with the newest one of those that were looked at
         self._next = _Search()
-        self._looking = asyncio.Lock()
+        self._scan_lock = asyncio.Lock()
 
     def id_of(self, number: int) -> str:
         """Empty for 0, which is no lease; there need not be one with the id."""
@@ -76,13 +76,13 @@ class KnownLeases:
             return None
         search = self._next
         search.wanted.add(number)
-        async with self._looking:
+        async with self._scan_lock:
             if not search.is_over:  # also if whoever looked before has given up
-                await self._look(search)
+                await self._scan(search)
         if number in search.found:
-            _keep(self._found, number, search.found[number])
+            _cache_put(self._found, number, search.found[number])
         elif search.newest is not None:
-            _keep(self._missed, number, search.newest)
+            _cache_put(self._missed, number, search.newest)
         return self.get(number)
 
     def _is_missed(self, number: int) -> bool:
@@ -98,12 +98,12 @@ class KnownLeases:
                     break
         return False
 
-    async def _look(self, search: _Search) -> None:
+    async def _scan(self, search: _Search) -> None:
         if search is self._next:  # whoever comes from now on may want one that was passed
             self._next = _Search()
         search.newest = next(reversed(self._node.newest_leases()), None)
         after = ""
-        while leases := self._node.leases(after, limit=LEASES_PER_TURN):
+        while leases := self._node.leases(after, limit=LEASES_PER_SLICE):
             for lease in leases:
                 if (number := lease_number(lease.id)) in search.wanted:
                     search.found[number] = lease.id
@@ -112,16 +112,16 @@ class KnownLeases:
         search.is_over = True
 
 
-def _keep(memory: dict[int, _T], number: int, what: _T) -> None:
+def _cache_put(memory: dict[int, _T], number: int, what: _T) -> None:
     """The oldest one makes room."""
-    if len(memory) >= FOUND_MAX:
+    if len(memory) >= CACHE_MAX:
         del memory[next(iter(memory))]
     memory[number] = what
 
 
 # --- lease
 
-TOGETHER_MAX: Final = 256
+KEEPALIVE_BATCH_MAX: Final = 256
 """Requests of one stream that are answered together: others have a turn after some milliseconds."""
 
 
@@ -129,7 +129,7 @@ class Leases:
     """Leases of other front ends can be renewed and revoked, too, under derived numbers."""
 
     def __init__(
-        self, node: KvService, headers: Headers, leases: KnownLeases, *, ttl_s_min: int
+        self, node: KvService, headers: Headers, leases: LeaseIndex, *, ttl_s_min: int
     ) -> None:
         """``ttl_s_min``: shorter ones are granted for so long, and their clients are told."""
         self._node = node
@@ -142,15 +142,15 @@ class Leases:
             "etcdserverpb.Lease",
             unary={"LeaseGrant": unary(pb.LeaseGrantRequest, self._grant)},
             stream={
-                "LeaseRevoke": steps(pb.LeaseRevokeRequest, self._revoke),
-                "LeaseTimeToLive": steps(pb.LeaseTimeToLiveRequest, self._time_to_live),
-                "LeaseLeases": steps(pb.EmptyRequest, self._list),
+                "LeaseRevoke": async_unary(pb.LeaseRevokeRequest, self._revoke),
+                "LeaseTimeToLive": async_unary(pb.LeaseTimeToLiveRequest, self._time_to_live),
+                "LeaseLeases": async_unary(pb.EmptyRequest, self._list),
             },
         )
 
     def _grant(self, call: UnaryCall, request: pb.LeaseGrantRequest) -> None:
         if request.TTL > TTL_MS_MAX // 1000:
-            raise Refusal.TTL_TOO_LARGE.error()
+            raise EtcdError.TTL_TOO_LARGE.error()
         ttl_s = max(request.TTL, self._ttl_s_min)
         request_id = self._node.new_request_id()
         number = request.ID or lease_number(request_id)  # positive, and nobody else's
@@ -164,7 +164,7 @@ class Leases:
     async def _revoke(self, request: pb.LeaseRevokeRequest) -> pb.HeaderResponse:
         lease = await self._leases.find(request.ID)
         if lease is None:
-            raise Refusal.LEASE_NOT_FOUND.error()
+            raise EtcdError.LEASE_NOT_FOUND.error()
         outcome = await self._node.revoke_lease(self._node.new_request_id(), lease.id)
         return pb.HeaderResponse(header=self._headers.at(check(outcome).revision))
 
@@ -188,18 +188,18 @@ class Leases:
         await self._node.catch_up()
         response, after = pb.LeaseLeasesResponse(header=self._headers.now()), ""
         pages: list[list[tuple[int, str]]] = []
-        while leases := self._node.leases(after, limit=LEASES_PER_TURN):
+        while leases := self._node.leases(after, limit=LEASES_PER_SLICE):
             pages.append(sorted((lease.remaining_ms, lease.id) for lease in leases))
             after = leases[-1].id
             await asyncio.sleep(0)  # a turn for others
-        ending = merge(*pages)
-        while page := tuple(islice(ending, LEASES_PER_TURN)):
+        by_expiry = merge(*pages)
+        while page := tuple(islice(by_expiry, LEASES_PER_SLICE)):
             response.leases.extend(pb.LeaseStatus(ID=lease_number(lease)) for _, lease in page)
             await asyncio.sleep(0)
         return response
 
 
-async def renewed(node: KvService, leases: KnownLeases, number: int) -> int:
+async def renew_lease(node: KvService, leases: LeaseIndex, number: int) -> int:
     """Seconds that the lease has again; 0 if there is none. Raises ``PermissionDenied``."""
     # Its keys decide who may renew it, and a node that lags does not know all of them.
     lease = None if node.is_bounded else leases.get(number)
@@ -213,10 +213,10 @@ async def renewed(node: KvService, leases: KnownLeases, number: int) -> int:
     return lease.ttl_ms // 1000
 
 
-class Renewals:
+class KeepAlives:
     """The one stream of leases: each of its messages counts by what the caller may do by then."""
 
-    def __init__(self, callers: Callers, headers: Headers, leases: KnownLeases) -> None:
+    def __init__(self, callers: Callers, headers: Headers, leases: LeaseIndex) -> None:
         self._callers = callers
         self._headers = headers
         self._leases = leases
@@ -232,7 +232,7 @@ class Renewals:
 
         They ask for all their leases on one stream, and again until they are answered.
         """
-        waiting = asyncio.Queue[int | Exception | None](TOGETHER_MAX)
+        waiting = asyncio.Queue[int | Exception | None](KEEPALIVE_BATCH_MAX)
         reading = asyncio.ensure_future(_read(messages, waiting))
         is_first = True
         try:
@@ -241,9 +241,9 @@ class Renewals:
                 while not waiting.empty():
                     requests.append(waiting.get_nowait())
                 numbers = [number for number in requests if isinstance(number, int)]
-                renewed = await self._renewed(messages.call, set(numbers))
+                ttls = await self._renew_all(messages.call, set(numbers))
                 for number in numbers:
-                    ttl_s = renewed[number]
+                    ttl_s = ttls[number]
                     if isinstance(ttl_s, PermissionDenied) and not is_first:
                         ttl_s = 0  # an error would end the stream, which renews others, too
                     if isinstance(ttl_s, BaseException):
@@ -261,14 +261,14 @@ class Renewals:
         finally:
             reading.cancel()
 
-    async def _renewed(
+    async def _renew_all(
         self, call: StreamCall, numbers: Collection[int]
     ) -> Mapping[int, int | BaseException]:
         """All at once, so that they make one entry of the log: seconds, or why it failed."""
 
         async def renew(number: int) -> int:
             node = await self._callers.service_for(call, is_patient=True)
-            return await renewed(node, self._leases, number)
+            return await renew_lease(node, self._leases, number)
 
         ended = await asyncio.gather(*map(renew, numbers), return_exceptions=True)
         return dict(zip(numbers, ended, strict=True))

@@ -11,15 +11,15 @@ from kvorum.errors import Conflict, FutureRevision, NoLeader, Rejected, Stopped
 from kvorum.etcd.api import (
     Headers,
     Messages,
+    async_unary,
     find_member,
     member_named,
     member_number,
     service,
-    steps,
     stream,
     unary,
 )
-from kvorum.etcd.errors import Refusal, check
+from kvorum.etcd.errors import EtcdError, check
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed, Handlers, Status, UnaryCall
 from kvorum.mvcc.auth import OPERATOR
@@ -68,7 +68,7 @@ def _digest(key: bytes, record: Record) -> bytes:
 # --- snapshots:
 # The whole store for ``etcdctl snapshot save``: kvorum's own file, in parts as etcd sends them.
 
-PART_BYTES = 32 << 10
+CHUNK_BYTES = 32 << 10
 _BLOCK_BYTES = 512
 """etcd's files consist of these, and its clients refuse others."""
 
@@ -91,20 +91,22 @@ async def send_snapshot(
         padding = -backup.size_bytes % _BLOCK_BYTES
         size_bytes, offset, digest = backup.size_bytes + padding, 0, sha256()
         while offset < size_bytes:
-            part = await backup.read(offset, PART_BYTES)
-            if len(part) < PART_BYTES:
-                part += bytes(min(padding, size_bytes - offset - len(part)))
-            if not part:
+            chunk = await backup.read(offset, CHUNK_BYTES)
+            if len(chunk) < CHUNK_BYTES:
+                chunk += bytes(min(padding, size_bytes - offset - len(chunk)))
+            if not chunk:
                 raise OSError(f"{backup.name} ends at byte {offset} of {backup.size_bytes}")
-            offset += len(part)
-            digest.update(part)
-            await messages.send(_part(headers, part, size_bytes - offset, version))
-        await messages.send(_part(headers, digest.digest(), 0, version))
+            offset += len(chunk)
+            digest.update(chunk)
+            await messages.send(_chunk_response(headers, chunk, size_bytes - offset, version))
+        await messages.send(_chunk_response(headers, digest.digest(), 0, version))
     finally:
         backup.close()
 
 
-def _part(headers: Headers, data: bytes, remaining: int, version: str) -> pb.SnapshotResponse:
+def _chunk_response(
+    headers: Headers, data: bytes, remaining: int, version: str
+) -> pb.SnapshotResponse:
     return pb.SnapshotResponse(
         header=headers.now(), blob=data, remaining_bytes=remaining, version=version
     )
@@ -113,7 +115,7 @@ def _part(headers: Headers, data: bytes, remaining: int, version: str) -> pb.Sna
 # --- maintenance
 
 VERSION, STORAGE_VERSION = "3.6.0", "3.6"
-_VERSION_BEFORE: Final = "3.5"
+_PREVIOUS_VERSION: Final = "3.5"
 _VERSION: Final = re.compile(r"(\d+\.\d+)(?:\.\d+)?")
 """What clients may expect: some ask for newer features only where they are."""
 
@@ -136,10 +138,10 @@ class Maintenance:
                 "Downgrade": unary(pb.DowngradeRequest, self._downgrade),
             },
             stream={
-                "Alarm": steps(pb.AlarmRequest, self._alarm),
-                "Hash": steps(pb.EmptyRequest, self._hash),
-                "HashKV": steps(pb.HashKVRequest, self._hash_keys),
-                "MoveLeader": steps(pb.MoveLeaderRequest, self._move_leader),
+                "Alarm": async_unary(pb.AlarmRequest, self._alarm),
+                "Hash": async_unary(pb.EmptyRequest, self._hash),
+                "HashKV": async_unary(pb.HashKVRequest, self._hash_keys),
+                "MoveLeader": async_unary(pb.MoveLeaderRequest, self._move_leader),
                 "Snapshot": stream(pb.EmptyRequest, self._snapshot),
             },
         )
@@ -148,9 +150,9 @@ class Maintenance:
         info, store = self._node.cluster_info(), self._node.store_info()
         members = self._node.members().members
         leader = next((member.member for member in members if member.is_leader), "")
-        errors = [] if leader else [Refusal.NO_LEADER.text]
+        errors = [] if leader else [EtcdError.NO_LEADER.text]
         errors += [f"memberID:{member} alarm:NOSPACE " for member in self._alarmed()]
-        answer = pb.StatusResponse(
+        response = pb.StatusResponse(
             header=self._headers.now(),
             version=VERSION,
             dbSize=store.size_bytes,
@@ -165,7 +167,7 @@ class Maintenance:
             storageVersion=STORAGE_VERSION,
             downgradeInfo=pb.DowngradeInfo(),
         )
-        call.answer(answer.SerializeToString())
+        call.respond(response.SerializeToString())
 
     def _alarmed(self) -> Collection[int]:
         """Members by whom the store is full."""
@@ -182,13 +184,13 @@ class Maintenance:
         else:
             self._node.check_role(OPERATOR, Asked("setAlarm"))
             if request.alarm == pb.CORRUPT and request.action == pb.AlarmRequest.ACTIVATE:
-                raise Refusal.NOT_CORRUPT.error()
+                raise EtcdError.CORRUPT_ALARM_UNSUPPORTED.error()
             if request.alarm == pb.NOSPACE:
                 members = await self._set_alarm(request)
-        answer = pb.AlarmResponse(header=self._headers.now())
+        response = pb.AlarmResponse(header=self._headers.now())
         for member in members:
-            answer.alarms.add(memberID=member, alarm=pb.NOSPACE)
-        return answer
+            response.alarms.add(memberID=member, alarm=pb.NOSPACE)
+        return response
 
     async def _set_alarm(self, request: pb.AlarmRequest) -> Collection[int]:
         is_on = request.action == pb.AlarmRequest.ACTIVATE
@@ -199,7 +201,7 @@ class Maintenance:
     def _defragment(self, call: UnaryCall, _request: pb.EmptyRequest) -> None:
         """There is no file that could have holes."""
         self._node.check_role(OPERATOR, Asked("defragment"))
-        call.answer(pb.HeaderResponse().SerializeToString())
+        call.respond(pb.HeaderResponse().SerializeToString())
 
     def _downgrade(self, call: UnaryCall, request: pb.DowngradeRequest) -> None:
         """There is none to cancel; what is wrong with the request itself is told first."""
@@ -207,15 +209,15 @@ class Maintenance:
         if request.action not in pb.DowngradeRequest.DowngradeAction.values():
             raise CallFailed(Status.UNKNOWN, "etcdserver: unknown method")
         if request.action == pb.DowngradeRequest.CANCEL:
-            answer = pb.DowngradeResponse(header=self._headers.now(), version=STORAGE_VERSION)
-            call.answer(answer.SerializeToString())
+            response = pb.DowngradeResponse(header=self._headers.now(), version=STORAGE_VERSION)
+            call.respond(response.SerializeToString())
             return
         version = _VERSION.fullmatch(request.version)
         if version is None:
-            raise Refusal.VERSION_FORMAT.error()
-        if version[1] != _VERSION_BEFORE:
-            raise Refusal.VERSION_TARGET.error()
-        raise Refusal.DATA_STAYS.error()
+            raise EtcdError.VERSION_FORMAT.error()
+        if version[1] != _PREVIOUS_VERSION:
+            raise EtcdError.VERSION_TARGET.error()
+        raise EtcdError.DOWNGRADE_UNSUPPORTED.error()
 
     async def _hash(self, _request: pb.EmptyRequest) -> pb.HashResponse:
         self._node.check_role(OPERATOR, Asked("hash"))
@@ -224,34 +226,34 @@ class Maintenance:
 
     async def _hash_keys(self, request: pb.HashKVRequest) -> pb.HashKVResponse:
         self._node.check_role(OPERATOR, Asked("hash"))
-        forgotten_revision = self._node.store_info().compacted_revision
+        compacted_revision = self._node.store_info().compacted_revision
         # As etcd's clients see it.
-        oldest_revision = min(forgotten_revision + 1, self._own.revision)
+        oldest_revision = min(compacted_revision + 1, self._own.revision)
         if 0 < request.revision < oldest_revision:
-            raise Refusal.COMPACTED.error()
+            raise EtcdError.COMPACTED.error()
         hashed = await hash_keys(self._own, max(0, request.revision))
         return pb.HashKVResponse(
             header=self._headers.now(),
             hash=hashed.checksum,
             hash_revision=hashed.revision,
-            compact_revision=oldest_revision if forgotten_revision else -1,
+            compact_revision=oldest_revision if compacted_revision else -1,
         )
 
     async def _move_leader(self, request: pb.MoveLeaderRequest) -> pb.HeaderResponse:
         asked = Asked("transfer", member_named(self._node, request.targetID))
         self._node.check_role(OPERATOR, asked)
         if not self._node.leadership().is_leader:
-            raise Refusal.NOT_LEADER.error()
+            raise EtcdError.NOT_LEADER.error()
         try:
             target = find_member(self._node, request.targetID)
             if not target.is_leader:
                 await self._node.transfer_leadership(NodeId(target.member))
         except (CallFailed, Conflict) as error:
-            raise Refusal.BAD_TRANSFEREE.error() from error
+            raise EtcdError.BAD_TRANSFEREE.error() from error
         except (NoLeader, Stopped):
             raise
         except Rejected as error:
-            raise Refusal.TRANSFER_TIMED_OUT.error() from error
+            raise EtcdError.TRANSFER_TIMED_OUT.error() from error
         return pb.HeaderResponse()
 
     async def _snapshot(self, messages: Messages[pb.EmptyRequest]) -> None:
@@ -280,21 +282,21 @@ class Health:
         )
 
     def _check(self, call: UnaryCall, _request: pb.HealthCheckRequest) -> None:
-        call.answer(_answer(self._node).SerializeToString())
+        call.respond(_health_response(self._node).SerializeToString())
 
     async def _watch(self, messages: Messages[pb.HealthCheckRequest]) -> None:
         """The present state, then each other one."""
         await messages.receive()
-        told = None
+        last_sent = None
         while True:
-            now = _answer(self._node)
-            if now != told:
-                told = now
+            now = _health_response(self._node)
+            if now != last_sent:
+                last_sent = now
                 await messages.send(now)
             await asyncio.sleep(self._interval_s)  # a poll: nothing tells of readiness
 
 
-def _answer(node: KvService) -> pb.HealthCheckResponse:
+def _health_response(node: KvService) -> pb.HealthCheckResponse:
     is_ready, _reason = node.is_ready()
     status = pb.HealthCheckResponse.SERVING if is_ready else pb.HealthCheckResponse.NOT_SERVING
     return pb.HealthCheckResponse(status=status)

@@ -9,7 +9,7 @@ from prometheus_client.metrics_core import CounterMetricFamily, Metric
 from prometheus_client.registry import Collector
 
 from kvorum.etcd.api import STREAMS
-from kvorum.etcd.errors import name_of
+from kvorum.etcd.errors import go_status_name
 from kvorum.http2.calls import (
     Call,
     CallFailed,
@@ -27,15 +27,15 @@ from kvorum.tls.peer_certificate import PeerCertificate
 _METHOD = ("grpc_type", "grpc_service", "grpc_method")
 
 
-class _OfMethod:
+class _MethodStats:
     """Bytes are those of messages."""
 
-    __slots__ = ("answered", "durations", "failed", "received_bytes", "sent_bytes", "started")
+    __slots__ = ("durations", "failed", "received_bytes", "sent_bytes", "started", "succeeded")
 
     def __init__(self, durations: Distribution) -> None:
         self.durations = durations  # of unary calls
         self.started = 0
-        self.answered = 0  # well: most calls are, so that is cheap to count
+        self.succeeded = 0  # well: most calls are, so that is cheap to count
         self.failed: Counter[Status] = Counter()
         self.received_bytes = 0
         self.sent_bytes = 0
@@ -47,7 +47,7 @@ class CallCounts(Collector):
     def __init__(self, durations: Mapping[str, Distribution]) -> None:
         """``durations``: of unary calls, by ``package.Service/Method``."""
         self._durations = durations
-        self._by_path: dict[str, _OfMethod] = {}
+        self._by_path: dict[str, _MethodStats] = {}
 
     @property
     def received_bytes(self) -> int:
@@ -64,11 +64,11 @@ class CallCounts(Collector):
             stream={path: self._stream(path, each) for path, each in handlers.stream.items()},
         )
 
-    def _of(self, path: str) -> _OfMethod:
-        return self._by_path.setdefault(path, _OfMethod(self._durations[path[1:]]))
+    def _stats_for(self, path: str) -> _MethodStats:
+        return self._by_path.setdefault(path, _MethodStats(self._durations[path[1:]]))
 
     def _unary(self, path: str, handler: UnaryHandler) -> UnaryHandler:
-        counts = self._of(path)
+        counts = self._stats_for(path)
 
         def handle(call: UnaryCall, request: bytes) -> None:
             counts.started += 1
@@ -86,7 +86,7 @@ class CallCounts(Collector):
         return handle
 
     def _stream(self, path: str, handler: StreamHandler) -> StreamHandler:
-        counts = self._of(path)
+        counts = self._stats_for(path)
 
         async def handle(call: StreamCall) -> None:
             counts.started += 1
@@ -102,14 +102,14 @@ class CallCounts(Collector):
                 counts.failed[Status.INTERNAL] += 1
                 raise
             else:
-                counts.answered += 1
+                counts.succeeded += 1
 
         return handle
 
     def ended(self) -> Iterator[tuple[str, Status, int]]:
         """How many calls of a path have ended with a status."""
         for path, counts in self._by_path.items():
-            for status, count in ((Status.OK, counts.answered), *counts.failed.items()):
+            for status, count in ((Status.OK, counts.succeeded), *counts.failed.items()):
                 if count:
                     yield path, status, count
 
@@ -126,9 +126,9 @@ class CallCounts(Collector):
         for path, counts in self._by_path.items():
             labels = self._labels(path)
             started.add_metric(labels, counts.started)
-            handled.add_metric((*labels, name_of(Status.OK)), counts.answered)
+            handled.add_metric((*labels, go_status_name(Status.OK)), counts.succeeded)
             for status, count in counts.failed.items():
-                handled.add_metric((*labels, name_of(status)), count)
+                handled.add_metric((*labels, go_status_name(status)), count)
         yield started
         yield handled
         for direction, count in (("sent", self.sent_bytes), ("received", self.received_bytes)):
@@ -164,8 +164,8 @@ class _Counted:
         return self._call.peer
 
     @property
-    def is_secret(self) -> bool:
-        return self._call.is_secret
+    def is_tls(self) -> bool:
+        return self._call.is_tls
 
     @property
     def certificate(self) -> PeerCertificate | None:
@@ -178,25 +178,25 @@ class _Counted:
 class _CountedCall(_Counted):
     """Notes how it is answered, and after how long."""
 
-    __slots__ = ("_began_s",)
+    __slots__ = ("_started_s",)
 
     _call: UnaryCall
 
-    def __init__(self, call: UnaryCall, counts: _OfMethod) -> None:
+    def __init__(self, call: UnaryCall, counts: _MethodStats) -> None:
         self._call = call
         self._counts = counts
-        self._began_s = perf_counter()
+        self._started_s = perf_counter()
 
     @property
     def memory(self) -> ResponseMemory:
         return self._call.memory
 
-    def answer(self, message: bytes) -> None:
+    def respond(self, message: bytes) -> None:
         counts = self._counts
-        counts.answered += 1
+        counts.succeeded += 1
         counts.sent_bytes += len(message)
-        counts.durations.observe(perf_counter() - self._began_s)
-        self._call.answer(message)
+        counts.durations.observe(perf_counter() - self._started_s)
+        self._call.respond(message)
 
     def fail(self, status: Status, text: str) -> None:
         self.failed(status)
@@ -204,7 +204,7 @@ class _CountedCall(_Counted):
 
     def failed(self, status: Status) -> None:
         self._counts.failed[status] += 1
-        self._counts.durations.observe(perf_counter() - self._began_s)
+        self._counts.durations.observe(perf_counter() - self._started_s)
 
 
 class _CountedStream(_Counted):
@@ -214,7 +214,7 @@ class _CountedStream(_Counted):
 
     _call: StreamCall
 
-    def __init__(self, call: StreamCall, counts: _OfMethod) -> None:
+    def __init__(self, call: StreamCall, counts: _MethodStats) -> None:
         self._call = call
         self._counts = counts
 

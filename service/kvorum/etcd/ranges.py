@@ -10,8 +10,8 @@ from types import MappingProxyType
 from typing import Any, Final
 
 from kvorum.etcd.convert import pair, pair_without_value, size_of_pairs
-from kvorum.etcd.errors import Refusal
-from kvorum.etcd.lease import KnownLeases
+from kvorum.etcd.errors import EtcdError
+from kvorum.etcd.lease import LeaseIndex
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.etcd.slicing import Building, Reservation
 from kvorum.mvcc.types import KeyRange, Record
@@ -37,7 +37,7 @@ class LocalState:
     All raise ``Compacted``, ``FutureRevision`` and ``Stopped``.
     """
 
-    def __init__(self, node: KvService, leases: KnownLeases) -> None:
+    def __init__(self, node: KvService, leases: LeaseIndex) -> None:
         self._node = node
         self.leases = leases
 
@@ -57,9 +57,9 @@ class LocalState:
     def check(self, revision: int) -> None:
         """Whether a client may read at this revision; raises ``CallFailed``."""
         if revision > self.revision:
-            raise Refusal.FUTURE_REVISION.error()
+            raise EtcdError.FUTURE_REVISION.error()
         if revision < self.compacted_revision:
-            raise Refusal.COMPACTED.error()
+            raise EtcdError.COMPACTED.error()
 
     def check_lease(self, number: int) -> None:
         """Raises ``LeaseNotFound``."""
@@ -108,11 +108,11 @@ class LocalState:
             )
             if page.more:
                 assert page.last is not None, "a page that ends early has looked at a key"
-                left.append((_behind(keys, page.last, reverse=reverse), revision))
+                left.append((_remainder(keys, page.last, reverse=reverse), revision))
             yield page.items, bool(left)
 
 
-def _behind(keys: KeyRange, last: bytes, *, reverse: bool) -> KeyRange:
+def _remainder(keys: KeyRange, last: bytes, *, reverse: bool) -> KeyRange:
     return KeyRange(keys.start, last) if reverse else KeyRange(last + b"\0", keys.end)
 
 
@@ -126,7 +126,7 @@ def _behind(keys: KeyRange, last: bytes, *, reverse: bool) -> KeyRange:
 _COUNTS_MAX: Final = 1024
 
 
-class KnownCounts:
+class CountCache:
     """The last ones; a part that somebody asks for may come again."""
 
     def __init__(self) -> None:
@@ -167,12 +167,12 @@ _ITEM_BYTES: Final = 64
 def check_range(request: pb.RangeRequest) -> None:
     """Raises ``CallFailed``."""
     if not request.key:
-        raise Refusal.KEY_EMPTY.error()
+        raise EtcdError.KEY_EMPTY.error()
     if request.sort_order not in _ORDERS or request.sort_target not in _TARGETS:
-        raise Refusal.SORT_OPTION.error()
+        raise EtcdError.SORT_OPTION.error()
 
 
-def is_of_one_pair(request: pb.RangeRequest) -> bool:
+def is_simple_get(request: pb.RangeRequest) -> bool:
     """Whether it asks for a key, as it is now and with its value, and for nothing else."""
     return not (
         request.range_end
@@ -195,16 +195,18 @@ class _Body:
 
     def add(self, items: Sequence[Item]) -> Building[None]:
         yield from self.reservation.add(size_of_pairs(items, keys_only=self._keys_only))
-        form = pair_without_value if self._keys_only else pair
-        self.buffer.write(pb.RangeResponse(kvs=[form(*item) for item in items]).SerializeToString())
+        to_pair = pair_without_value if self._keys_only else pair
+        self.buffer.write(
+            pb.RangeResponse(kvs=[to_pair(*item) for item in items]).SerializeToString()
+        )
 
 
 class Ranges:
-    def __init__(self, state: LocalState, known: KnownCounts) -> None:
+    def __init__(self, state: LocalState, counts: CountCache) -> None:
         self._state = state
-        self._known = known
+        self._counts = counts
 
-    def answer(
+    def build_response(
         self,
         request: pb.RangeRequest,
         parts: Sequence[Part],
@@ -248,13 +250,13 @@ class Ranges:
             is_wanted = is_wanted and any(_matching(request, ((request.key, record),)))
         if is_wanted and not request.keys_only:
             yield from reservation.add(len(record.value))
-        form = pair_without_value if request.keys_only else pair
-        kvs = (form(request.key, record),) if is_wanted else ()
+        to_pair = pair_without_value if request.keys_only else pair
+        kvs = (to_pair(request.key, record),) if is_wanted else ()
         return pb.RangeResponse(header=header, kvs=kvs, count=1).SerializeToString()
 
     def _count(self, parts: Sequence[Part]) -> Generator[None, None, int]:
         if len(parts) == 1:
-            known = self._known.find(parts[0])
+            known = self._counts.find(parts[0])
             if known is not None:
                 return known
         return (yield from self._state.count(parts))
@@ -277,7 +279,7 @@ class Ranges:
                 yield None
         if count > limit and len(parts) == 1 and not reverse:
             keys, revision = parts[0]
-            self._known.add((KeyRange(last + b"\0", keys.end), revision), count - limit)
+            self._counts.add((KeyRange(last + b"\0", keys.end), revision), count - limit)
         return count > limit
 
     def _filtered(self, request: pb.RangeRequest, parts: Sequence[Part], body: _Body) -> _Found:

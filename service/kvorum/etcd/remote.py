@@ -51,15 +51,15 @@ class Mark(NamedTuple):
     revision: int
 
 
-class Forgotten(Exception):
+class RevisionCompacted(Exception):
     """The revision asked for is compacted."""
 
 
-class LeaseEnded(Exception):
+class LeaseExpired(Exception):
     """A key was to be put under a lease that is no more."""
 
 
-class RefusedWrite(Exception):
+class WriteRejected(Exception):
     """One of the keys or values is not for this store: the same again is refused again."""
 
 
@@ -67,7 +67,7 @@ class StoreFailed(Exception):
     """Somebody has to look."""
 
 
-class OutOfReach(Exception):
+class Unreachable(Exception):
     """No endpoint served a request in time."""
 
 
@@ -119,7 +119,7 @@ CONNECT_S: Final = 2.0
 ATTEMPT_S: Final = 5.0
 PAUSE_S: Final = 0.2
 """Between two attempts."""
-_PASSING: Final = (Status.UNAVAILABLE, Status.DEADLINE_EXCEEDED)
+_TRANSIENT: Final = (Status.UNAVAILABLE, Status.DEADLINE_EXCEEDED)
 _TOO_LONG: Final = (Status.DEADLINE_EXCEEDED, Status.RESOURCE_EXHAUSTED)
 """What may become of a request for more than the line carries in time, or than a message holds."""
 _BUSY: Final = "too many requests"
@@ -128,7 +128,7 @@ _BUSY: Final = "too many requests"
 M = TypeVar("M", bound=Message)
 
 
-class Calls:
+class FailoverClient:
     """One connection at a time, made when it is needed."""
 
     def __init__(
@@ -156,7 +156,7 @@ class Calls:
                     )
             return self._client
 
-    async def leave(self, client: Client | None) -> None:
+    async def fail_over(self, client: Client | None) -> None:
         """The next endpoint is to be asked, unless somebody has seen to that already."""
         async with self._connecting:
             if client is self._client:
@@ -169,8 +169,8 @@ class Calls:
     async def close(self) -> None:
         await self._open.aclose()
 
-    async def ask(
-        self, path: str, request: Message, answer: type[M], *, less: Message | None = None
+    async def unary(
+        self, path: str, request: Message, response: type[M], *, smaller: Message | None = None
     ) -> M:
         """Repeats what may be repeated: reads, and writes that have a condition.
 
@@ -186,27 +186,27 @@ class Calls:
                 client = await self.client()
                 limit_s = max(PAUSE_S, min(ATTEMPT_S, end_s - clock()))
                 raw = await client.unary(path, request.SerializeToString(), timeout_s=limit_s)
-                return answer.FromString(raw)
+                return response.FromString(raw)
             except (OSError, CallFailed) as error:
-                refusal = error if isinstance(error, CallFailed) else None
-                if less is not None and refusal is not None and refusal.status in _TOO_LONG:
-                    request, less, end_s = less, None, clock() + self._timeout_s
-                elif refusal is not None and not is_passing(refusal):
+                failure = error if isinstance(error, CallFailed) else None
+                if smaller is not None and failure is not None and failure.status in _TOO_LONG:
+                    request, smaller, end_s = smaller, None, clock() + self._timeout_s
+                elif failure is not None and not is_transient(failure):
                     raise
-                await self.leave(client)
+                await self.fail_over(client)
                 if clock() + PAUSE_S >= end_s:
-                    raise OutOfReach(self.complaint(error)) from error
+                    raise Unreachable(self.describe(error)) from error
             await asyncio.sleep(PAUSE_S)
 
-    def complaint(self, error: Exception) -> str:
+    def describe(self, error: Exception) -> str:
         where = ",".join(f"{host}:{port}" for host, port in self._endpoints)
-        said = error.text if isinstance(error, CallFailed) else str(error) or "no answer"
-        return f"etcd cannot be reached at {where}: {said}"
+        detail = error.text if isinstance(error, CallFailed) else str(error) or "no answer"
+        return f"etcd cannot be reached at {where}: {detail}"
 
 
-def is_passing(error: CallFailed) -> bool:
+def is_transient(error: CallFailed) -> bool:
     """Whether another endpoint, or a later moment, may do better."""
-    return error.status in _PASSING or _BUSY in error.text
+    return error.status in _TRANSIENT or _BUSY in error.text
 
 
 # --- store
@@ -228,16 +228,16 @@ class EtcdStore:
     name = "etcd"
     operations_max = 127
 
-    def __init__(self, calls: Calls, prefix: bytes, tell: Callable[[str], None]) -> None:
+    def __init__(self, calls: FailoverClient, prefix: bytes, report: Callable[[str], None]) -> None:
         self._calls = calls
         self._start = prefix or ALL
         self._end = prefix_range(prefix).end or ALL
-        self._tell = tell
+        self._report = report
         self._page_keys = 500
 
     async def cluster_id(self) -> str:
-        answer = await self._range(pb.RangeRequest(key=ALL, count_only=True))
-        return f"{answer.header.cluster_id:016x}"
+        response = await self._range(pb.RangeRequest(key=ALL, count_only=True))
+        return f"{response.header.cluster_id:016x}"
 
     async def revision(self) -> int:
         return (await self._range(pb.RangeRequest(key=ALL, count_only=True))).header.revision
@@ -256,25 +256,25 @@ class EtcdStore:
             revision=revision,
             keys_only=keys_only,
         )
-        answer = await self._range(request, less=_first_alone(request))
-        if count := len(answer.kvs):
-            fitting = PAGE_BYTES * count // answer.ByteSize()
+        response = await self._range(request, smaller=_limit_to_one(request))
+        if count := len(response.kvs):
+            fitting = PAGE_BYTES * count // response.ByteSize()
             self._page_keys = max(1, min(PAGE_KEYS, GROWTH * count, fitting))
-        entries = [_entry(pair) for pair in answer.kvs]
-        return Page(revision or answer.header.revision, entries, answer.more)
+        entries = [_entry(pair) for pair in response.kvs]
+        return Page(revision or response.header.revision, entries, response.more)
 
     async def get(self, key: bytes) -> Entry | None:
         found = (await self._range(pb.RangeRequest(key=key))).kvs
         return _entry(found[0]) if found else None
 
     async def _range(
-        self, request: pb.RangeRequest, less: pb.RangeRequest | None = None
+        self, request: pb.RangeRequest, smaller: pb.RangeRequest | None = None
     ) -> pb.RangeResponse:
         try:
-            return await self._calls.ask(_RANGE, request, pb.RangeResponse, less=less)
+            return await self._calls.unary(_RANGE, request, pb.RangeResponse, smaller=smaller)
         except CallFailed as error:
             if "compacted" in error.text:
-                raise Forgotten from error
+                raise RevisionCompacted from error
             raise StoreFailed(f"etcd: {error.text}") from error
 
     async def write(self, entries: Sequence[Entry], mark: Mark) -> int | None:
@@ -282,14 +282,14 @@ class EtcdStore:
         operations = [*map(_operation, entries), _operation(Entry(mark.key, mark.value))]
         request = pb.TxnRequest(compare=[unchanged], success=operations)
         try:
-            answer = await self._calls.ask("/etcdserverpb.KV/Txn", request, pb.TxnResponse)
+            response = await self._calls.unary("/etcdserverpb.KV/Txn", request, pb.TxnResponse)
         except CallFailed as error:
             if error.status is Status.NOT_FOUND:
-                raise LeaseEnded from error
+                raise LeaseExpired from error
             if error.status is Status.INVALID_ARGUMENT or "larger than max" in error.text:
-                raise RefusedWrite(error.text.removeprefix("etcdserver: ")) from error
+                raise WriteRejected(error.text.removeprefix("etcdserver: ")) from error
             raise StoreFailed(f"etcd: {error.text}") from error
-        return answer.header.revision if answer.succeeded else None
+        return response.header.revision if response.succeeded else None
 
     async def changes(self, revision: int) -> AsyncGenerator[Sequence[Change], None]:
         """Goes on behind what it gave last, at the next endpoint if need be."""
@@ -298,21 +298,21 @@ class EtcdStore:
             client = None
             try:
                 client = await self._calls.client()
-                async with aclosing(self._watch(client, revision)) as answers:
-                    async for changes in answers:
+                async with aclosing(self._watch(client, revision)) as batches:
+                    async for changes in batches:
                         if is_lost:
-                            self._tell("etcd is there again")
+                            self._report("etcd is there again")
                         is_lost = False
                         if changes:
                             yield changes
                             revision = changes[-1].revision + 1
             except (OSError, CallFailed) as error:
-                if isinstance(error, CallFailed) and not is_passing(error):
+                if isinstance(error, CallFailed) and not is_transient(error):
                     raise StoreFailed(f"etcd: {error.text}") from error
                 if not is_lost:
-                    self._tell(f"{self._calls.complaint(error)}; trying again")
+                    self._report(f"{self._calls.describe(error)}; trying again")
                 is_lost = True
-            await self._calls.leave(client)
+            await self._calls.fail_over(client)
             await asyncio.sleep(PAUSE_S)
 
     async def _watch(self, client: Client, revision: int) -> AsyncGenerator[Sequence[Change], None]:
@@ -321,18 +321,18 @@ class EtcdStore:
             key=self._start, range_end=self._end, start_revision=revision
         )
         call = client.stream("/etcdserverpb.Watch/Watch", metadata=_LEADER)
-        checking = asyncio.create_task(_check(client))
+        checking = asyncio.create_task(_keep_alive(client))
         try:
             await call.send(pb.WatchRequest(create_request=create).SerializeToString())
             while (message := await call.receive()) is not None:
-                answer = pb.WatchResponse.FromString(message)
-                if answer.compact_revision:
-                    raise Forgotten
-                if answer.canceled:
-                    raise StoreFailed(f"etcd ended the watch: {answer.cancel_reason}")
+                response = pb.WatchResponse.FromString(message)
+                if response.compact_revision:
+                    raise RevisionCompacted
+                if response.canceled:
+                    raise StoreFailed(f"etcd ended the watch: {response.cancel_reason}")
                 yield [
                     Change(number, [_changed(event) for event in events])
-                    for number, events in groupby(answer.events, lambda at: at.kv.mod_revision)
+                    for number, events in groupby(response.events, lambda at: at.kv.mod_revision)
                 ]
         finally:
             checking.cancel()
@@ -340,8 +340,8 @@ class EtcdStore:
 
     async def ttl_s(self, lease: str) -> float:
         path, request = "LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=lease_number(lease))
-        answer = await self._lease(path, request, pb.LeaseTimeToLiveResponse)
-        return answer.grantedTTL if answer.TTL >= 0 else 0  # -1: unknown
+        response = await self._lease(path, request, pb.LeaseTimeToLiveResponse)
+        return response.grantedTTL if response.TTL >= 0 else 0  # -1: unknown
 
     async def hold(self, lease: str, ttl_s: float) -> bool:
         number = lease_number(lease)
@@ -357,14 +357,14 @@ class EtcdStore:
                 raise
         return True
 
-    async def _lease(self, method: str, request: Message, answer: type[M]) -> M:
+    async def _lease(self, method: str, request: Message, response: type[M]) -> M:
         try:
-            return await self._calls.ask(f"/etcdserverpb.Lease/{method}", request, answer)
+            return await self._calls.unary(f"/etcdserverpb.Lease/{method}", request, response)
         except CallFailed as error:
             raise StoreFailed(f"etcd: {error.text}") from error
 
 
-async def _check(client: Client) -> None:
+async def _keep_alive(client: Client) -> None:
     """Ends a connection whose other side has vanished without a word."""
     request = pb.RangeRequest(key=ALL, count_only=True, serializable=True).SerializeToString()
     while True:
@@ -376,7 +376,7 @@ async def _check(client: Client) -> None:
             return
 
 
-def _first_alone(request: pb.RangeRequest) -> pb.RangeRequest:
+def _limit_to_one(request: pb.RangeRequest) -> pb.RangeRequest:
     alone = pb.RangeRequest()
     alone.CopyFrom(request)
     alone.limit = 1

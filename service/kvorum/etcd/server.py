@@ -9,10 +9,10 @@ from kvorum.errors import KvorumError, NoLeader
 from kvorum.etcd.api import Callers, Headers, failure
 from kvorum.etcd.auth import Auth, Logins, Roles, Users
 from kvorum.etcd.cluster import Cluster, Promotions
-from kvorum.etcd.concurrency import Claims, Elections, Locks, queues_of, with_unknown_status
+from kvorum.etcd.concurrency import Candidates, Elections, Locks, queues_of, with_unknown_status
 from kvorum.etcd.errors import failure_of
-from kvorum.etcd.kv import Common, KeyValues
-from kvorum.etcd.lease import KnownLeases, Leases, Renewals
+from kvorum.etcd.kv import KeyValues, SharedState
+from kvorum.etcd.lease import KeepAlives, LeaseIndex, Leases
 from kvorum.etcd.maintenance import Health, Maintenance
 from kvorum.etcd.watch import Watches
 from kvorum.http2.calls import Handlers, StreamCall, StreamHandler, UnaryCall, UnaryHandler
@@ -24,57 +24,57 @@ from kvorum.node.service import KvService
 #
 # They have no other service of the node than that one's, so no method can forget a check.
 
-KEPT_MAX: Final = SERVICES_MAX
+CACHED_HANDLERS_MAX: Final = SERVICES_MAX
 """Of callers whose handlers are kept: some kilobytes for each."""
 
 
-Make = Callable[[KvService], Handlers]
+HandlerFactory = Callable[[KvService], Handlers]
 """Always gives handlers for the same methods."""
 
 
-class GuardedCalls:
+class PerCallerHandlers:
     """Of methods that belong together: who calls one of them gets handlers for all."""
 
-    def __init__(self, callers: Callers, make: Make) -> None:
+    def __init__(self, callers: Callers, make: HandlerFactory) -> None:
         self._callers = callers
         self._make = make
         self._made: dict[KvService, Handlers] = {}
-        self._signing_in: set[Task[None]] = set()
+        self._authenticating: set[Task[None]] = set()
 
-    def handlers(self, anybodys: KvService) -> Handlers:
+    def handlers(self, template: KvService) -> Handlers:
         """``anybodys`` is only asked which methods there are."""
-        methods = self._of(anybodys)
+        methods = self._handlers_for(template)
         return Handlers(
             unary={path: self._unary(path) for path in methods.unary},
             stream={path: self._stream(path) for path in methods.stream},
         )
 
-    def _of(self, service: KvService) -> Handlers:
+    def _handlers_for(self, service: KvService) -> Handlers:
         made = self._made.get(service)
         if made is None:
-            if len(self._made) >= KEPT_MAX:
+            if len(self._made) >= CACHED_HANDLERS_MAX:
                 del self._made[next(iter(self._made))]
             made = self._made[service] = self._make(service)
         return made
 
     def _unary(self, path: str) -> UnaryHandler:
-        callers, of = self._callers, self._of
+        callers, handlers_for = self._callers, self._handlers_for
 
         def handle(call: UnaryCall, request: bytes) -> None:
-            service = callers.known(call)
+            service = callers.cached_service(call)
             if service is None:
-                signing_in = asyncio.ensure_future(self._after_sign_in(path, call, request))
-                self._signing_in.add(signing_in)
-                signing_in.add_done_callback(self._signing_in.discard)
+                task = asyncio.ensure_future(self._authenticate_and_call(path, call, request))
+                self._authenticating.add(task)
+                task.add_done_callback(self._authenticating.discard)
             else:
-                of(service).unary[path](call, request)
+                handlers_for(service).unary[path](call, request)
 
         return handle
 
-    async def _after_sign_in(self, path: str, call: UnaryCall, request: bytes) -> None:
+    async def _authenticate_and_call(self, path: str, call: UnaryCall, request: bytes) -> None:
         try:
             service = await self._callers.service_for(call)
-            self._of(service).unary[path](call, request)
+            self._handlers_for(service).unary[path](call, request)
         except Exception as error:  # noqa: BLE001 - every one becomes an answer
             failed = failure(error)
             call.fail(failed.status, failed.text)
@@ -82,10 +82,12 @@ class GuardedCalls:
     def _stream(self, path: str) -> StreamHandler:
         async def handle(call: StreamCall) -> None:
             try:
-                service = self._callers.known(call) or await self._callers.service_for(call)
+                service = self._callers.cached_service(call) or await self._callers.service_for(
+                    call
+                )
             except KvorumError as error:
                 raise failure_of(error) from error
-            await self._of(service).stream[path](call)
+            await self._handlers_for(service).stream[path](call)
 
         return handle
 
@@ -111,7 +113,7 @@ class FirstRevision:
         self._made: Future[None] | None = None
         self._waiting: set[Task[None]] = set()
 
-    def before(self, handlers: Handlers) -> Handlers:
+    def wrap(self, handlers: Handlers) -> Handlers:
         """The same, called once there is a revision."""
         return Handlers(
             unary={path: self._unary(handler) for path, handler in handlers.unary.items()},
@@ -193,44 +195,44 @@ def services(
     """
     own, callers = guard.own, Callers(guard)
     headers = Headers(own, cluster_id=cluster_id, member=member)
-    leases, queues = KnownLeases(own), queues_of(own)
-    common = Common.of_node(own, headers, leases)
+    leases, queues = LeaseIndex(own), queues_of(own)
+    common = SharedState.of_node(own, headers, leases)
 
-    def for_each(make: Make) -> Handlers:
-        return GuardedCalls(callers, make).handlers(guard.open)
+    def per_caller(make: HandlerFactory) -> Handlers:
+        return PerCallerHandlers(callers, make).handlers(guard.open)
 
-    def claims_of(node: KvService) -> Handlers:
-        claims = Claims(node, leases, queues)
-        locks, elections = Locks(node, headers, claims), Elections(headers, claims)
-        return _joined((locks.handlers(), elections.handlers()))
+    def concurrency_handlers(node: KvService) -> Handlers:
+        candidates = Candidates(node, leases, queues)
+        locks, elections = Locks(node, headers, candidates), Elections(headers, candidates)
+        return _merge((locks.handlers(), elections.handlers()))
 
-    def users_of(node: KvService) -> Handlers:
+    def auth_handlers(node: KvService) -> Handlers:
         parts = Auth(node, headers), Users(node, headers), Roles(node, headers)
-        return _joined(part.handlers() for part in parts)
+        return _merge(part.handlers() for part in parts)
 
     watches = Watches(callers, own, headers, progress_s=progress_s)
-    of_keys = _joined(
+    key_handlers = _merge(
         (
-            Renewals(callers, headers, leases).handlers(),
+            KeepAlives(callers, headers, leases).handlers(),
             watches.handlers(),
-            with_unknown_status(for_each(claims_of)),
-            for_each(lambda node: KeyValues(node, common).handlers()),
-            for_each(lambda node: Leases(node, headers, leases, ttl_s_min=ttl_s_min).handlers()),
+            with_unknown_status(per_caller(concurrency_handlers)),
+            per_caller(lambda node: KeyValues(node, common).handlers()),
+            per_caller(lambda node: Leases(node, headers, leases, ttl_s_min=ttl_s_min).handlers()),
         )
     )
-    return _joined(
+    return _merge(
         (
             Health(own).handlers(),
             Logins(guard, headers).handlers(),
-            FirstRevision(guard).before(of_keys),
-            for_each(users_of),
-            for_each(lambda node: Cluster(node, headers, promotions, etcd_address_of).handlers()),
-            for_each(lambda node: Maintenance(node, own, headers).handlers()),
+            FirstRevision(guard).wrap(key_handlers),
+            per_caller(auth_handlers),
+            per_caller(lambda node: Cluster(node, headers, promotions, etcd_address_of).handlers()),
+            per_caller(lambda node: Maintenance(node, own, headers).handlers()),
         )
     )
 
 
-def _joined(parts: Iterable[Handlers]) -> Handlers:
+def _merge(parts: Iterable[Handlers]) -> Handlers:
     joined = Handlers({}, {})
     for part in parts:
         joined = Handlers({**joined.unary, **part.unary}, {**joined.stream, **part.stream})

@@ -17,7 +17,7 @@ from collections.abc import Callable, Generator
 from contextvars import copy_context
 from typing import Final, TypeAlias, TypeVar
 
-from kvorum.etcd.api import Answer, failure
+from kvorum.etcd.api import CallWaiter, failure
 from kvorum.http2.calls import ResponseMemory, Status, UnaryCall
 from kvorum.http2.server_calls import TOO_MUCH_UNREAD
 
@@ -27,7 +27,7 @@ Building: TypeAlias = Generator[int | None, None, _Result]
 """Yields None after a slice of work, or a number of bytes to reserve."""
 Steps = Building[bytes | None]
 
-TURN_S: Final = 0.002
+TIME_SLICE_S: Final = 0.002
 """Longer only if a slice takes longer."""
 BUDGET_BYTES: Final = 64 << 20
 """For the responses of one connection that are being built or have not been sent."""
@@ -57,7 +57,7 @@ class Reservation:
             yield size_bytes
 
 
-def handed_on() -> Steps:
+def delegated() -> Steps:
     """Steps of a call that somebody else answers."""
     yield from ()
     return None
@@ -76,7 +76,7 @@ class _Work:
         self.held_bytes = 0
         self.wanted_bytes = 0  # requested but not granted yet
 
-    def give_up(self) -> None:
+    def cancel(self) -> None:
         """The client has gone."""
         self.is_wanted = False
 
@@ -119,7 +119,7 @@ class _Budget:
         return self._memory.can_stall and now_s - self._changed_s > STALLED_S
 
 
-class Turns:
+class Scheduler:
     """Schedules the responses that one server is building."""
 
     def __init__(self) -> None:
@@ -128,17 +128,17 @@ class Turns:
         self._budgets: dict[ResponseMemory, _Budget] = {}
         self._is_scheduled = False
 
-    def answer(self, call: UnaryCall, steps: Steps) -> None:
+    def start(self, call: UnaryCall, steps: Steps) -> None:
         """Begins at once: what is short needs no other turn."""
         work = _Work(call, steps)
         if self._advance(work):
-            call.on_end(work.give_up)
+            call.on_end(work.cancel)
             self._enqueue(work)
 
-    def answer_later(self, call: UnaryCall, steps: Steps) -> None:
+    def start_later(self, call: UnaryCall, steps: Steps) -> None:
         """Begins when it is its turn: many may come together, and each may take long."""
         work = _Work(call, steps)
-        call.on_end(work.give_up)
+        call.on_end(work.cancel)
         self._enqueue(work)
 
     def _enqueue(self, work: _Work) -> None:
@@ -154,7 +154,7 @@ class Turns:
 
     def _run(self) -> None:
         loop = asyncio.get_running_loop()
-        until_s = loop.time() + TURN_S
+        until_s = loop.time() + TIME_SLICE_S
         while self._runnable:
             work = self._runnable.popleft()
             if self._advance(work):
@@ -174,7 +174,7 @@ class Turns:
             if work.is_wanted and not budget.grant(work) and budget.is_stalled(now_s):
                 # UNAVAILABLE means that the outcome is unknown, if the call was a write.
                 work.call.fail(Status.UNAVAILABLE, TOO_MUCH_UNREAD)
-                work.give_up()
+                work.cancel()
             self._enqueue(work)
 
     def _advance(self, work: _Work) -> bool:
@@ -186,8 +186,8 @@ class Turns:
             work.steps.close()
         except StopIteration as end:
             if end.value is not None:
-                work.call.answer(end.value)
-        except Exception as error:  # noqa: BLE001 - every one becomes an answer
+                work.call.respond(end.value)
+        except Exception as error:  # noqa: BLE001 - every one becomes an submit
             failed = failure(error)
             work.call.fail(failed.status, failed.text)
         if work.held_bytes or work.wanted_bytes:
@@ -210,33 +210,33 @@ class Turns:
             del self._budgets[work.call.memory]
 
 
-class Then(Answer[_Result]):
+class Then(CallWaiter[_Result]):
     """Answers with what ``go_on`` makes of a result; ``answer`` is a method of :class:`Turns`.
 
     Both are called in the context in which this is made.
     """
 
-    __slots__ = ("_answer", "_context", "_go_on")
+    __slots__ = ("_build", "_context", "_submit")
 
     def __init__(
         self,
         call: UnaryCall,
-        answer: Callable[[UnaryCall, Steps], None],
-        go_on: Callable[[_Result], Steps],
+        submit: Callable[[UnaryCall, Steps], None],
+        build: Callable[[_Result], Steps],
     ) -> None:
         super().__init__(call)
-        self._answer = answer
-        self._go_on = go_on
+        self._submit = submit
+        self._build = build
         self._context = copy_context()
 
     def set_result(self, result: _Result) -> None:
         self._is_done = True
-        self._context.run(self._make, result)
+        self._context.run(self._continue, result)
 
-    def _make(self, result: _Result) -> None:
+    def _continue(self, result: _Result) -> None:
         try:
-            steps = self._go_on(result)
+            steps = self._build(result)
         except Exception as error:  # noqa: BLE001 - the node is in the middle of other work
             self.set_exception(error)
         else:
-            self._answer(self._call, steps)
+            self._submit(self._call, steps)

@@ -18,8 +18,8 @@ from kvorum.etcd.convert import (
     split,
     union,
 )
-from kvorum.etcd.errors import Refusal
-from kvorum.etcd.lease import KnownLeases
+from kvorum.etcd.errors import EtcdError
+from kvorum.etcd.lease import LeaseIndex
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.etcd.ranges import SLICE_KEYS, LocalState, Part, Ranges, check_range
 from kvorum.etcd.slicing import Building, Reservation, Steps
@@ -39,15 +39,15 @@ REQUEST_BYTES_MAX: Final = 3 << 19
 
 def check_size(request: pb.PutRequest | pb.TxnRequest) -> None:
     if request.ByteSize() > REQUEST_BYTES_MAX:
-        raise Refusal.TOO_LARGE.error()
+        raise EtcdError.TOO_LARGE.error()
 
 
 def check_put(request: pb.PutRequest) -> None:
     _check_key(request.key)
     if request.ignore_value and request.value:
-        raise Refusal.VALUE_PROVIDED.error()
+        raise EtcdError.VALUE_PROVIDED.error()
     if request.ignore_lease and request.lease:
-        raise Refusal.LEASE_PROVIDED.error()
+        raise EtcdError.LEASE_PROVIDED.error()
 
 
 def check_delete(request: pb.DeleteRangeRequest) -> None:
@@ -56,7 +56,7 @@ def check_delete(request: pb.DeleteRangeRequest) -> None:
 
 def check_txn(request: pb.TxnRequest) -> None:
     if _check_operations(request, OPERATIONS_MAX) > ALL_OPERATIONS_MAX:
-        raise Refusal.TOO_MUCH_NESTED.error()
+        raise EtcdError.TOO_MUCH_NESTED.error()
     for branch in (request.success, request.failure):
         if len(branch) > 1 or (branch and branch[0].HasField("request_txn")):
             _Written(branch)
@@ -64,14 +64,14 @@ def check_txn(request: pb.TxnRequest) -> None:
 
 def _check_key(key: bytes) -> None:
     if not key:
-        raise Refusal.KEY_EMPTY.error()
+        raise EtcdError.KEY_EMPTY.error()
 
 
-def _check_operations(request: pb.TxnRequest, room: int) -> int:
+def _check_operations(request: pb.TxnRequest, ops_max: int) -> int:
     """How many there are, comparisons too."""
     longest = max(len(request.compare), len(request.success), len(request.failure))
-    if longest > room:
-        raise Refusal.TOO_MANY_OPERATIONS.error()
+    if longest > ops_max:
+        raise EtcdError.TOO_MANY_OPERATIONS.error()
     for compare in request.compare:
         _check_key(compare.key)
     count = len(request.compare) + len(request.success) + len(request.failure)
@@ -84,9 +84,9 @@ def _check_operations(request: pb.TxnRequest, room: int) -> int:
             case "request_delete_range":
                 check_delete(op.request_delete_range)
             case "request_txn":
-                count += _check_operations(op.request_txn, room - longest)
+                count += _check_operations(op.request_txn, ops_max - longest)
             case _:
-                raise Refusal.KEY_NOT_FOUND.error()
+                raise EtcdError.KEY_NOT_FOUND.error()
     return count
 
 
@@ -104,12 +104,12 @@ class _Written:
         self.deleted = union(keys for _, deleted in written for keys in deleted)
         for number, (put, _) in enumerate(written):
             if not self.put.isdisjoint(put):
-                raise Refusal.DUPLICATE_KEY.error()
+                raise EtcdError.DUPLICATE_KEY.error()
             self.put |= put
             suspects = [key for key in put if has_key(self.deleted, key)]
             for other, (_, deleted) in enumerate(written) if suspects else ():
                 if other != number and any(has_key(deleted, key) for key in suspects):
-                    raise Refusal.DUPLICATE_KEY.error()
+                    raise EtcdError.DUPLICATE_KEY.error()
 
 
 def _written(op: pb.RequestOp) -> tuple[set[bytes], list[KeyRange]]:
@@ -128,7 +128,7 @@ def _written(op: pb.RequestOp) -> tuple[set[bytes], list[KeyRange]]:
 # --- comparisons:
 # Whether the comparisons of a transaction hold in a state, and what has to stay for that.
 
-_Held = tuple[bool, Sequence[Compare]]
+_Checked = tuple[bool, Sequence[Compare]]
 
 
 def holds(compare: pb.Compare, record: Record | None) -> bool:
@@ -148,10 +148,10 @@ def holds(compare: pb.Compare, record: Record | None) -> bool:
             actual, operand = record.mod_revision if record else 0, compare.mod_revision
         case pb.Compare.LEASE:
             actual, operand = lease_number(record.lease) if record else 0, compare.lease
-    return _is_so(compare.result, actual, operand)
+    return _evaluate(compare.result, actual, operand)
 
 
-def _is_so(relation: int, actual: bytes | int, operand: bytes | int) -> bool:
+def _evaluate(relation: int, actual: bytes | int, operand: bytes | int) -> bool:
     """An unknown relation holds."""
     match relation:
         case pb.Compare.EQUAL:
@@ -179,30 +179,30 @@ class Comparisons:
     def all_hold(self, compares: Iterable[pb.Compare]) -> Generator[None, None, bool]:
         guards: list[Compare] = []
         for compare in compares:
-            is_so, needed = yield from self._held(compare)
-            if not is_so:
+            succeeded, needed = yield from self._check(compare)
+            if not succeeded:
                 guards = [*needed]  # the others do not matter then
                 break
             guards += needed
         else:
-            is_so = True
+            succeeded = True
         self.guards |= dict.fromkeys(guards)
-        return is_so
+        return succeeded
 
     def keep(self, key: bytes, record: Record | None) -> None:
         """What the key holds matters, too."""
         self.guards[_unchanged(key, record)] = None
 
-    def _held(self, compare: pb.Compare) -> Generator[None, None, _Held]:
+    def _check(self, compare: pb.Compare) -> Generator[None, None, _Checked]:
         if compare.range_end:
-            return (yield from self._held_by_range(compare))
+            return (yield from self._check_range(compare))
         record = self._state.get(compare.key, self._revision)
         return holds(compare, record), (_unchanged(compare.key, record),)
 
-    def _held_by_range(self, compare: pb.Compare) -> Generator[None, None, _Held]:
+    def _check_range(self, compare: pb.Compare) -> Generator[None, None, _Checked]:
         """By every key there is; a range without keys counts as a key that does not exist."""
         keys = key_range(compare.key, compare.range_end)
-        nothing_came = Compare(
+        no_new_writes = Compare(
             keys.start, Field.MOD_REVISION, Relation.LESS, self._revision + 1, keys.end or b""
         )
         witness: Compare | None = None
@@ -214,10 +214,10 @@ class Comparisons:
                 witness = _unchanged(*items[0])
             if more:
                 yield
-        holds_of_none = holds(compare, None)
-        if witness is None or holds_of_none:
-            return witness is not None or holds_of_none, (nothing_came,)
-        return True, (nothing_came, witness)  # one key has to be left
+        holds_if_missing = holds(compare, None)
+        if witness is None or holds_if_missing:
+            return witness is not None or holds_if_missing, (no_new_writes,)
+        return True, (no_new_writes, witness)  # one key has to be left
 
 
 def _unchanged(key: bytes, record: Record | None) -> Compare:
@@ -230,13 +230,13 @@ def _unchanged(key: bytes, record: Record | None) -> Compare:
 # Writes of requests as the store's operations.
 
 
-def put_op(request: pb.PutRequest, leases: KnownLeases) -> PutOp:
+def put_op(request: pb.PutRequest, leases: LeaseIndex) -> PutOp:
     """Without what a key may keep."""
     value = request.value
     return PutOp(request.key, value, leases.id_of(request.lease), 0, content_type_of(value))
 
 
-def keeping(request: pb.PutRequest, record: Record, leases: KnownLeases) -> PutOp:
+def _merged_put(request: pb.PutRequest, record: Record, leases: LeaseIndex) -> PutOp:
     """With what the request wants to keep of the key's record."""
     put = put_op(request, leases)
     return PutOp(
@@ -268,14 +268,16 @@ class Writes:
 
     __slots__ = ("_deleted", "_leases", "ops")
 
-    def __init__(self, leases: KnownLeases) -> None:
+    def __init__(self, leases: LeaseIndex) -> None:
         self._leases = leases
         self.ops: list[WriteOp] = []
         self._deleted: list[KeyRange] = []
 
     def put(self, request: pb.PutRequest, kept: Record | None = None) -> None:
         leases = self._leases
-        self.ops.append(put_op(request, leases) if kept is None else keeping(request, kept, leases))
+        self.ops.append(
+            put_op(request, leases) if kept is None else _merged_put(request, kept, leases)
+        )
 
     def delete(self, request: pb.DeleteRangeRequest) -> None:
         keys = key_range(request.key, request.range_end)
@@ -298,23 +300,23 @@ _RELATIONS: Final = MappingProxyType[int, Relation](
 )
 
 
-class PlainTxn(NamedTuple):
+class NativeTxn(NamedTuple):
     compares: tuple[Compare, ...]
     then: tuple[WriteOp, ...]
     orelse: tuple[WriteOp, ...]
 
 
-def plain_txn(request: pb.TxnRequest, leases: KnownLeases) -> PlainTxn | None:
+def native_txn(request: pb.TxnRequest, leases: LeaseIndex) -> NativeTxn | None:
     """None if it is none: it takes more, or writes nothing."""
     compares = tuple(map(_compare, request.compare))
     then, orelse = _writes(request.success, leases), _writes(request.failure, leases)
     if then is None or orelse is None or not (then or orelse):
         return None
     known = tuple(compare for compare in compares if compare is not None)
-    return PlainTxn(known, then, orelse) if len(known) == len(compares) else None
+    return NativeTxn(known, then, orelse) if len(known) == len(compares) else None
 
 
-def guarded_put(request: pb.TxnRequest) -> PlainTxn | None:
+def conditional_put(request: pb.TxnRequest) -> NativeTxn | None:
     """One comparison, one put, and perhaps a read instead: so writes a kube-apiserver.
 
     None for anything else, and for what may be wrong.
@@ -331,7 +333,7 @@ def guarded_put(request: pb.TxnRequest) -> PlainTxn | None:
     if compare is None or not compare.key:
         return None
     value = put.value
-    return PlainTxn((compare,), (PutOp(put.key, value, "", 0, content_type_of(value)),), ())
+    return NativeTxn((compare,), (PutOp(put.key, value, "", 0, content_type_of(value)),), ())
 
 
 def _is_plain_read(request: pb.RangeRequest) -> bool:
@@ -358,7 +360,7 @@ def _compare(compare: pb.Compare) -> Compare | None:
     return Compare(compare.key, field, relation, operand, end)
 
 
-def _writes(ops: Iterable[pb.RequestOp], leases: KnownLeases) -> tuple[WriteOp, ...] | None:
+def _writes(ops: Iterable[pb.RequestOp], leases: LeaseIndex) -> tuple[WriteOp, ...] | None:
     writes = Writes(leases)
     for op in ops:
         if op.HasField("request_put"):
@@ -379,7 +381,7 @@ def _writes(ops: Iterable[pb.RequestOp], leases: KnownLeases) -> tuple[WriteOp, 
 # found at the transaction's own revision if it was written by then, and else at the one before.
 
 
-class TxnAnswer:
+class TxnResponseBuilder:
     """Tells what one transaction did; ``before`` and ``after`` are the store's revisions.
 
     ``branches`` says of it, and of all within it that were met, whether their comparisons held.
@@ -424,75 +426,77 @@ class TxnAnswer:
         yield from self._txn(request, response)
         return response
 
-    def _txn(self, request: pb.TxnRequest, told: pb.TxnResponse) -> Building[None]:
+    def _txn(self, request: pb.TxnRequest, out: pb.TxnResponse) -> Building[None]:
         """Messages are filled where they are: to copy them takes several times as long."""
-        told.succeeded = next(self._branches)
-        for op in request.success if told.succeeded else request.failure:
-            yield from self._op(op, told.responses.add())
+        out.succeeded = next(self._branches)
+        for op in request.success if out.succeeded else request.failure:
+            yield from self._op(op, out.responses.add())
             self._work += 1
             if self._work >= SLICE_KEYS:
                 self._work = 0
                 yield None
 
-    def _op(self, op: pb.RequestOp, told: pb.ResponseOp) -> Building[None]:
+    def _op(self, op: pb.RequestOp, out: pb.ResponseOp) -> Building[None]:
         match op.WhichOneof("request"):
             case "request_range":
-                yield from self._range(op.request_range, told.response_range)
+                yield from self._range(op.request_range, out.response_range)
             case "request_put":
-                yield from self._put(op.request_put, told.response_put)
+                yield from self._put(op.request_put, out.response_put)
             case "request_delete_range":
-                yield from self._delete(op.request_delete_range, told.response_delete_range)
+                yield from self._delete(op.request_delete_range, out.response_delete_range)
             case _:
-                told.response_txn.header.SetInParent()  # there, but empty
-                yield from self._txn(op.request_txn, told.response_txn)
+                out.response_txn.header.SetInParent()  # there, but empty
+                yield from self._txn(op.request_txn, out.response_txn)
 
-    def _range(self, request: pb.RangeRequest, told: pb.RangeResponse) -> Building[None]:
+    def _range(self, request: pb.RangeRequest, out: pb.RangeResponse) -> Building[None]:
         keys = key_range(request.key, request.range_end)
         parts = ((keys, request.revision),) if request.revision > 0 else self._parts(keys)
         header = pb.ResponseHeader(revision=self._seen)
-        data = yield from self._ranges.answer(request, parts, header, self._reservation)
-        self._take(len(data))
-        told.MergeFromString(data)
-        self._work += len(told.kvs)
+        data = yield from self._ranges.build_response(request, parts, header, self._reservation)
+        self._count_bytes(len(data))
+        out.MergeFromString(data)
+        self._work += len(out.kvs)
 
-    def _put(self, request: pb.PutRequest, told: pb.PutResponse) -> Building[None]:
-        self._seen = told.header.revision = self._after
+    def _put(self, request: pb.PutRequest, out: pb.PutResponse) -> Building[None]:
+        self._seen = out.header.revision = self._after
         self._write(single_key(request.key))
         if request.prev_kv:
-            former = self._state.get(request.key, self._before)
-            if former is not None:
-                self._take(len(former.value))
-                yield from self._reservation.add(len(former.value))
-                fill_pair(told.prev_kv, request.key, former)
+            previous = self._state.get(request.key, self._before)
+            if previous is not None:
+                self._count_bytes(len(previous.value))
+                yield from self._reservation.add(len(previous.value))
+                fill_pair(out.prev_kv, request.key, previous)
 
     def _delete(
-        self, request: pb.DeleteRangeRequest, told: pb.DeleteRangeResponse
+        self, request: pb.DeleteRangeRequest, out: pb.DeleteRangeResponse
     ) -> Building[None]:
         keys = key_range(request.key, request.range_end)
         parts = tuple(part for part in self._parts(keys) if part[1] == self._before)
         self._write(keys)
         if request.prev_kv:
             for items, more in self._state.pages(parts):
-                self._take(sum(len(record.value) for _, record in items))
+                self._count_bytes(sum(len(record.value) for _, record in items))
                 yield from self._reservation.add(size_of_pairs(items))
                 for item in items:
-                    fill_pair(told.prev_kvs.add(), *item)
+                    fill_pair(out.prev_kvs.add(), *item)
                 if more:
                     yield None
-            told.deleted = len(told.prev_kvs)
+            out.deleted = len(out.prev_kvs)
         else:
-            told.deleted = yield from self._state.count(parts)
-        if told.deleted:
+            out.deleted = yield from self._state.count(parts)
+        if out.deleted:
             self._seen = self._after
-        told.header.revision = self._seen
-        self._work += len(told.prev_kvs)
+        out.header.revision = self._seen
+        self._work += len(out.prev_kvs)
 
-    def _take(self, size_bytes: int) -> None:
+    def _count_bytes(self, size_bytes: int) -> None:
         """Raises ``CallFailed`` if the answer has no room for so much more."""
         self._size_bytes += size_bytes
         if self._size_bytes > RESULTS_BYTES_MAX:
             is_applied = self._after > self._before
-            raise (Refusal.APPLIED_UNTOLD if is_applied else Refusal.ANSWER_TOO_LARGE).error()
+            raise (
+                EtcdError.APPLIED_RESPONSE_TOO_LARGE if is_applied else EtcdError.RESPONSE_TOO_LARGE
+            ).error()
 
     def _write(self, keys: KeyRange) -> None:
         self._written.append(keys)
@@ -511,15 +515,15 @@ class TxnAnswer:
         )
 
 
-def applied(answer: Steps) -> Steps:
+def applied(response_steps: Steps) -> Steps:
     """The answer to a write that took effect: no error may say that it did not.
 
     What it met may be forgotten by now, or this node may serve nobody any more.
     """
     try:
-        return (yield from answer)
+        return (yield from response_steps)
     except KvorumError as error:
-        raise Refusal.TIMED_OUT.error() from error
+        raise EtcdError.TIMED_OUT.error() from error
 
 
 # --- needs:
@@ -528,38 +532,38 @@ def applied(answer: Steps) -> Steps:
 _READ: Final = Access.READ  # fetching a member of an enum costs more than a name
 _WRITE: Final = Access.WRITE
 
-Needs = Iterator[tuple[Access, KeyRange]]
+Accesses = Iterator[tuple[Access, KeyRange]]
 
 
-def of_range(request: pb.RangeRequest) -> Needs:
+def range_accesses(request: pb.RangeRequest) -> Accesses:
     yield _READ, key_range(request.key, request.range_end)
 
 
-def of_put(request: pb.PutRequest) -> Needs:
+def put_accesses(request: pb.PutRequest) -> Accesses:
     """Whoever keeps the value that is there does not see it."""
     yield _WRITE, single_key(request.key)
     if request.prev_kv:
         yield _READ, single_key(request.key)
 
 
-def of_delete(request: pb.DeleteRangeRequest) -> Needs:
+def delete_accesses(request: pb.DeleteRangeRequest) -> Accesses:
     keys = key_range(request.key, request.range_end)
     yield _WRITE, keys
     if request.prev_kv:
         yield _READ, keys
 
 
-def of_txn(request: pb.TxnRequest) -> Needs:
+def txn_accesses(request: pb.TxnRequest) -> Accesses:
     """In both branches: which one is taken would tell what nobody may know."""
     for compare in request.compare:
         yield _READ, key_range(compare.key, compare.range_end)
     for op in (*request.success, *request.failure):
         match op.WhichOneof("request"):
             case "request_range":
-                yield from of_range(op.request_range)
+                yield from range_accesses(op.request_range)
             case "request_put":
-                yield from of_put(op.request_put)
+                yield from put_accesses(op.request_put)
             case "request_delete_range":
-                yield from of_delete(op.request_delete_range)
+                yield from delete_accesses(op.request_delete_range)
             case "request_txn":
-                yield from of_txn(op.request_txn)
+                yield from txn_accesses(op.request_txn)

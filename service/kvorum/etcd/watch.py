@@ -20,10 +20,10 @@ from kvorum.errors import (
 )
 from kvorum.etcd.api import Callers, Headers, Messages, failure, service, stream
 from kvorum.etcd.convert import key_range, pair
-from kvorum.etcd.errors import Refusal, failure_of, in_words, send_on
+from kvorum.etcd.errors import EtcdError, failure_of, go_error_string, raise_unavailable
 from kvorum.etcd.gateway import JsonCall
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.etcd.slicing import TURN_S
+from kvorum.etcd.slicing import TIME_SLICE_S
 from kvorum.http2.calls import CallFailed, Handlers, Status, host_of
 from kvorum.mvcc.types import Event, KeyRange
 from kvorum.node.asked import ADDRESS
@@ -37,9 +37,9 @@ from kvorum.node.watches.watch import Watch
 # --- client_watch:
 # One watch of a client: it is never cut off for being slow.
 
-_GATHERED_MAX: Final = 1000
-_GATHERED_BYTES_MAX: Final = 8 << 20
-"""Changes of the past that are told in one answer, to clients that take it in parts."""
+_BATCH_MAX: Final = 1000
+_BATCH_BYTES_MAX: Final = 8 << 20
+"""Changes of the past that are told in one response, to clients that take it in parts."""
 
 
 class ClientWatch:
@@ -49,29 +49,29 @@ class ClientWatch:
         self,
         node: KvService,
         number: int,
-        wish: pb.WatchCreateRequest,
-        on_news: Callable[["ClientWatch"], None],
+        create: pb.WatchCreateRequest,
+        on_ready: Callable[["ClientWatch"], None],
     ) -> None:
         """``on_news`` is called once after each :meth:`wait`. Raises as ``KvService.watch``."""
         self.number = number
         """By which the client knows it."""
-        self.with_previous = wish.prev_kv
-        self.takes_parts = wish.fragment
-        self.wants_progress = wish.progress_notify
-        self.was_told = False
+        self.with_previous = create.prev_kv
+        self.allows_fragments = create.fragment
+        self.wants_progress = create.progress_notify
+        self.sent_events = False
         """Something, since progress was told last."""
         self._node = node
-        self._on_news = on_news
-        self._keys = watched_keys(wish)
-        self._puts = pb.WatchCreateRequest.NOPUT not in wish.filters
-        self._deletes = pb.WatchCreateRequest.NODELETE not in wish.filters
-        self._watch = self._open(wish.start_revision or None)
-        self._first_revision = wish.start_revision
-        self._gathered: list[Change] = []
-        self._gathered_bytes = 0
-        self.told_revision = self.opened_revision = self._watch.revision
-        """The highest that the client has seen in an answer."""
-        self.resume_revision = (wish.start_revision or self.told_revision) - 1
+        self._on_ready = on_ready
+        self._keys = watched_keys(create)
+        self._puts = pb.WatchCreateRequest.NOPUT not in create.filters
+        self._deletes = pb.WatchCreateRequest.NODELETE not in create.filters
+        self._watch = self._open(create.start_revision or None)
+        self._first_revision = create.start_revision
+        self._batch: list[Change] = []
+        self._batch_bytes = 0
+        self.sent_revision = self.opened_revision = self._watch.revision
+        """The highest that the client has seen in an response."""
+        self.resume_revision = (create.start_revision or self.sent_revision) - 1
         """If it has to go on elsewhere, the client asks for what came after it, or from it on.
 
         One that named no revision asks for the very one that the answer to it tells.
@@ -86,7 +86,7 @@ class ClientWatch:
             puts=self._puts or is_silent,
             deletes=self._deletes or is_silent,
         )
-        self._is_past = watch.tells_level = self.takes_parts and watch.feed is None
+        self._is_catching_up = watch.tells_level = self.allows_fragments and watch.feed is None
         return watch
 
     @property
@@ -98,25 +98,25 @@ class ClientWatch:
         revision = self._node.revision
         if revision < self._first_revision:
             return 0
-        if self._gathered:
-            return self._gathered[0].revision - 1
+        if self._batch:
+            return self._batch[0].revision - 1
         return min(self._watch.progress, revision)
 
-    def is_fading(self, revision: int) -> bool:
+    def needs_progress(self, revision: int) -> bool:
         """Whether the client would ask for what came up to ``revision``, and needs none of it."""
         is_asked = 0 < revision >= self.resume_revision  # 0: nothing is forgotten before long
         return is_asked and self.resume_revision < self.progress
 
-    def told_progress(self, revision: int) -> None:
+    def mark_progress_sent(self, revision: int) -> None:
         """The client knows that nothing up to ``revision`` is still to come."""
-        self.told_revision = self.resume_revision = revision
+        self.sent_revision = self.resume_revision = revision
 
     def wait(self) -> None:
         """For something to :meth:`take`."""
         self._watch.ready().add_done_callback(self._woken)
 
     def _woken(self, _ready: "Future[None]") -> None:
-        self._on_news(self)
+        self._on_ready(self)
 
     def take(self) -> Changes:
         """What came; there may be nothing yet.
@@ -127,38 +127,36 @@ class ClientWatch:
         try:
             changes = self._watch.take()
         except WatchEnded as end:
-            if self._gathered:
-                return self._all_gathered()  # the end is told when it is this watch's turn again
+            if self._batch:
+                return self._take_batch()  # the end is told when it is this watch's turn again
             if end.reason == "compacted":
                 raise Compacted(str(end), oldest_revision=end.resume_revision) from end
             if end.reason != "lagging":
                 raise
-            self._go_on(end)
+            self._reopen(end)
             return ()
         if not (self._puts or self._deletes):
             return ()
-        return self._gather(changes) if self._is_past else changes
+        return self._add_to_batch(changes) if self._is_catching_up else changes
 
-    def _gather(self, changes: Changes) -> Changes:
+    def _add_to_batch(self, changes: Changes) -> Changes:
         """Changes of the past go together, as far as that is bounded."""
-        self._gathered += changes
-        self._gathered_bytes += sum(
+        self._batch += changes
+        self._batch_bytes += sum(
             len(event.record.value)
             for change in changes
             for event in change.events
             if event.record is not None
         )
-        self._is_past = self._watch.feed is None
-        is_much = (
-            len(self._gathered) >= _GATHERED_MAX or self._gathered_bytes >= _GATHERED_BYTES_MAX
-        )
-        return self._all_gathered() if is_much or not self._is_past else ()
+        self._is_catching_up = self._watch.feed is None
+        is_full = len(self._batch) >= _BATCH_MAX or self._batch_bytes >= _BATCH_BYTES_MAX
+        return self._take_batch() if is_full or not self._is_catching_up else ()
 
-    def _all_gathered(self) -> Changes:
-        changes, self._gathered, self._gathered_bytes = tuple(self._gathered), [], 0
+    def _take_batch(self) -> Changes:
+        changes, self._batch, self._batch_bytes = tuple(self._batch), [], 0
         return changes
 
-    def _go_on(self, end: WatchEnded) -> None:
+    def _reopen(self, end: WatchEnded) -> None:
         """From the history, at the client's own pace."""
         try:
             self._watch = self._open(end.resume_revision)
@@ -173,20 +171,20 @@ class ClientWatch:
         self._watch.close()
 
 
-def watched_keys(wish: pb.WatchCreateRequest) -> KeyRange:
+def watched_keys(create: pb.WatchCreateRequest) -> KeyRange:
     """No key means the smallest one that there is."""
-    return key_range(wish.key or b"\0", wish.range_end)
+    return key_range(create.key or b"\0", create.range_end)
 
 
 # --- event_bytes:
 # Changes as they stand in answers: each is encoded once for everybody who watches alike.
 
-PART_BYTES_MAX: Final = 2 << 20
+FRAGMENT_BYTES_MAX: Final = 2 << 20
 """Of an answer's events, for clients that take larger changes in parts."""
 _MORE_FOLLOWS: Final = pb.WatchResponse(fragment=True).SerializeToString()
 
 
-class EventBytes:
+class EventEncoder:
     """The repeated field ``events`` of answers, for all streams of a node."""
 
     def __init__(self) -> None:
@@ -199,50 +197,54 @@ class EventBytes:
         return b"".join(map(frames.of, changes))
 
 
-async def long_answers(
-    head: bytes, changes: Changes, *, with_previous: bool, is_cut: bool
+async def large_responses(
+    head: bytes, changes: Changes, *, with_previous: bool, fragment_responses: bool
 ) -> AsyncGenerator[bytes, None]:
     """The same behind ``head``, made event by event: others have their turns in between.
 
-    One answer, or if it ``is_cut`` several: none is too large unless it has a single event.
+    One response, or if it ``is_cut`` several: none is too large unless it has a single event.
     """
     loop = asyncio.get_running_loop()
-    answer, until_s = _begun(head), loop.time() + TURN_S
+    response, until_s = _new_buffer(head), loop.time() + TIME_SLICE_S
     for change in changes:
         for event in change.events:
             following = _encoded((event,), with_previous=with_previous)
-            size_bytes = answer.tell() - len(head)
-            if is_cut and size_bytes and size_bytes + len(following) > PART_BYTES_MAX:
-                answer.write(_MORE_FOLLOWS)
-                yield answer.getvalue()
-                answer = _begun(head)
-            answer.write(following)
+            size_bytes = response.tell() - len(head)
+            if (
+                fragment_responses
+                and size_bytes
+                and size_bytes + len(following) > FRAGMENT_BYTES_MAX
+            ):
+                response.write(_MORE_FOLLOWS)
+                yield response.getvalue()
+                response = _new_buffer(head)
+            response.write(following)
             if loop.time() >= until_s:
                 await asyncio.sleep(0)
-                until_s = loop.time() + TURN_S
-    yield answer.getvalue()
+                until_s = loop.time() + TIME_SLICE_S
+    yield response.getvalue()
 
 
-def _begun(head: bytes) -> BytesIO:
+def _new_buffer(head: bytes) -> BytesIO:
     """It grows, and gives its bytes away, without copying what it has."""
-    answer = BytesIO()
-    answer.write(head)
-    return answer
+    response = BytesIO()
+    response.write(head)
+    return response
 
 
 def _encoded(events: Sequence[Event], *, with_previous: bool) -> bytes:
-    told = [_event(event, with_previous=with_previous) for event in events]
-    return pb.WatchResponse(events=told).SerializeToString()
+    messages = [_event(event, with_previous=with_previous) for event in events]
+    return pb.WatchResponse(events=messages).SerializeToString()
 
 
 def _event(event: Event, *, with_previous: bool) -> pb.Event:
     """A deleted key has nothing but its name, and the revision at which it went."""
     previous = event.previous if with_previous else None
-    former = None if previous is None else pair(event.key, previous)
+    prev_kv = None if previous is None else pair(event.key, previous)
     if event.record is not None:
-        return pb.Event(type=pb.Event.PUT, kv=pair(event.key, event.record), prev_kv=former)
+        return pb.Event(type=pb.Event.PUT, kv=pair(event.key, event.record), prev_kv=prev_kv)
     gone = pb.KeyValue(key=event.key, mod_revision=event.revision)
-    return pb.Event(type=pb.Event.DELETE, kv=gone, prev_kv=former)
+    return pb.Event(type=pb.Event.DELETE, kv=gone, prev_kv=prev_kv)
 
 
 # --- conversation:
@@ -254,31 +256,31 @@ def _event(event: Event, *, with_previous: bool) -> pb.Event:
 NO_WATCH: Final = -1
 """Answers about a watch that was refused, or about all of a stream."""
 _IS_EMPTY: Final = "mvcc: watcher range is empty"
-_IS_TAKEN: Final = "mvcc: duplicate watch ID provided on the WatchStream"
+_IS_DUPLICATE: Final = "mvcc: duplicate watch ID provided on the WatchStream"
 _IS_COMPACTED: Final = "etcdserver: mvcc: required revision has been compacted"
 
 
-class Conversation:
+class WatchStream:
     """Lasts as long as the stream; ``progress_s`` lies between two reports of progress."""
 
     def __init__(
         self,
         callers: Callers,
         headers: Headers,
-        event_bytes: EventBytes,
+        encoder: EventEncoder,
         messages: Messages[pb.WatchRequest],
         *,
         progress_s: float,
     ) -> None:
         self._callers = callers
         self._headers = headers
-        self._event_bytes = event_bytes
+        self._encoder = encoder
         self._messages = messages
         self._progress_s = progress_s
         self._watches: dict[int, ClientWatch] = {}
-        self._with_news: deque[ClientWatch] = deque()
+        self._ready: deque[ClientWatch] = deque()
         self._next_number = 0
-        self._news = asyncio.Event()
+        self._wakeup = asyncio.Event()
         self._timer: TimerHandle | None = None
         self._is_progress_due = False
         self._is_resuming_due = False
@@ -292,17 +294,17 @@ class Conversation:
         receiving = self._receive()
         try:
             while True:
-                await self._news.wait()
-                self._news.clear()
+                await self._wakeup.wait()
+                self._wakeup.clear()
                 if receiving.done() and (request := receiving.result()) is not None:
-                    await self._answer(*request)
+                    await self._handle(*request)
                     receiving = self._receive()
-                await self._tell_news()
+                await self._send_ready()
                 if self._is_progress_due:
-                    await self._report_progress()
+                    await self._send_watch_progress()
                 if self._is_resuming_due:
                     self._is_resuming_due = False
-                    await self._tell_progress_of_all()
+                    await self._send_stream_progress()
         finally:
             receiving.cancel()
             if self._timer is not None:
@@ -312,52 +314,52 @@ class Conversation:
 
     def _receive(self) -> "Task[_Request | None]":
         receiving = asyncio.create_task(_next_request(self._messages, self._callers))
-        receiving.add_done_callback(lambda _: self._news.set())
+        receiving.add_done_callback(lambda _: self._wakeup.set())
         return receiving
 
     # --- requests --------------------------------------------------------------------------
 
-    async def _answer(self, request: pb.WatchRequest, caller: "_Caller") -> None:
+    async def _handle(self, request: pb.WatchRequest, caller: "_Caller") -> None:
         match request.WhichOneof("request_union"):
             case "create_request":
                 await self._create(request.create_request, caller)
             case "cancel_request":
                 await self._cancel(request.cancel_request.watch_id)
             case "progress_request":
-                await self._tell_progress_of_all()
+                await self._send_stream_progress()
 
-    async def _create(self, wish: pb.WatchCreateRequest, caller: "_Caller") -> None:
-        reason = _refusal(wish, self._watches)
+    async def _create(self, create: pb.WatchCreateRequest, caller: "_Caller") -> None:
+        reason = _rejection_reason(create, self._watches)
         if reason:
-            await self._refuse(reason)
+            await self._reject(reason)
             return
-        number = wish.watch_id or self._free_number()
+        number = create.watch_id or self._free_number()
         try:
             if isinstance(caller, Exception):
                 raise caller
             assert caller is not None, "a request for a watch comes with its caller"
-            watch = ClientWatch(caller, number, wish, self._has_news)
+            watch = ClientWatch(caller, number, create, self._mark_ready)
         except (CallFailed, Forbidden, Unauthenticated, UserLimited) as error:
-            await self._refuse(in_words(failure(error)))
+            await self._reject(go_error_string(failure(error)))
         except Compacted as gone:
             await self._send(pb.WatchResponse(watch_id=number, created=True))
             await self._cancel_compacted(number, gone)
         except Stopped:
             raise
         except KvorumError as error:
-            refusal = failure_of(error)
-            if refusal.status is Status.UNAVAILABLE:  # another node may watch
-                await send_on(error)
-            await self._refuse(refusal.text)
+            failed = failure_of(error)
+            if failed.status is Status.UNAVAILABLE:  # another node may watch
+                await raise_unavailable(error)
+            await self._reject(failed.text)
         else:
             self._watches[number] = watch
-            header = self._headers.at(watch.told_revision)
+            header = self._headers.at(watch.sent_revision)
             await self._send(pb.WatchResponse(header=header, watch_id=number, created=True))
             watch.wait()
             if watch.wants_progress and self._timer is None:
                 self._set_timer()
 
-    async def _refuse(self, reason: str) -> None:
+    async def _reject(self, reason: str) -> None:
         await self._send(
             pb.WatchResponse(watch_id=NO_WATCH, created=True, canceled=True, cancel_reason=reason)
         )
@@ -393,8 +395,8 @@ class Conversation:
         except CallFailed as failure:
             raise CallFailed(Status.UNAVAILABLE, failure.text) from failure
         except KvorumError as error:
-            await send_on(error)
-        reason = in_words(Refusal.PERMISSION_DENIED.error())
+            await raise_unavailable(error)
+        reason = go_error_string(EtcdError.PERMISSION_DENIED.error())
         await self._send(pb.WatchResponse(watch_id=number, canceled=True, cancel_reason=reason))
 
     async def _send(self, response: pb.WatchResponse) -> None:
@@ -404,18 +406,18 @@ class Conversation:
 
     # --- changes ---------------------------------------------------------------------------
 
-    def _has_news(self, watch: ClientWatch) -> None:
-        self._with_news.append(watch)
-        self._news.set()
+    def _mark_ready(self, watch: ClientWatch) -> None:
+        self._ready.append(watch)
+        self._wakeup.set()
 
-    async def _tell_news(self) -> None:
+    async def _send_ready(self) -> None:
         """Of each watch a portion, then it is the next one's turn."""
-        for _ in range(len(self._with_news)):
-            watch = self._with_news.popleft()
+        for _ in range(len(self._ready)):
+            watch = self._ready.popleft()
             if self._watches.get(watch.number) is watch:  # else it was cancelled
-                await self._tell_news_of(watch)
+                await self._send_pending(watch)
 
-    async def _tell_news_of(self, watch: ClientWatch) -> None:
+    async def _send_pending(self, watch: ClientWatch) -> None:
         try:
             changes = watch.take()
         except Compacted as gone:
@@ -429,28 +431,28 @@ class Conversation:
             await self._cancel_forbidden(watch.number)
             return
         if changes:
-            await self._tell(watch, changes)
+            await self._send_events(watch, changes)
         watch.wait()
 
-    async def _tell(self, watch: ClientWatch, changes: Changes) -> None:
+    async def _send_events(self, watch: ClientWatch, changes: Changes) -> None:
         revision = changes[-1].revision
         if revision <= watch.opened_revision:  # the past, of which no more may be to come
             revision = max(revision, watch.progress)
-        watch.told_revision, watch.was_told = revision, True
+        watch.sent_revision, watch.sent_events = revision, True
         watch.resume_revision = changes[-1].revision
-        header = self._headers.at(watch.told_revision)
+        header = self._headers.at(watch.sent_revision)
         head = pb.WatchResponse(header=header, watch_id=watch.number).SerializeToString()
-        with_previous, takes_parts = watch.with_previous, watch.takes_parts
+        with_previous, allows_fragments = watch.with_previous, watch.allows_fragments
         send = self._messages.call.send
         if are_kept(changes):
-            events = self._event_bytes.of(changes, with_previous=with_previous)
-            if len(events) <= PART_BYTES_MAX or not takes_parts:
+            events = self._encoder.of(changes, with_previous=with_previous)
+            if len(events) <= FRAGMENT_BYTES_MAX or not allows_fragments:
                 await send(head + events)
                 return
-        async for answer in long_answers(
-            head, changes, with_previous=with_previous, is_cut=takes_parts
+        async for response in large_responses(
+            head, changes, with_previous=with_previous, fragment_responses=allows_fragments
         ):
-            await send(answer)
+            await send(response)
 
     # --- progress --------------------------------------------------------------------------
 
@@ -463,40 +465,40 @@ class Conversation:
         none: APISIX takes each answer for changes, and reads everything anew if it has to.
         """
         for watch in self._watches.values():
-            if watch.is_fading(fading_revision):
+            if watch.needs_progress(fading_revision):
                 if watch.wants_progress:
                     self._is_progress_due = True
                 elif not isinstance(self._messages.call, JsonCall):
                     self._is_resuming_due = True
-                self._news.set()
+                self._wakeup.set()
 
-    async def _tell_progress_of_all(self) -> None:
+    async def _send_stream_progress(self) -> None:
         """Nothing if a watch is behind what another one was told: the client asks again."""
-        await self._tell_news()
+        await self._send_ready()
         watches = self._watches.values()
         revision = min((watch.progress for watch in watches), default=0)
-        if revision and revision >= max(watch.told_revision for watch in watches):
+        if revision and revision >= max(watch.sent_revision for watch in watches):
             for watch in watches:
-                watch.told_progress(revision)
+                watch.mark_progress_sent(revision)
             header = self._headers.at(revision)
             await self._send(pb.WatchResponse(header=header, watch_id=NO_WATCH))
 
     def _set_timer(self) -> None:
-        self._timer = asyncio.get_running_loop().call_later(self._progress_s, self._ring)
+        self._timer = asyncio.get_running_loop().call_later(self._progress_s, self._on_timer)
 
-    def _ring(self) -> None:
+    def _on_timer(self) -> None:
         self._is_progress_due = True
-        self._news.set()
+        self._wakeup.set()
         self._set_timer()
 
-    async def _report_progress(self) -> None:
+    async def _send_watch_progress(self) -> None:
         """To those who want it and heard nothing since the last time."""
         self._is_progress_due = False
         for watch in tuple(self._watches.values()):
-            is_quiet, watch.was_told = not watch.was_told, False
+            is_quiet, watch.sent_events = not watch.sent_events, False
             revision = watch.progress
-            if watch.wants_progress and is_quiet and revision >= watch.told_revision:
-                watch.told_progress(revision)
+            if watch.wants_progress and is_quiet and revision >= watch.sent_revision:
+                watch.mark_progress_sent(revision)
                 header = self._headers.at(revision)
                 await self._send(pb.WatchResponse(header=header, watch_id=watch.number))
 
@@ -527,23 +529,23 @@ async def _next_request(messages: Messages[pb.WatchRequest], callers: Callers) -
     return request, service
 
 
-def _refusal(wish: pb.WatchCreateRequest, taken: Collection[int]) -> str:
+def _rejection_reason(create: pb.WatchCreateRequest, taken: Collection[int]) -> str:
     """Why there can be no such watch; ``taken`` are the numbers of those that there are."""
-    keys = watched_keys(wish)
+    keys = watched_keys(create)
     if keys.end is not None and keys.end <= keys.start:
         return _IS_EMPTY
-    if wish.watch_id in taken:
-        return _IS_TAKEN if wish.watch_id else ""
-    return _IS_COMPACTED if wish.start_revision < 0 else ""
+    if create.watch_id in taken:
+        return _IS_DUPLICATE if create.watch_id else ""
+    return _IS_COMPACTED if create.start_revision < 0 else ""
 
 
 # --- leader_loss:
-# Ending the streams of clients that ask for it once nobody leads.
+# WriteStatus the streams of clients that ask for it once nobody leads.
 
-_LOOK_S: Final = 0.5
+_POLL_S: Final = 0.5
 
 
-class LeaderLoss:
+class LeaderMonitor:
     """Looks for all streams of a node together; without one it does nothing."""
 
     def __init__(self, node: KvService) -> None:
@@ -552,34 +554,34 @@ class LeaderLoss:
         self._timer: TimerHandle | None = None
 
     @asynccontextmanager
-    async def ends(self) -> AsyncIterator[None]:
+    async def require_leader(self) -> AsyncIterator[None]:
         """What is inside, by raising ``CallFailed``, when there has been no leader for a while.
 
         Not while one hands over to the next: to Go's client that refusal is the end of a watch.
         """
         if self._node.is_leaderless():
-            raise Refusal.NO_LEADER.error()
+            raise EtcdError.NO_LEADER.error()
         stream = asyncio.timeout(None)
         try:
             async with stream:
                 self._streams.add(stream)
                 if self._timer is None:
-                    self._look()
+                    self._poll()
                 yield
         except TimeoutError as error:
             if not stream.expired():
                 raise
-            raise Refusal.NO_LEADER.error() from error
+            raise EtcdError.NO_LEADER.error() from error
         finally:
             self._streams.discard(stream)
 
-    def _look(self) -> None:
+    def _poll(self) -> None:
         loop = asyncio.get_running_loop()
         if self._node.is_leaderless():
             for stream in self._streams:
                 stream.reschedule(loop.time())
             self._streams.clear()
-        self._timer = loop.call_later(_LOOK_S, self._look) if self._streams else None
+        self._timer = loop.call_later(_POLL_S, self._poll) if self._streams else None
 
 
 # --- watch
@@ -601,25 +603,23 @@ class Watches:
         self._own = own
         self._headers = headers
         self._progress_s = progress_s
-        self._event_bytes = EventBytes()
-        self._leader_loss = LeaderLoss(own)
+        self._encoder = EventEncoder()
+        self._leader_monitor = LeaderMonitor(own)
         self._resuming = Resuming(own)
 
     def handlers(self) -> Handlers:
-        return service(
-            "etcdserverpb.Watch", stream={"Watch": stream(pb.WatchRequest, self._converse)}
-        )
+        return service("etcdserverpb.Watch", stream={"Watch": stream(pb.WatchRequest, self._watch)})
 
-    async def _converse(self, messages: Messages[pb.WatchRequest]) -> None:
+    async def _watch(self, messages: Messages[pb.WatchRequest]) -> None:
         if messages.call.metadata.get("hasleader") == "true":
-            async with self._leader_loss.ends():
-                await self._tell(messages)
+            async with self._leader_monitor.require_leader():
+                await self._serve(messages)
         else:
-            await self._tell(messages)
+            await self._serve(messages)
 
-    async def _tell(self, messages: Messages[pb.WatchRequest]) -> None:
-        conversation = Conversation(
-            self._callers, self._headers, self._event_bytes, messages, progress_s=self._progress_s
+    async def _serve(self, messages: Messages[pb.WatchRequest]) -> None:
+        watch_stream = WatchStream(
+            self._callers, self._headers, self._encoder, messages, progress_s=self._progress_s
         )
-        with self._resuming.of(conversation):
-            await conversation.run()
+        with self._resuming.of(watch_stream):
+            await watch_stream.run()

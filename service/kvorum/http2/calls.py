@@ -76,7 +76,7 @@ class Call(Protocol):
         """The client's address, for people."""
 
     @property
-    def is_secret(self) -> bool:
+    def is_tls(self) -> bool:
         """Whether it came by TLS."""
 
     @property
@@ -94,7 +94,7 @@ class UnaryCall(Call, Protocol):
     def memory(self) -> ResponseMemory:
         """Shared with the other calls of the same connection."""
 
-    def answer(self, message: bytes) -> None:
+    def respond(self, message: bytes) -> None:
         """Success. Ignored if the client has given up."""
 
     def fail(self, status: Status, text: str) -> None:
@@ -143,7 +143,7 @@ HEADER_BLOCK_FRAMES: Final = 32
 
 CUT_OFF_FACTOR: Final = 8
 """A single answer may be longer than the limit: it ends nothing below so many times as much."""
-TAKEN_BYTES_MIN: Final = 1 << 20
+READ_BYTES_MIN: Final = 1 << 20
 """A client that takes less in ``Limits.unread_s`` does not read."""
 
 
@@ -178,8 +178,8 @@ class Limits(NamedTuple):
     stream_window_bytes: int = 1 << 20
 
 
-class Patience(NamedTuple):
+class KeepaliveConfig(NamedTuple):
     """A PING follows so much silence; no answer to it for so long ends the connection."""
 
-    silence_s: float
-    answer_s: float
+    idle_s: float
+    timeout_s: float

@@ -13,7 +13,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Final
 
-from kvorum.http2.calls import CallFailed, Limits, Metadata, Patience, Status
+from kvorum.http2.calls import CallFailed, KeepaliveConfig, Limits, Metadata, Status
 from kvorum.http2.client_calls import ClientCall, ClientConnection
 from kvorum.http2.connection import ConnectionProtocol
 
@@ -48,9 +48,9 @@ class Client(ConnectionProtocol[ClientConnection]):
     connection: ClientConnection
 
     def __init__(
-        self, scheme: str, authority: str, limits: Limits, patience: Patience | None = None
+        self, scheme: str, authority: str, limits: Limits, keepalive: KeepaliveConfig | None = None
     ) -> None:
-        super().__init__(patience)
+        super().__init__(keepalive)
         self._origin = scheme, authority
         self._limits = limits
         self._is_lost = asyncio.Event()
@@ -68,7 +68,7 @@ class Client(ConnectionProtocol[ClientConnection]):
         self.keep_alive()
 
     def connection_lost(self, exc: Exception | None) -> None:
-        self.connection.takes_calls = False
+        self.connection.accepts_calls = False
         super().connection_lost(exc)
         self._is_lost.set()
 
@@ -83,10 +83,10 @@ class Client(ConnectionProtocol[ClientConnection]):
         call = self.stream(path, metadata=metadata, timeout_s=timeout_s)
         try:
             await call.send(message, last=True)
-            answer = await call.receive()
-            if answer is None or await call.receive() is not None:
+            response = await call.receive()
+            if response is None or await call.receive() is not None:
                 raise CallFailed(Status.INTERNAL, "other than one message in a unary answer")
-            return answer
+            return response
         finally:
             call.cancel()
 

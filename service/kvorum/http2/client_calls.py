@@ -18,8 +18,8 @@ from kvorum.http2.frames import (
     StreamFailed,
     frame,
 )
-from kvorum.http2.server_calls import joined, write_timeout
-from kvorum.http2.stream import Departure, Host, MessageQueue, Outgoing, Stream
+from kvorum.http2.server_calls import join_fields, write_timeout
+from kvorum.http2.stream import DrainWaiters, Host, MessageQueue, Outgoing, Stream
 
 # --- client_calls
 
@@ -28,7 +28,7 @@ class ClientCall(Stream[Host]):
     """Messages in both directions. One task at a time may receive."""
 
     __slots__ = (
-        "_departure",
+        "_drain_waiters",
         "_failure",
         "_has_sent_all",
         "_messages",
@@ -46,7 +46,7 @@ class ClientCall(Stream[Host]):
         self.timer: asyncio.TimerHandle | None = None  # until the call's deadline
         self._failure: CallFailed | None = None
         self._messages = MessageQueue()
-        self._departure = Departure()
+        self._drain_waiters = DrainWaiters()
         self._on_end: Callable[[], None] | None = None
 
     def on_end(self, ended: Callable[[], None]) -> None:
@@ -70,7 +70,7 @@ class ClientCall(Stream[Host]):
     async def send(self, message: bytes, *, last: bool = False) -> None:
         """Waits while the server does not read. Does nothing once the call is over."""
         self.push(message, last=last)
-        await self.departure()
+        await self.drain()
 
     def push(self, message: bytes, *, last: bool = False) -> None:
         """:meth:`send` without waiting. What the server does not take yet is in ``waiting``."""
@@ -80,10 +80,10 @@ class ClientCall(Stream[Host]):
         self._has_sent_all = last
         self.connection.outgoing.send(self, message, end_stream=last)
 
-    async def departure(self) -> None:
+    async def drain(self) -> None:
         """Until nothing is ``waiting``, or the call is over."""
         if self.waiting:
-            await self._departure.wait()
+            await self._drain_waiters.wait()
 
     def end_sending(self) -> None:
         """There will be no more messages."""
@@ -104,7 +104,7 @@ class ClientCall(Stream[Host]):
 
     # What the connection tells.
 
-    def answer(self, headers: Mapping[str, str], *, end_stream: bool) -> None:
+    def headers_received(self, headers: Mapping[str, str], *, end_stream: bool) -> None:
         """Headers came: the first ones, the last ones, or both in one."""
         status = headers.get(":status")
         if status is not None:
@@ -135,7 +135,7 @@ class ClientCall(Stream[Host]):
     def unread_bytes(self) -> int:
         return self._messages.unread_bytes
 
-    def other_side_ended(self) -> None:
+    def remote_ended(self) -> None:
         self.cancel(Status.INTERNAL, "the server ended the stream without a status")
 
     def call_failed(self, failed: CallFailed) -> None:
@@ -149,7 +149,7 @@ class ClientCall(Stream[Host]):
             self._end(CallFailed(server_calls.status_of_reset(code), text))
 
     def sent(self) -> None:
-        self._departure.tell()
+        self._drain_waiters.notify()
 
     def _end(self, failure: CallFailed | None) -> None:
         if self.is_over:
@@ -160,7 +160,7 @@ class ClientCall(Stream[Host]):
         self._failure = failure
         self.connection.streams.pop(self.stream_id, None)
         self.release()
-        self._departure.tell()
+        self._drain_waiters.notify()
         self._messages.end()
         if self._on_end is not None:
             self._on_end()
@@ -183,10 +183,10 @@ class ClientConnection(Connection):
         authority: str,
     ) -> None:
         super().__init__(outgoing, limits, clock)
-        self.takes_calls = True
+        self.accepts_calls = True
         self._calls_max = limits.streams_max
         self._origin = scheme, authority
-        self._decoder = hpack.Decoder(joined)
+        self._decoder = hpack.Decoder(join_fields)
         outgoing.add(PREFACE)
         self.open({Setting.ENABLE_PUSH: 0})
 
@@ -197,12 +197,12 @@ class ClientConnection(Connection):
             CallFailed: The server takes no call now: UNAVAILABLE if none at all on this connection,
                 RESOURCE_EXHAUSTED if too many are under way.
         """
-        if not self.takes_calls or self.last_stream_id >= STREAM_ID_MAX - 1:
+        if not self.accepts_calls or self.last_stream_id >= STREAM_ID_MAX - 1:
             raise CallFailed(Status.UNAVAILABLE, "the connection takes no calls any longer")
         if len(self.streams) >= self._calls_max:
             text = f"{len(self.streams)} calls are under way, as many as the server takes"
             raise CallFailed(Status.RESOURCE_EXHAUSTED, text)
-        block = _block(*self._origin, path, metadata)
+        block = _request_headers(*self._origin, path, metadata)
         if timeout_s is not None:
             block += hpack.encode([("grpc-timeout", write_timeout(timeout_s))])
         self.last_stream_id += 2 if self.last_stream_id else 1
@@ -218,7 +218,7 @@ class ClientConnection(Connection):
             self.spend(1)
         else:
             assert isinstance(call, ClientCall)
-            call.answer(fields, end_stream=end_stream)
+            call.headers_received(fields, end_stream=end_stream)
 
     def apply_settings(self, settings: dict[int, int]) -> None:
         super().apply_settings(settings)
@@ -227,7 +227,7 @@ class ClientConnection(Connection):
 
     def going_away(self, last_stream_id: int) -> None:
         """Calls behind that one were not looked at (RFC 9113 §6.8)."""
-        self.takes_calls = False
+        self.accepts_calls = False
         for stream_id in [each for each in self.streams if each > last_stream_id]:
             call = self.streams.pop(stream_id)
             call.release()
@@ -239,7 +239,7 @@ class ClientConnection(Connection):
 
 
 @lru_cache(maxsize=256)
-def _block(scheme: str, authority: str, path: str, metadata: Metadata) -> bytes:
+def _request_headers(scheme: str, authority: str, path: str, metadata: Metadata) -> bytes:
     """The headers of a call but for its deadline."""
     return hpack.NO_TABLE + hpack.encode(
         (

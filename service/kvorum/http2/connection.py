@@ -14,8 +14,8 @@ from kvorum.http2.calls import (
     CONNECTION_WINDOW_BYTES,
     HEADER_BLOCK_BYTES,
     CallFailed,
+    KeepaliveConfig,
     Limits,
-    Patience,
     Status,
 )
 from kvorum.http2.frames import (
@@ -36,7 +36,7 @@ from kvorum.http2.stream import Outgoing, Stream
 
 _SETTINGS_EFFORT = 100
 _RESET_EFFORT = 8
-_WIDE_BYTES = 1024
+_SMALL_UPDATE_BYTES = 1024
 _ABANDONED_MAX = 256
 
 
@@ -52,7 +52,7 @@ class Connection(FrameReader):
         self.last_stream_id = 0  # of those that the client began
         self._abandoned: dict[int, None] = {}  # the last streams that ended from here
         self.held_bytes = 0
-        self._taken_bytes = 0  # since the last WINDOW_UPDATE
+        self._consumed_bytes = 0  # since the last WINDOW_UPDATE
 
     def open(self, settings: dict[Setting, int]) -> None:
         """Say what this side takes."""
@@ -104,10 +104,10 @@ class Connection(FrameReader):
 
     def data(self, stream_id: int, flags: int, payload: bytes) -> None:
         size = len(payload)
-        self._taken_bytes += size
-        if self._taken_bytes > CONNECTION_WINDOW_BYTES // 2:
-            self.outgoing.add(frames.window_update(0, self._taken_bytes))
-            self._taken_bytes = 0
+        self._consumed_bytes += size
+        if self._consumed_bytes > CONNECTION_WINDOW_BYTES // 2:
+            self.outgoing.add(frames.window_update(0, self._consumed_bytes))
+            self._consumed_bytes = 0
         if flags & frames.PADDED:
             payload = frames.without_padding(frames.PADDED, payload)
         end_stream = bool(flags & END_STREAM)
@@ -197,12 +197,12 @@ class Connection(FrameReader):
     def _window_update(self, stream_id: int, payload: bytes) -> None:
         _check_size("WINDOW_UPDATE", payload, 4)
         size = NUMBER.unpack(payload)[0] & frames.WINDOW_BYTES_MAX
-        if size < _WIDE_BYTES:  # many others would make too large a window
+        if size < _SMALL_UPDATE_BYTES:  # many others would make too large a window
             self.spend(1)
         if stream_id == 0:
             if size == 0:
                 raise ConnectionFailed(ErrorCode.PROTOCOL_ERROR, "WINDOW_UPDATE by nothing")
-            self.outgoing.widen(None, size)
+            self.outgoing.increase_window(None, size)
             return
         stream = self.streams.get(stream_id)
         if stream is None:
@@ -210,7 +210,7 @@ class Connection(FrameReader):
         elif size == 0:
             raise StreamFailed(ErrorCode.PROTOCOL_ERROR, "WINDOW_UPDATE by nothing")
         else:
-            self.outgoing.widen(stream, size)
+            self.outgoing.increase_window(stream, size)
 
 
 def _check_priority(stream_id: int, payload: bytes) -> None:
@@ -242,7 +242,7 @@ def _error_code(payload: bytes) -> ErrorCode:
 # --- keepalive:
 # Finds out whether the other side of a silent connection is still there.
 
-_LAST_LOOK_S: Final = 0.01
+_RECHECK_S: Final = 0.01
 """For this process itself may have stood still, and the answer waits to be read."""
 
 
@@ -250,35 +250,38 @@ class Keepalive:
     """Make it inside the event loop. ``heard_s``, by its clock, is the user's to keep."""
 
     def __init__(
-        self, patience: Patience, ask: Callable[[], None], give_up: Callable[[], None]
+        self,
+        keepalive: KeepaliveConfig,
+        send_ping: Callable[[], None],
+        on_timeout: Callable[[], None],
     ) -> None:
-        self._patience = patience
-        self._ask = ask
-        self._give_up = give_up
+        self._keepalive_config = keepalive
+        self._send_ping = send_ping
+        self._on_timeout = on_timeout
         self._loop = loop = asyncio.get_running_loop()
-        self.heard_s = loop.time()
-        self._asked_s = 0.0
-        self._timer = loop.call_later(patience.silence_s, self._look)
+        self.last_activity_s = loop.time()
+        self._ping_sent_s = 0.0
+        self._timer = loop.call_later(keepalive.idle_s, self._check)
 
-    def _look(self) -> None:
+    def _check(self) -> None:
         now_s = self._loop.time()
-        silence_s, answer_s = self._patience
-        left_s = self.heard_s + silence_s - now_s
+        idle_s, timeout_s = self._keepalive_config
+        left_s = self.last_activity_s + idle_s - now_s
         if left_s <= 0:
-            if self._asked_s <= self.heard_s:
-                self._asked_s = now_s
-                self._ask()
-            left_s = self._asked_s + answer_s - now_s
+            if self._ping_sent_s <= self.last_activity_s:
+                self._ping_sent_s = now_s
+                self._send_ping()
+            left_s = self._ping_sent_s + timeout_s - now_s
             if left_s <= 0:
-                self._timer = self._loop.call_later(_LAST_LOOK_S, self._judge)
+                self._timer = self._loop.call_later(_RECHECK_S, self._check_timeout)
                 return
-        self._timer = self._loop.call_later(min(left_s, silence_s), self._look)
+        self._timer = self._loop.call_later(min(left_s, idle_s), self._check)
 
-    def _judge(self) -> None:
-        if self.heard_s < self._asked_s:
-            self._give_up()
+    def _check_timeout(self) -> None:
+        if self.last_activity_s < self._ping_sent_s:
+            self._on_timeout()
         else:
-            self._look()
+            self._check()
 
     def stop(self) -> None:
         self._timer.cancel()
@@ -287,15 +290,15 @@ class Keepalive:
 # --- protocol:
 # A connection's bytes on asyncio: how they are read in turns and written together.
 
-PIECE_BYTES: Final = 32 << 10
+READ_CHUNK_BYTES: Final = 32 << 10
 """What is read in one turn of the event loop: several hundred calls, if they are short."""
-UNREAD_S: Final = 60
+TCP_USER_TIMEOUT_S: Final = 60
 """After which another side that takes no bytes, or is gone without a word, is cut off by the
 kernel."""
-PROBE_S: Final = 15
+TCP_KEEPALIVE_S: Final = 15
 """Between the kernel's questions whether an idle one is still there."""
 
-_ARE_YOU_THERE: Final = frame(PING, 0, 0, b"silence?")
+_KEEPALIVE_PING: Final = frame(PING, 0, 0, b"silence?")
 
 Core = TypeVar("Core", bound=Connection)
 
@@ -304,10 +307,10 @@ Core = TypeVar("Core", bound=Connection)
 class ConnectionProtocol(asyncio.Protocol, Generic[Core]):
     """What servers and clients do alike. ``connection`` is there as soon as both speak HTTP/2."""
 
-    def __init__(self, patience: Patience | None = None) -> None:
-        """Without ``patience`` only the kernel looks after connections."""
+    def __init__(self, keepalive: KeepaliveConfig | None = None) -> None:
+        """Without ``keepalive`` only the kernel looks after connections."""
         self.loop = asyncio.get_running_loop()
-        self._patience = patience
+        self._keepalive_config = keepalive
         self._keepalive: Keepalive | None = None
         self.transport = cast("asyncio.Transport", None)  # until there is one
         self.outgoing = Outgoing(self._flush_soon)
@@ -318,17 +321,19 @@ class ConnectionProtocol(asyncio.Protocol, Generic[Core]):
     @property
     def is_read(self) -> bool:
         """False while the other side does not read, or has sent much at once."""
-        return self.outgoing.is_clear and not self._unread
+        return self.outgoing.is_writable and not self._unread
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = cast("asyncio.Transport", transport)
-        _watch_over(transport.get_extra_info("socket"))
+        _enable_tcp_keepalive(transport.get_extra_info("socket"))
 
     def keep_alive(self) -> None:
         """From now on, as both speak HTTP/2."""
-        if self._patience is not None:
+        if self._keepalive_config is not None:
             self._keepalive = Keepalive(
-                self._patience, lambda: self.outgoing.add(_ARE_YOU_THERE), self.transport.abort
+                self._keepalive_config,
+                lambda: self.outgoing.add(_KEEPALIVE_PING),
+                self.transport.abort,
             )
 
     def connection_lost(self, exc: Exception | None) -> None:  # noqa: ARG002 - asyncio's
@@ -343,43 +348,43 @@ class ConnectionProtocol(asyncio.Protocol, Generic[Core]):
 
     def pause_writing(self) -> None:
         """The other side does not read, so it is not read either: answers would pile up."""
-        self.outgoing.is_clear = False
+        self.outgoing.is_writable = False
         self.transport.pause_reading()
 
     def resume_writing(self) -> None:
-        self.outgoing.is_clear = True
+        self.outgoing.is_writable = True
         if self._keepalive is not None:  # it takes what it is sent
-            self._keepalive.heard_s = self.loop.time()
+            self._keepalive.last_activity_s = self.loop.time()
         if not self._unread:
             self.transport.resume_reading()
         self.outgoing.flush_soon()
 
     def data_received(self, data: bytes) -> None:
         if self._keepalive is not None:
-            self._keepalive.heard_s = self.loop.time()
+            self._keepalive.last_activity_s = self.loop.time()
         if self._unread:  # some transports have read it before they paused
             self._unread += data
-        elif len(data) > PIECE_BYTES:
+        elif len(data) > READ_CHUNK_BYTES:
             self._unread = data
             self.transport.pause_reading()
-            self._read_piece()
+            self._read_chunk()
         else:
             self._receive(data)
 
-    def _read_piece(self) -> None:
+    def _read_chunk(self) -> None:
         """Of what came at once; others have a turn before the next one."""
         if self.transport.is_closing():
             return
         at = self._unread_at
-        piece = self._unread[at : at + PIECE_BYTES]
-        self._unread_at += len(piece)
+        chunk = self._unread[at : at + READ_CHUNK_BYTES]
+        self._unread_at += len(chunk)
         if self._unread_at < len(self._unread):
-            self.loop.call_soon(self._read_piece)
+            self.loop.call_soon(self._read_chunk)
         else:
             self._unread, self._unread_at = b"", 0
-            if self.outgoing.is_clear:
+            if self.outgoing.is_writable:
                 self.transport.resume_reading()
-        self._receive(piece)
+        self._receive(chunk)
 
     def _receive(self, data: bytes) -> None:
         connection = self.connection
@@ -411,15 +416,15 @@ class ConnectionProtocol(asyncio.Protocol, Generic[Core]):
             outgoing.flush_soon()
 
 
-def _watch_over(connection: socket.socket | None) -> None:
+def _enable_tcp_keepalive(connection: socket.socket | None) -> None:
     """Let the kernel find out about others that are gone, or take nothing."""
     if connection is None or connection.family not in {socket.AF_INET, socket.AF_INET6}:
         return
     connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     for name, value in (
-        ("TCP_KEEPIDLE", PROBE_S),
-        ("TCP_KEEPINTVL", PROBE_S),
-        ("TCP_USER_TIMEOUT", UNREAD_S * 1000),
+        ("TCP_KEEPIDLE", TCP_KEEPALIVE_S),
+        ("TCP_KEEPINTVL", TCP_KEEPALIVE_S),
+        ("TCP_USER_TIMEOUT", TCP_USER_TIMEOUT_S * 1000),
     ):
         option = getattr(socket, name, None)  # not everywhere
         if option is not None:

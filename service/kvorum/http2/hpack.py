@@ -50,7 +50,7 @@ HUFFMAN_CACHE_MAX: Final = 1024
 HUFFMAN_CACHE_ITEM_BYTES: Final = 256
 
 
-_Step = tuple[int, str]
+_Transition = tuple[int, str]
 """Where four bits lead: a place in the tree, and the symbol that they ended, if any."""
 
 
@@ -67,7 +67,9 @@ def _codes() -> dict[tuple[int, int], str]:
     return codes
 
 
-def _walk(codes: dict[tuple[int, int], str]) -> tuple[list[_Step | None], frozenset[int]]:
+def _build_transitions(
+    codes: dict[tuple[int, int], str],
+) -> tuple[list[_Transition | None], frozenset[int]]:
     """Steps at ``place * 16 + four bits``, and the places where a text may end.
 
     No code is shorter than five bits, so a step ends one at most. It ends nowhere (None) where
@@ -75,9 +77,9 @@ def _walk(codes: dict[tuple[int, int], str]) -> tuple[list[_Step | None], frozen
     """
     prefixes = {(length - cut, code >> cut) for length, code in codes for cut in range(1, length)}
     prefixes |= {(length, (1 << length) - 1) for length in range(30)}  # the end mark's
-    places = {prefix: place for place, prefix in enumerate(sorted(prefixes))}
-    steps: list[_Step | None] = []
-    for prefix in places:
+    states = {prefix: state for state, prefix in enumerate(sorted(prefixes))}
+    steps: list[_Transition | None] = []
+    for prefix in states:
         for four_bits in range(16):
             length, code = prefix
             symbol = ""
@@ -86,55 +88,59 @@ def _walk(codes: dict[tuple[int, int], str]) -> tuple[list[_Step | None], frozen
                 if (length, code) in codes:
                     symbol = codes[length, code]
                     length = code = 0
-            here = places.get((length, code))
+            here = states.get((length, code))
             steps.append(None if here is None else (here * 16, symbol))
-    padding = frozenset(places[length, (1 << length) - 1] * 16 for length in range(8))
+    padding = frozenset(states[length, (1 << length) - 1] * 16 for length in range(8))
     return steps, padding
 
 
-_STEPS, _MAY_END = _walk(_codes())
+_TRANSITIONS, _FINAL_STATES = _build_transitions(_codes())
 
 
-def decode(data: bytes) -> str:
+def huffman_decode(data: bytes) -> str:
     """The text, a character for each byte.
 
     Raises:
         ValueError: It has the code of the end mark, or ends in more or other bits than it may.
     """
-    return _remembered(data) if len(data) <= HUFFMAN_CACHE_ITEM_BYTES else _decode(data)
+    return (
+        _cached_huffman_decode(data)
+        if len(data) <= HUFFMAN_CACHE_ITEM_BYTES
+        else _huffman_decode(data)
+    )
 
 
-def _decode(data: bytes) -> str:
+def _huffman_decode(data: bytes) -> str:
     symbols = []
-    place = 0
+    state = 0
     for byte in data:
         for four_bits in (byte >> 4, byte & 15):
-            step = _STEPS[place + four_bits]
+            step = _TRANSITIONS[state + four_bits]
             if step is None:
                 raise ValueError("a Huffman code that does not exist")
-            place, symbol = step
+            state, symbol = step
             if symbol:
                 symbols.append(symbol)
-    if place not in _MAY_END:
+    if state not in _FINAL_STATES:
         raise ValueError("a Huffman text that ends within a code")
     return "".join(symbols)
 
 
-_remembered = lru_cache(HUFFMAN_CACHE_MAX)(_decode)
+_cached_huffman_decode = lru_cache(HUFFMAN_CACHE_MAX)(_huffman_decode)
 
 
 # --- hpack
 
 Field = tuple[str, str]
-Meaning = TypeVar("Meaning")
+Parsed = TypeVar("Parsed")
 
 TABLE_BYTES: Final = 4096
 """Of the table at most, counted as in §4.1: the size that holds if nobody says anything."""
 FIELDS_MAX: Final = 64
 """Of one block: each takes some hundred bytes of memory, and may have come as a single one."""
-REMEMBERED: Final = 32
+BLOCK_CACHE_MAX: Final = 32
 """Blocks of at most ``REMEMBERED_BYTES`` whose meaning is known."""
-REMEMBERED_BYTES: Final = 512
+BLOCK_CACHE_ITEM_BYTES: Final = 512
 NO_TABLE: Final = b"\x20"
 """Begins what is sent. The other side may have set a lower size, and then waits for this (§4.2)."""
 
@@ -157,8 +163,8 @@ _STATIC: Final[dict[int, Field]] = {
 }
 """Appendix A, by number."""
 _DYNAMIC: Final = len(_STATIC) + 1
-_NUMBERS: Final = {field: number for number, field in reversed(_STATIC.items())}
-_NAME_NUMBERS: Final = {name: number for (name, _), number in _NUMBERS.items()}
+_STATIC_INDEXES: Final = {field: number for number, field in reversed(_STATIC.items())}
+_STATIC_NAME_INDEXES: Final = {name: number for (name, _), number in _STATIC_INDEXES.items()}
 
 _NAME: Final = re.compile(r":?[!#$%&'*+.^_`|~0-9a-z-]+")
 _NOT_IN_VALUE: Final = re.compile(r"[\0\r\n]")
@@ -169,33 +175,33 @@ def _bad_block(text: str) -> ConnectionFailed:
     return ConnectionFailed(ErrorCode.COMPRESSION_ERROR, f"a header block with {text}")
 
 
-class Decoder(Generic[Meaning]):
+class Decoder(Generic[Parsed]):
     """Reads the blocks of one connection, in their order; ``interpret`` says what they mean."""
 
-    def __init__(self, interpret: Callable[[list[Field]], Meaning]) -> None:
-        self._interpret = interpret
+    def __init__(self, parse: Callable[[list[Field]], Parsed]) -> None:
+        self._parse = parse
         self._table: deque[Field] = deque()
         self._table_bytes = 0
         self._table_bytes_max = TABLE_BYTES
-        self._remembered: dict[bytes, Meaning] = {}
+        self._cache: dict[bytes, Parsed] = {}
 
-    def read(self, block: bytes) -> Meaning:
+    def read(self, block: bytes) -> Parsed:
         """What the block means.
 
         Raises:
             ConnectionFailed: It cannot be read, or has characters that must not be there
                 (RFC 9113 §8.2.1).
         """
-        known = self._remembered.get(block)
+        known = self._cache.get(block)
         if known is not None:
             return known
         changed, fields = self._fields(block)
-        meaning = self._interpret(fields)
+        parsed = self._parse(fields)
         if changed:
-            self._remembered.clear()
-        elif len(block) <= REMEMBERED_BYTES and len(self._remembered) < REMEMBERED:
-            self._remembered[block] = meaning
-        return meaning
+            self._cache.clear()
+        elif len(block) <= BLOCK_CACHE_ITEM_BYTES and len(self._cache) < BLOCK_CACHE_MAX:
+            self._cache[block] = parsed
+        return parsed
 
     def _fields(self, block: bytes) -> tuple[bool, list[Field]]:
         """Whether the table changed, and the fields."""
@@ -210,14 +216,16 @@ class Decoder(Generic[Meaning]):
                 if byte >= 0x80:  # a field of a table (§6.1)
                     number = byte & 0x7F
                     if number == 0x7F:
-                        number, at = _number(block, at, 0x7F)
+                        number, at = _decode_integer(block, at, 0x7F)
                     fields.append(
                         table[number - _DYNAMIC] if number >= _DYNAMIC else _STATIC[number]
                     )
                 elif byte & 0xE0 == 0x20:  # the table's size (§6.3)
                     if fields:
                         raise _bad_block("a new size of the table behind a field")
-                    size, at = _number(block, at, 0x1F) if byte == 0x3F else (byte & 0x1F, at)
+                    size, at = (
+                        _decode_integer(block, at, 0x1F) if byte == 0x3F else (byte & 0x1F, at)
+                    )
                     if size != self._table_bytes_max:
                         self._resize(size)
                         changed = True
@@ -238,14 +246,14 @@ class Decoder(Generic[Meaning]):
         mask = 0x3F if byte >= 0x40 else 0x0F
         number = byte & mask
         if number == mask:
-            number, at = _number(block, at, mask)
+            number, at = _decode_integer(block, at, mask)
         if number:
             name = (self._table[number - _DYNAMIC] if number >= _DYNAMIC else _STATIC[number])[0]
         else:
-            name, at = _text(block, at)
+            name, at = _decode_string(block, at)
             if not _NAME.fullmatch(name):
                 raise ConnectionFailed(ErrorCode.PROTOCOL_ERROR, f"a field named {name!r}")
-        value, at = _text(block, at)
+        value, at = _decode_string(block, at)
         if _NOT_IN_VALUE.search(value):
             raise ConnectionFailed(ErrorCode.PROTOCOL_ERROR, f"a line's end within {name}")
         return (name, value), at
@@ -269,7 +277,7 @@ class Decoder(Generic[Meaning]):
             self._table_bytes -= len(name) + len(value) + _ENTRY_BYTES
 
 
-def _number(block: bytes, at: int, first: int) -> tuple[int, int]:
+def _decode_integer(block: bytes, at: int, first: int) -> tuple[int, int]:
     """What goes on behind a first byte whose bits are full (§5.1), and where it ends."""
     number, shift = first, 0
     while True:
@@ -283,20 +291,20 @@ def _number(block: bytes, at: int, first: int) -> tuple[int, int]:
             raise _bad_block("a number that does not end")
 
 
-def _text(block: bytes, at: int) -> tuple[str, int]:
+def _decode_string(block: bytes, at: int) -> tuple[str, int]:
     """A text (§5.2), a character for each byte, and where it ends."""
     head = block[at]
     size = head & 0x7F
     at += 1
     if size == 0x7F:
-        size, at = _number(block, at, 0x7F)
+        size, at = _decode_integer(block, at, 0x7F)
     end = at + size
     if end > len(block):
         raise _bad_block("half a text")
     if head < 0x80:
         return block[at:end].decode("latin-1"), end
     try:
-        return decode(block[at:end]), end
+        return huffman_decode(block[at:end]), end
     except ValueError as problem:
         raise _bad_block(str(problem)) from None
 
@@ -305,24 +313,24 @@ def encode(fields: Iterable[Field]) -> bytes:
     """A block that needs no table of its own, so it may be sent again."""
     block = bytearray()
     for name, value in fields:
-        number = _NUMBERS.get((name, value))
+        number = _STATIC_INDEXES.get((name, value))
         if number is not None:
             block.append(0x80 | number)
             continue
-        number = _NAME_NUMBERS.get(name, 0)
-        block += _encoded_number(number, 0x0F)  # not to be put into a table (§6.2.2)
+        number = _STATIC_NAME_INDEXES.get(name, 0)
+        block += _encode_integer(number, 0x0F)  # not to be put into a table (§6.2.2)
         if not number:
-            block += _encoded_text(name)
-        block += _encoded_text(value)
+            block += _encode_string(name)
+        block += _encode_string(value)
     return bytes(block)
 
 
-def _encoded_text(text: str) -> bytes:
+def _encode_string(text: str) -> bytes:
     data = text.encode("latin-1")
-    return _encoded_number(len(data), 0x7F) + data
+    return _encode_integer(len(data), 0x7F) + data
 
 
-def _encoded_number(number: int, full: int) -> bytes:
+def _encode_integer(number: int, full: int) -> bytes:
     """§5.1, where ``full`` are the bits that the first byte has for it."""
     if number < full:
         return bytes((number,))

@@ -17,12 +17,12 @@ from kvorum.http2 import frames
 from kvorum.http2.calls import (
     CUT_OFF_FACTOR,
     HEADER_BLOCK_BYTES,
+    READ_BYTES_MIN,
     SHORT_BLOCK_BYTES,
-    TAKEN_BYTES_MIN,
     CallFailed,
     Handlers,
+    KeepaliveConfig,
     Limits,
-    Patience,
     Status,
 )
 from kvorum.http2.connection import Connection, ConnectionProtocol
@@ -52,7 +52,7 @@ from kvorum.tls.peer_certificate import PeerCertificate, certificate_of
 # The server's side of one connection, without I/O.
 
 _CALL_EFFORT = 4
-_FAREWELL = b"farewell"
+_SHUTDOWN_PING = b"farewell"
 
 
 class ServerConnection(Connection):
@@ -70,20 +70,20 @@ class ServerConnection(Connection):
         limits: Limits,
         clock: Callable[[], float],
         peer: str,
-        is_secret: bool = False,
+        is_tls: bool = False,
         certificate: PeerCertificate | None = None,
-        has_others: bool = False,
+        has_fallback: bool = False,
     ) -> None:
         """``has_others``: what has no handler is known to those who serve other connections."""
         super().__init__(outgoing, limits, clock)
         self.peer = peer
-        self.is_secret = is_secret
+        self.is_tls = is_tls
         self.certificate = certificate
         self.tasks: set[asyncio.Task[None]] = set()
         self.next_deadline_s = inf
-        self.takes_calls = True
-        self.is_read = True  # the client takes what waits for it, if that is much
-        self._has_others = has_others
+        self.accepts_calls = True
+        self.is_reading = True  # the client takes what waits for it, if that is much
+        self._has_fallback = has_fallback
         self._stop_text = ""  # not empty: no streams any longer, but for those spared
         self._spared: Collection[str] = ()
         self._unary = handlers.unary
@@ -100,57 +100,57 @@ class ServerConnection(Connection):
         self.earn(_CALL_EFFORT)
         if head.malformed:
             raise StreamFailed(ErrorCode.PROTOCOL_ERROR, head.malformed)
-        if len(self.streams) >= self.limits.streams_max or not self.takes_calls:
+        if len(self.streams) >= self.limits.streams_max or not self.accepts_calls:
             self.spend(1)
             raise StreamFailed(ErrorCode.REFUSED_STREAM, "too many calls")
         unary = self._unary.get(head.path)
         call: ServerCall
-        if unary is not None and self._is_takable(head):
+        if unary is not None and self._can_accept(head):
             call = UnaryServerCall(self, stream_id, head, unary)
             self.streams[stream_id] = call
         else:
-            call = self._begin_other(stream_id, head)
+            call = self._start_other(stream_id, head)
         if len(block) > SHORT_BLOCK_BYTES:
             try:
                 call.hold_head(len(block))
             except CallFailed as failed:
                 call.call_failed(failed)
         if end_stream:
-            call.other_side_ended()
+            call.remote_ended()
         if type(call) is ServerCall:
-            self._refuse(call)
+            self._reject(call)
 
-    def _is_takable(self, head: RequestHead) -> bool:
-        if head.refusal:
+    def _can_accept(self, head: RequestHead) -> bool:
+        if head.rejection:
             return False
         waiting_bytes, bytes_max = self.outgoing.waiting_bytes, self.limits.waiting_bytes_max
         return waiting_bytes <= bytes_max or (
-            self.is_read and waiting_bytes <= bytes_max * CUT_OFF_FACTOR
+            self.is_reading and waiting_bytes <= bytes_max * CUT_OFF_FACTOR
         )
 
-    def _begin_other(self, stream_id: int, head: RequestHead) -> ServerCall:
+    def _start_other(self, stream_id: int, head: RequestHead) -> ServerCall:
         """A stream; or a plain :class:`ServerCall`, which is to be refused."""
         stream = self._stream.get(head.path)
-        if stream is None and self._has_others and head.path not in self._unary:
-            self._send_elsewhere(stream_id)
+        if stream is None and self._has_fallback and head.path not in self._unary:
+            self._redirect_to_fallback(stream_id)
         call = ServerCall(self, stream_id, head)
         is_served = not self._stop_text or head.path in self._spared
-        if stream is not None and self._is_takable(head) and is_served:
+        if stream is not None and self._can_accept(head) and is_served:
             call = StreamServerCall(self, stream_id, head, stream)
             if head.timeout_s < inf:
-                self.expect_end(call)
+                self.track_deadline(call)
         self.streams[stream_id] = call
         return call
 
-    def _send_elsewhere(self, stream_id: int) -> None:
+    def _redirect_to_fallback(self, stream_id: int) -> None:
         """Clients begin a call anew, on another connection, that was not looked at (§6.8)."""
-        self.takes_calls = False
+        self.accepts_calls = False
         self.outgoing.add(frames.go_away(stream_id - 2, ErrorCode.NO_ERROR))
         raise StreamFailed(ErrorCode.REFUSED_STREAM, "a call for others")
 
-    def _refuse(self, call: ServerCall) -> None:
-        if call.head.refusal and not call.is_over:
-            call.finish(call.head.refusal)
+    def _reject(self, call: ServerCall) -> None:
+        if call.head.rejection and not call.is_over:
+            call.finish(call.head.rejection)
         elif call.path in self._stream and self._stop_text:
             call.fail(Status.UNAVAILABLE, self._stop_text)
         elif call.path in self._unary or call.path in self._stream:
@@ -167,11 +167,11 @@ class ServerConnection(Connection):
             if not self.has_abandoned(stream_id):
                 raise StreamFailed(ErrorCode.STREAM_CLOSED, "HEADERS on a stream that has ended")
         elif end_stream:
-            call.other_side_ended()
+            call.remote_ended()
         else:
             raise StreamFailed(ErrorCode.PROTOCOL_ERROR, "trailers that do not end the stream")
 
-    def expect_end(self, call: ServerCall) -> None:
+    def track_deadline(self, call: ServerCall) -> None:
         call.deadline_s = self.clock() + call.head.timeout_s
         if call.deadline_s < self.next_deadline_s:
             self.next_deadline_s = call.deadline_s
@@ -194,16 +194,16 @@ class ServerConnection(Connection):
         Streams of the paths ``spared`` go on until they end by themselves, or this is called again.
         """
         self._stop_text, self._spared = text, spared
-        if self.takes_calls:  # else it was told the last call, and a later one would be an error
-            farewell = frames.frame(frames.PING, 0, 0, _FAREWELL)
-            self.outgoing.add(frames.go_away(STREAM_ID_MAX, ErrorCode.NO_ERROR) + farewell)
+        if self.accepts_calls:  # else it was told the last call, and a later one would be an error
+            ping = frames.frame(frames.PING, 0, 0, _SHUTDOWN_PING)
+            self.outgoing.add(frames.go_away(STREAM_ID_MAX, ErrorCode.NO_ERROR) + ping)
         for call in list(self.streams.values()):
             if isinstance(call, StreamServerCall) and call.path not in spared:
                 call.fail(Status.UNAVAILABLE, text)
 
     def pong(self, payload: bytes) -> None:
-        if payload == _FAREWELL and self.takes_calls:
-            self.takes_calls = False
+        if payload == _SHUTDOWN_PING and self.accepts_calls:
+            self.accepts_calls = False
             self.outgoing.add(frames.go_away(self.last_stream_id, ErrorCode.NO_ERROR))
 
 
@@ -214,7 +214,7 @@ class ServerConnection(Connection):
 # over finds a connection that nobody has touched; only the client's acknowledgement of those
 # SETTINGS has to be kept from them.
 
-GREETING: Final = frames.settings({})
+EMPTY_SETTINGS: Final = frames.settings({})
 KEPT_BYTES_MAX: Final = HEADER_BLOCK_BYTES + 2 * frames.WINDOW_BYTES
 """A client may not send more than a window before it is told of others."""
 
@@ -230,7 +230,7 @@ class FirstCall(FrameReader):
         super().__init__(Limits().effort_max, clock)
         self.path: str | None = None
         self.is_acknowledged = False
-        self.answers: list[bytes] = []
+        self.ping_acks: list[bytes] = []
         self._kept = [PREFACE]
 
     def receive(self, data: bytes) -> None:
@@ -258,7 +258,7 @@ class FirstCall(FrameReader):
     def control(self, kind: int, stream_id: int, flags: int, payload: bytes) -> None:
         self.spend(1)
         if kind == frames.PING and not flags & frames.ACK and self.path is None:
-            self.answers.append(frames.frame(frames.PING, frames.ACK, 0, payload))
+            self.ping_acks.append(frames.frame(frames.PING, frames.ACK, 0, payload))
         elif kind == frames.SETTINGS and flags & frames.ACK and not self.is_acknowledged:
             self.is_acknowledged = True
         else:
@@ -294,20 +294,20 @@ class Server:
         *,
         limits: Limits | None = None,
         http1: Callable[[], asyncio.Protocol] | None = None,
-        others: Callable[[], asyncio.Protocol] | None = None,
-        patience: Patience | None = None,
+        fallback: Callable[[], asyncio.Protocol] | None = None,
+        keepalive: KeepaliveConfig | None = None,
     ) -> None:
         """Both hooks make protocols that take a connection over, with all that came on it.
 
         ``http1`` gets clients that do not begin with HTTP/2's preface, ``others`` those whose first
         call is for a path without a handler. Later calls for such paths are sent to a connection of
-        their own. ``patience`` with silent clients: without, only the kernel looks after them.
+        their own. ``keepalive`` with silent clients: without, only the kernel looks after them.
         """
-        self.patience = patience
+        self.keepalive = keepalive
         self.handlers = handlers
         self.limits = limits or Limits()
         self.http1 = http1
-        self.others = others
+        self.fallback = fallback
         self.connections: set[ServerProtocol] = set()
         self.is_stopped = False
         self.handshakes = Handshakes.COMPLETE
@@ -322,7 +322,7 @@ class Server:
         for protocol in list(self.connections):
             protocol.retry_handshake()
 
-    def forget(self, protocol: "ServerProtocol") -> None:
+    def remove(self, protocol: "ServerProtocol") -> None:
         self.connections.discard(protocol)
         if not self.connections:
             self._is_empty.set()
@@ -353,15 +353,15 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
     """One connection."""
 
     def __init__(self, server: Server) -> None:
-        super().__init__(server.patience)
+        super().__init__(server.keepalive)
         self._server = server
-        self._begun = b""  # of the preface
+        self._received = b""  # of the preface
         self._is_held = False
         self._first: FirstCall | None = None  # while it decides who takes over
         self._timer: asyncio.TimerHandle | None = None
         self._timer_s = inf
-        self._much_bytes = server.limits.waiting_bytes_max
-        self._next_look: asyncio.TimerHandle | None = None  # while much waits
+        self._backlog_bytes_max = server.limits.waiting_bytes_max
+        self._reader_check: asyncio.TimerHandle | None = None  # while much waits
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         super().connection_made(transport)
@@ -372,10 +372,10 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
         self._timer = self.loop.call_later(PREFACE_S, self.transport.abort)
 
     def connection_lost(self, exc: Exception | None) -> None:
-        self._forget_timer()
-        if self._next_look is not None:
-            self._next_look.cancel()
-        self._server.forget(self)
+        self._cancel_timer()
+        if self._reader_check is not None:
+            self._reader_check.cancel()
+        self._server.remove(self)
         super().connection_lost(exc)
 
     def data_received(self, data: bytes) -> None:
@@ -384,22 +384,22 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
         elif self._first is not None:
             self._wait_for_call(self._first, data)
         else:
-            self._begin(data)
+            self._detect_protocol(data)
 
-    def _begin(self, data: bytes) -> None:
+    def _detect_protocol(self, data: bytes) -> None:
         """Find out what the client speaks."""
-        begun = self._begun = self._begun + data
-        if not begun.startswith(PREFACE[: len(begun)]):
-            self._hand_over(self._server.http1, begun)
-        elif len(begun) >= len(PREFACE) and self._admit():
-            self._forget_timer()
-            self._begun = b""
-            if self._server.others is None:
-                self._serve(begun)
+        received = self._received = self._received + data
+        if not received.startswith(PREFACE[: len(received)]):
+            self._hand_over(self._server.http1, received)
+        elif len(received) >= len(PREFACE) and self._admit():
+            self._cancel_timer()
+            self._received = b""
+            if self._server.fallback is None:
+                self._serve(received)
             else:
                 self._first = FirstCall(self.loop.time)
-                self.transport.write(GREETING)
-                self._wait_for_call(self._first, begun[len(PREFACE) :])
+                self.transport.write(EMPTY_SETTINGS)
+                self._wait_for_call(self._first, received[len(PREFACE) :])
 
     def _admit(self) -> bool:
         """Return whether to complete the handshake now. If not, hold or close the connection."""
@@ -407,18 +407,18 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
         if handshakes is Handshakes.COMPLETE:
             self._is_held = False
             return True
-        if handshakes is Handshakes.REJECT or len(self._begun) > KEPT_BYTES_MAX:
+        if handshakes is Handshakes.REJECT or len(self._received) > KEPT_BYTES_MAX:
             self.transport.close()
         elif not self._is_held:
             self._is_held = True
-            self._forget_timer()
+            self._cancel_timer()
             self._timer = self.loop.call_later(HOLD_S, self.transport.abort)
         return False
 
     def retry_handshake(self) -> None:
         """Continue a held handshake according to the server's current setting."""
         if self._is_held and not self.transport.is_closing():
-            self._begin(b"")
+            self._detect_protocol(b"")
 
     def _wait_for_call(self, first: FirstCall, data: bytes) -> None:
         """Find out what the client wants."""
@@ -428,42 +428,42 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
             self.transport.write(go_away(0, failed.code, failed.text))
             self.transport.close()
             return
-        if first.answers:
-            self.transport.write(b"".join(first.answers))
-            first.answers.clear()
+        if first.ping_acks:
+            self.transport.write(b"".join(first.ping_acks))
+            first.ping_acks.clear()
         if not first.is_whole:
             return
         if any(first.path in handlers for handlers in self._server.handlers):
             self._serve(first.all_bytes())
         elif first.is_acknowledged:
-            self._hand_over(self._server.others, first.all_bytes())
+            self._hand_over(self._server.fallback, first.all_bytes())
 
-    def _serve(self, begun: bytes) -> None:
+    def _serve(self, received: bytes) -> None:
         self._first = None
         self.connection = ServerConnection(
             self._server.handlers,
             self.outgoing,
             limits=self._server.limits,
             clock=self.loop.time,
-            peer=name_of(self.transport.get_extra_info("peername")),
-            has_others=self._server.others is not None,
-            is_secret=self.transport.get_extra_info("sslcontext") is not None,
+            peer=format_peer(self.transport.get_extra_info("peername")),
+            has_fallback=self._server.fallback is not None,
+            is_tls=self.transport.get_extra_info("sslcontext") is not None,
             certificate=certificate_of(self.transport),
         )
         self.keep_alive()
-        super().data_received(begun[len(PREFACE) :])
+        super().data_received(received[len(PREFACE) :])
 
-    def _hand_over(self, to: Callable[[], asyncio.Protocol] | None, begun: bytes) -> None:
+    def _hand_over(self, to: Callable[[], asyncio.Protocol] | None, received: bytes) -> None:
         """Somebody else speaks with this client, if anybody does."""
-        self._forget_timer()
-        self._server.forget(self)
+        self._cancel_timer()
+        self._server.remove(self)
         if to is None:
             self.transport.close()
             return
         protocol = to()
         self.transport.set_protocol(protocol)
         protocol.connection_made(self.transport)
-        protocol.data_received(begun)
+        protocol.data_received(received)
 
     def flush(self) -> None:
         super().flush()
@@ -472,34 +472,37 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
             return
         if connection.next_deadline_s < self._timer_s:
             self._set_timer(connection.next_deadline_s)
-        if not connection.takes_calls and not connection.streams:
+        if not connection.accepts_calls and not connection.streams:
             self.transport.close()
-        elif self.outgoing.waiting_bytes > self._much_bytes and self._next_look is None:
-            self._look_later()
+        elif self.outgoing.waiting_bytes > self._backlog_bytes_max and self._reader_check is None:
+            self._schedule_reader_check()
 
-    def _look_later(self) -> None:
-        delay_s, taken_bytes = self._server.limits.unread_s, self.outgoing.taken_bytes
-        self._next_look = self.loop.call_later(delay_s, self._look, taken_bytes)
+    def _schedule_reader_check(self) -> None:
+        delay_s, dequeued_bytes = self._server.limits.unread_s, self.outgoing.dequeued_bytes
+        self._reader_check = self.loop.call_later(delay_s, self._check_reader, dequeued_bytes)
 
-    def _look(self, taken_bytes: int) -> None:
+    def _check_reader(self, dequeued_bytes: int) -> None:
         """Does the client take what waits for it? By then it had taken so much."""
-        self._next_look = None
+        self._reader_check = None
         connection, outgoing = self.connection, self.outgoing
         assert connection is not None, "something waits on it"
-        is_much = outgoing.waiting_bytes > self._much_bytes
-        is_read = outgoing.taken_bytes - taken_bytes >= TAKEN_BYTES_MIN
-        connection.is_read = is_read or not is_much
-        if not connection.is_read and outgoing.waiting_bytes > self._much_bytes * CUT_OFF_FACTOR:
+        is_backlogged = outgoing.waiting_bytes > self._backlog_bytes_max
+        is_reading = outgoing.dequeued_bytes - dequeued_bytes >= READ_BYTES_MIN
+        connection.is_reading = is_reading or not is_backlogged
+        if (
+            not connection.is_reading
+            and outgoing.waiting_bytes > self._backlog_bytes_max * CUT_OFF_FACTOR
+        ):
             self.transport.abort()
-        elif is_much:
-            self._look_later()
+        elif is_backlogged:
+            self._schedule_reader_check()
 
     def _set_timer(self, at_s: float) -> None:
-        self._forget_timer()
+        self._cancel_timer()
         self._timer_s = at_s
         self._timer = self.loop.call_at(at_s, self._expire)
 
-    def _forget_timer(self) -> None:
+    def _cancel_timer(self) -> None:
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
@@ -522,7 +525,7 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
             self.connection.stop(text, spared)
 
 
-def name_of(address: object) -> str:
+def format_peer(address: object) -> str:
     """``host:port``; Unix sockets have another form, or none."""
     if isinstance(address, tuple) and len(address) >= 2:
         host, port = address[:2]
@@ -534,7 +537,7 @@ def name_of(address: object) -> str:
 # What a server that has enough clients makes of another one.
 
 
-class Refusing(asyncio.Protocol):
+class RejectingProtocol(asyncio.Protocol):
     """Ends a connection at once: clients go on elsewhere, and files stay free for the log."""
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:

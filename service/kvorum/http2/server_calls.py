@@ -30,7 +30,7 @@ from kvorum.http2.frames import (
     ErrorCode,
 )
 from kvorum.http2.hpack import NO_TABLE, Field
-from kvorum.http2.stream import PREFIX_BYTES, Departure, Host, MessageQueue, Stream
+from kvorum.http2.stream import PREFIX_BYTES, DrainWaiters, Host, MessageQueue, Stream
 from kvorum.tls.peer_certificate import PeerCertificate
 
 # --- statuses:
@@ -63,7 +63,7 @@ def unescaped(text: str) -> str:
 
 
 @lru_cache(maxsize=256)
-def failure(status: Status, text: str, metadata: Metadata = (), *, opened: bool) -> bytes:
+def error_trailers(status: Status, text: str, metadata: Metadata = (), *, opened: bool) -> bytes:
     """Trailers that end a call, or (not ``opened``) header and trailers in one."""
     fields = [("grpc-status", str(int(status)))]
     if text:
@@ -72,12 +72,12 @@ def failure(status: Status, text: str, metadata: Metadata = (), *, opened: bool)
     return NO_TABLE + hpack.encode(fields if opened else [*_OPENING, *fields])
 
 
-def refusal(http_status: int) -> bytes:
+def http_error(http_status: int) -> bytes:
     """Header block for a request that is none of gRPC."""
     return NO_TABLE + hpack.encode([(":status", str(http_status)), ("content-length", "0")])
 
 
-_OF_RESETS: Final = {
+_RESET_STATUSES: Final = {
     ErrorCode.REFUSED_STREAM: Status.UNAVAILABLE,
     ErrorCode.CANCEL: Status.CANCELLED,
     ErrorCode.ENHANCE_YOUR_CALM: Status.RESOURCE_EXHAUSTED,
@@ -87,7 +87,7 @@ _OF_RESETS: Final = {
 
 def status_of_reset(code: ErrorCode) -> Status:
     """What a call ended with whose stream was reset."""
-    return _OF_RESETS.get(code, Status.INTERNAL)
+    return _RESET_STATUSES.get(code, Status.INTERNAL)
 
 
 def status_of(number: str) -> Status:
@@ -103,13 +103,13 @@ def status_of(number: str) -> Status:
 
 _REQUIRED: Final = frozenset({":method", ":scheme", ":path"})
 _PSEUDO: Final = _REQUIRED | {":authority"}
-_OF_HTTP_1: Final = frozenset(
+_HTTP1_HEADERS: Final = frozenset(
     {"connection", "keep-alive", "proxy-connection", "transfer-encoding", "upgrade"}
 )
 _SECONDS: Final = {"H": 3600.0, "M": 60.0, "S": 1.0, "m": 1e-3, "u": 1e-6, "n": 1e-9}
 
-_METHOD_NOT_ALLOWED: Final = refusal(405)
-_UNSUPPORTED_MEDIA_TYPE: Final = refusal(415)
+_METHOD_NOT_ALLOWED: Final = http_error(405)
+_UNSUPPORTED_MEDIA_TYPE: Final = http_error(415)
 
 
 class RequestHead(NamedTuple):
@@ -122,16 +122,16 @@ class RequestHead(NamedTuple):
     metadata: Mapping[str, str]
     timeout_s: float = inf
     malformed: str = ""
-    refusal: bytes = b""
+    rejection: bytes = b""
 
 
 def read_request(fields: list[Field]) -> RequestHead:
     headers = dict(fields)
     if len(headers) == len(fields):
-        problem = _problem(tuple(headers))
+        problem = _check_field_names(tuple(headers))
     else:
-        headers = joined(fields)
-        problem = _problem(tuple([name for name, _ in fields]))
+        headers = join_fields(fields)
+        problem = _check_field_names(tuple([name for name, _ in fields]))
     if not problem and headers.get("te", "trailers") != "trailers":
         problem = "te other than trailers (RFC 9113 §8.2.2)"
     if problem:
@@ -141,9 +141,9 @@ def read_request(fields: list[Field]) -> RequestHead:
     del headers[":scheme"]
     headers.pop(":authority", None)
     if method != "POST":
-        return RequestHead(path, headers, refusal=_METHOD_NOT_ALLOWED)
+        return RequestHead(path, headers, rejection=_METHOD_NOT_ALLOWED)
     if not headers.get("content-type", "").startswith("application/grpc"):
-        return RequestHead(path, headers, refusal=_UNSUPPORTED_MEDIA_TYPE)
+        return RequestHead(path, headers, rejection=_UNSUPPORTED_MEDIA_TYPE)
     timeout = headers.get("grpc-timeout")
     return RequestHead(path, headers, inf if timeout is None else read_timeout(timeout))
 
@@ -166,19 +166,19 @@ def write_timeout(timeout_s: float) -> str:
 
 
 @lru_cache(maxsize=256)
-def _problem(names: tuple[str, ...]) -> str:
+def _check_field_names(names: tuple[str, ...]) -> str:
     """What is wrong with these fields in this order (§8.2, §8.3), if anything is."""
     pseudo = [name for name in names if name.startswith(":")]
     if not _REQUIRED.issubset(pseudo) or not _PSEUDO.issuperset(pseudo):
         return "not the pseudo-headers of a request (RFC 9113 §8.3.1)"
     if len(set(pseudo)) != len(pseudo) or any(name in _PSEUDO for name in names[len(pseudo) :]):
         return "pseudo-headers twice, or behind others (RFC 9113 §8.3)"
-    if not _OF_HTTP_1.isdisjoint(names):
+    if not _HTTP1_HEADERS.isdisjoint(names):
         return "a header that only HTTP/1.1 has (RFC 9113 §8.2.2)"
     return ""
 
 
-def joined(fields: list[Field]) -> dict[str, str]:
+def join_fields(fields: list[Field]) -> dict[str, str]:
     """By name; several values of one in their order, with commas between them.
 
     Raises:
@@ -208,7 +208,7 @@ _SUCCESS_START: Final = frames.frame(frames.HEADERS, END_HEADERS | END_STREAM, 0
     :_BEFORE_ID
 ]
 _SUCCESS: Final = Struct(f">{_BEFORE_ID}sL{len(SUCCESS)}s")
-_ANSWER: Final = Struct(f">{_BEFORE_ID}sL{len(OPENING)}sxHxxLxL")
+_RESPONSE: Final = Struct(f">{_BEFORE_ID}sL{len(OPENING)}sxHxxLxL")
 """HEADERS, then what stands before a message that fits into one DATA: the length of that frame,
 its type and flags (all 0), the stream's number, the flag for compression (0), its own length."""
 
@@ -217,18 +217,26 @@ class ServerHost(Host, Protocol):
     """What a call needs of its connection."""
 
     peer: str
-    is_secret: bool
+    is_tls: bool
     certificate: PeerCertificate | None
     tasks: set[asyncio.Task[None]]
 
-    def expect_end(self, call: "ServerCall") -> None:
+    def track_deadline(self, call: "ServerCall") -> None:
         """The client waits only so long from now."""
 
 
 class ServerCall(Stream[ServerHost]):
     """What unary calls and streams have in common."""
 
-    __slots__ = ("_gave_up", "_is_complete", "_is_open", "_on_end", "deadline_s", "head", "is_over")
+    __slots__ = (
+        "_is_cancelled",
+        "_is_complete",
+        "_is_open",
+        "_on_end",
+        "deadline_s",
+        "head",
+        "is_over",
+    )
 
     def __init__(self, connection: ServerHost, stream_id: int, head: RequestHead) -> None:
         super().__init__(connection, stream_id)
@@ -237,7 +245,7 @@ class ServerCall(Stream[ServerHost]):
         self.is_over = False  # answered, or nobody waits any longer
         self._is_open = False  # its first headers were sent
         self._is_complete = False  # the client has sent all
-        self._gave_up = False
+        self._is_cancelled = False
         self._on_end: list[Callable[[], None]] | None = None
 
     @property
@@ -253,15 +261,15 @@ class ServerCall(Stream[ServerHost]):
         return self.connection.peer
 
     @property
-    def is_secret(self) -> bool:
-        return self.connection.is_secret
+    def is_tls(self) -> bool:
+        return self.connection.is_tls
 
     @property
     def certificate(self) -> PeerCertificate | None:
         return self.connection.certificate
 
     def on_end(self, ended: Callable[[], None]) -> None:
-        if self._gave_up:
+        if self._is_cancelled:
             ended()
         elif self._on_end is None:
             self._on_end = [ended]
@@ -270,12 +278,12 @@ class ServerCall(Stream[ServerHost]):
 
     def fail(self, status: Status, text: str, metadata: Metadata = ()) -> None:
         if not self.is_over:
-            self.finish(failure(status, text, metadata, opened=self._is_open))
+            self.finish(error_trailers(status, text, metadata, opened=self._is_open))
 
     def call_failed(self, failed: CallFailed) -> None:
         self.fail(failed.status, failed.text, failed.metadata)
 
-    def other_side_ended(self) -> None:
+    def remote_ended(self) -> None:
         self._is_complete = True
 
     def encoding(self) -> str:
@@ -312,16 +320,16 @@ class ServerCall(Stream[ServerHost]):
     def ended(self, code: ErrorCode | None) -> None:  # noqa: ARG002 - clients want it
         if not self.is_over:
             self.is_over = True
-            self.give_up()
+            self.notify_cancelled()
 
     def expire(self) -> None:
         """The client's deadline has passed."""
         self.fail(Status.DEADLINE_EXCEEDED, "deadline exceeded")
-        self.give_up()
+        self.notify_cancelled()
 
-    def give_up(self) -> None:
+    def notify_cancelled(self) -> None:
         """Tell those who work on it."""
-        self._gave_up = True
+        self._is_cancelled = True
         callbacks, self._on_end = self._on_end or (), None
         for callback in callbacks:
             try:
@@ -329,7 +337,7 @@ class ServerCall(Stream[ServerHost]):
             except Exception:  # noqa: BLE001 - the others must learn of it, too
                 _log.exception("Giving up a call of %s failed", self.path)
 
-    def broke(self) -> None:
+    def fail_internal(self) -> None:
         """The handler raised something unexpected, which is being handled."""
         _log.exception("A call of %s failed", self.path)
         self.fail(Status.INTERNAL, "internal error")
@@ -378,7 +386,7 @@ class UnaryServerCall(ServerCall):
     def unread_bytes(self) -> int:
         return 0 if self._request is None else len(self._request)
 
-    def other_side_ended(self) -> None:
+    def remote_ended(self) -> None:
         self._is_complete = True
         if self._request is None or (self._reader is not None and len(self._reader)):
             self.fail(Status.INTERNAL, "a unary call without a whole message")
@@ -393,11 +401,11 @@ class UnaryServerCall(ServerCall):
         except CallFailed as failed:
             self.call_failed(failed)
         except Exception:  # noqa: BLE001 - logged, and one call's affair
-            self.broke()
+            self.fail_internal()
         if self.head.timeout_s < inf and not self.is_over:
-            self.connection.expect_end(self)
+            self.connection.track_deadline(self)
 
-    def answer(self, message: bytes) -> None:
+    def respond(self, message: bytes) -> None:
         if self.is_over:
             return
         size = len(message)
@@ -407,14 +415,14 @@ class UnaryServerCall(ServerCall):
             all_bytes <= FRAME_BYTES
             and all_bytes <= outgoing.window_bytes
             and all_bytes <= outgoing.stream_window_bytes + self.credit_bytes
-            and outgoing.is_clear
+            and outgoing.is_writable
         ):
             self.is_over = True
             outgoing.window_bytes -= all_bytes
             stream_id = self.stream_id
             opening = OPENING
             outgoing.frames += (
-                _ANSWER.pack(_OPENING_START, stream_id, opening, all_bytes, stream_id, size),
+                _RESPONSE.pack(_OPENING_START, stream_id, opening, all_bytes, stream_id, size),
                 message,
                 _SUCCESS.pack(_SUCCESS_START, stream_id, SUCCESS),
             )
@@ -440,7 +448,14 @@ class UnaryServerCall(ServerCall):
 class StreamServerCall(ServerCall):
     """A :class:`~kvorum.http2.calls.StreamCall`. One task at a time may receive."""
 
-    __slots__ = ("_departure", "_messages", "_take", "_taking_failed", "_task", "failed_with")
+    __slots__ = (
+        "_consume",
+        "_consume_error",
+        "_drain_waiters",
+        "_messages",
+        "_task",
+        "failed_with",
+    )
 
     def __init__(
         self,
@@ -451,10 +466,10 @@ class StreamServerCall(ServerCall):
     ) -> None:
         super().__init__(connection, stream_id, head)
         self._messages = MessageQueue()
-        self._departure = Departure()
+        self._drain_waiters = DrainWaiters()
         self.failed_with: Status | None = None
-        self._take: Callable[[bytes], None] | None = None
-        self._taking_failed: Exception | None = None
+        self._consume: Callable[[bytes], None] | None = None
+        self._consume_error: Exception | None = None
         self._task = asyncio.get_running_loop().create_task(self._run(handler))
         connection.tasks.add(self._task)
         self._task.add_done_callback(connection.tasks.discard)
@@ -468,7 +483,7 @@ class StreamServerCall(ServerCall):
             self.fail(Status.CANCELLED, "the call was cancelled")
             raise
         except Exception:  # noqa: BLE001 - logged, and one call's affair
-            self.broke()
+            self.fail_internal()
         else:
             if not self.is_over:
                 self.open()
@@ -480,45 +495,45 @@ class StreamServerCall(ServerCall):
             self.account()
         return message
 
-    async def receive_all(self, take: Callable[[bytes], None]) -> None:
+    async def receive_all(self, consume: Callable[[bytes], None]) -> None:
         """Have ``take`` called with each message as soon as it is there, until the last one.
 
         That spares turns of the event loop. What ``take`` raises is raised here.
         """
         while self._messages.unread_bytes:
-            take(await self._messages.get() or b"")
+            consume(await self._messages.get() or b"")
         self.account()
-        self._take = take
+        self._consume = consume
         await self._messages.get()
-        if self._taking_failed is not None:
-            raise self._taking_failed
+        if self._consume_error is not None:
+            raise self._consume_error
 
     async def send(self, message: bytes) -> None:
         if self.is_over:
             raise CallFailed(Status.CANCELLED, "nobody waits for this message any longer")
         self.open()
         if not self.connection.outgoing.send(self, message):
-            await self._departure.wait()
+            await self._drain_waiters.wait()
 
     def message(self, message: bytes) -> None:
-        if self._take is None:
+        if self._consume is None:
             self._messages.put(message)
-        elif self._taking_failed is None and not self.is_over:
+        elif self._consume_error is None and not self.is_over:
             try:
-                self._take(message)
+                self._consume(message)
             except Exception as error:  # noqa: BLE001 - whoever waits for the end gets it
-                self._taking_failed = error
+                self._consume_error = error
                 self._messages.end()
 
     def unread_bytes(self) -> int:
         return self._messages.unread_bytes
 
-    def other_side_ended(self) -> None:
-        super().other_side_ended()
+    def remote_ended(self) -> None:
+        super().remote_ended()
         self._messages.end()
 
     def sent(self) -> None:
-        self._departure.tell()
+        self._drain_waiters.notify()
         super().sent()
 
     def fail(self, status: Status, text: str, metadata: Metadata = ()) -> None:
@@ -528,8 +543,8 @@ class StreamServerCall(ServerCall):
         super().fail(status, text, metadata)
         self._cancel()
 
-    def give_up(self) -> None:
-        super().give_up()
+    def notify_cancelled(self) -> None:
+        super().notify_cancelled()
         self._cancel()
 
     def _cancel(self) -> None:

@@ -92,7 +92,7 @@ class MessageReader:
             self._held_bytes += len(part)
             if self._left == 0 and len(self._prefix) == PREFIX_BYTES:
                 message = b"".join(self._parts)
-                messages.append(self._unpacked(message) if self._prefix[0] else message)
+                messages.append(self._decompress(message) if self._prefix[0] else message)
                 self._parts.clear()
                 self._prefix = b""
                 self._held_bytes = 0
@@ -108,10 +108,10 @@ class MessageReader:
         else:
             self._parts.append(part)
 
-    def _unpacked(self, message: bytes) -> bytes:
+    def _decompress(self, message: bytes) -> bytes:
         size = self._bytes_max  # as much may have been unpacked in vain
         try:
-            whole = unpacked(message, self._bytes_max)
+            whole = gunzip(message, self._bytes_max)
             size = len(whole)
         finally:
             excess = size - _USUAL_RATIO * len(message)
@@ -120,7 +120,7 @@ class MessageReader:
 
     def _size(self) -> int:
         if self._prefix[0] and self._encoding != GZIP:
-            raise compressed(self._encoding)
+            raise _unsupported_encoding(self._encoding)
         (size,) = NUMBER.unpack_from(self._prefix, 1)
         if size > self._bytes_max:
             text = f"grpc: received message larger than max ({size} vs. {self._bytes_max})"
@@ -128,30 +128,30 @@ class MessageReader:
         return int(size)
 
 
-def unpacked(message: bytes, bytes_max: int) -> bytes:
+def gunzip(message: bytes, bytes_max: int) -> bytes:
     """What ``message`` was before gzip; of one that is too long, no more than that is unpacked.
 
     Raises ``CallFailed``.
     """
-    unpacking = zlib.decompressobj(_GZIP_FORMAT)
+    decompressor = zlib.decompressobj(_GZIP_FORMAT)
     try:
-        whole = unpacking.decompress(message, bytes_max + 1)
+        whole = decompressor.decompress(message, bytes_max + 1)
     except zlib.error as error:
-        raise _broken(str(error)) from error
+        raise _decompression_error(str(error)) from error
     if len(whole) > bytes_max:
         text = f"grpc: received message after decompression larger than max {bytes_max}"
         raise CallFailed(Status.RESOURCE_EXHAUSTED, text)
-    if not unpacking.eof or unpacking.unused_data:
-        raise _broken("it does not end where its gzip data ends")
+    if not decompressor.eof or decompressor.unused_data:
+        raise _decompression_error("it does not end where its gzip data ends")
     return whole
 
 
-def _broken(reason: str) -> CallFailed:
+def _decompression_error(reason: str) -> CallFailed:
     text = f"grpc: failed to decompress the received message: {reason}"
     return CallFailed(Status.INTERNAL, text)
 
 
-def compressed(encoding: str) -> CallFailed:
+def _unsupported_encoding(encoding: str) -> CallFailed:
     """Why a message with the flag for compression is refused."""
     if encoding in {"", "identity"}:
         text = "grpc: compressed flag set with identity or empty encoding"
@@ -163,7 +163,7 @@ def compressed(encoding: str) -> CallFailed:
 # --- outgoing:
 # What one side of a connection sends: frames at the end of a turn, messages as windows allow.
 
-TURN_BYTES: Final = 256 << 10
+FLUSH_BYTES_MAX: Final = 256 << 10
 """Of waiting messages in one turn: others want the event loop too."""
 COPIED_BYTES: Final = 32 << 10
 """Of messages in one turn that are copied together: a single write costs less than its parts."""
@@ -196,15 +196,15 @@ class Outgoing:
     def __init__(self, wake: Callable[[], None]) -> None:
         self.frames: list[Part] = []
         self.awake = False  # somebody will send what is in `frames`
-        self.is_clear = True  # the transport takes more
+        self.is_writable = True  # the transport takes more
         self.window_bytes = WINDOW_BYTES
         self.stream_window_bytes = WINDOW_BYTES  # what each stream has at first
         self.frame_bytes = FRAME_BYTES
         self.waiting_bytes = 0
         self.can_stall = True
         self.building_bytes = 0  # reserved by handlers for responses that are not complete yet
-        self.taken_bytes = 0  # of what had to wait
-        self._turn_bytes = TURN_BYTES  # that may still be sent in this turn
+        self.dequeued_bytes = 0  # of what had to wait
+        self._budget_bytes = FLUSH_BYTES_MAX  # that may still be sent in this turn
         self._wake = wake
         self._waiting: dict[Sender, None] = {}
         self._ready: dict[Sender, None] = {}  # those whose own windows are open, by turn
@@ -216,7 +216,7 @@ class Outgoing:
 
     def lost(self) -> None:
         """Nobody is to be woken any more, nor kept in memory for that."""
-        self._wake = _nobody
+        self._wake = _noop
 
     def add(self, data: bytes) -> None:
         self.frames.append(data)
@@ -229,11 +229,11 @@ class Outgoing:
             size <= FRAME_BYTES
             and size <= self.window_bytes
             and size <= self.stream_window_bytes + sender.credit_bytes
-            and self.is_clear
-            and self._turn_bytes > 0
+            and self.is_writable
+            and self._budget_bytes > 0
             and not sender.waiting
         ):
-            self._turn_bytes -= size
+            self._budget_bytes -= size
             self.window_bytes -= size
             sender.credit_bytes -= size
             flags = END_STREAM if end_stream else 0
@@ -253,7 +253,7 @@ class Outgoing:
         self.flush_soon()
         return False
 
-    def forget(self, sender: Sender) -> None:
+    def discard(self, sender: Sender) -> None:
         """Its stream has ended: what waits there will not be sent."""
         if sender.waiting:
             self.waiting_bytes -= sum(map(len, sender.waiting))
@@ -261,7 +261,7 @@ class Outgoing:
             self._waiting.pop(sender, None)
             self._ready.pop(sender, None)
 
-    def widen(self, sender: Sender | None, size: int) -> None:
+    def increase_window(self, sender: Sender | None, size: int) -> None:
         """The other side takes more, of this stream or (None) of all (RFC 9113 §6.9)."""
         if sender is None:
             self.window_bytes += size
@@ -287,7 +287,7 @@ class Outgoing:
     @property
     def has_more(self) -> bool:
         """Whether something waits that may leave."""
-        return bool(self._ready) and self.window_bytes > 0 and self.is_clear
+        return bool(self._ready) and self.window_bytes > 0 and self.is_writable
 
     def take(self) -> bytes | list[Part]:
         """All that is to leave in this turn: then the next one begins.
@@ -297,18 +297,18 @@ class Outgoing:
         if self._ready:
             self._fill()
         parts = self.frames
-        if self._turn_bytes < TURN_BYTES - COPIED_BYTES:
+        if self._budget_bytes < FLUSH_BYTES_MAX - COPIED_BYTES:
             self.frames = []
-            self._turn_bytes = TURN_BYTES
+            self._budget_bytes = FLUSH_BYTES_MAX
             return parts
         data = b"".join(parts)
         parts.clear()
-        self._turn_bytes = TURN_BYTES
+        self._budget_bytes = FLUSH_BYTES_MAX
         return data
 
     def _fill(self) -> None:
         """Add what waits and may leave now."""
-        while self.has_more and self._turn_bytes > 0:
+        while self.has_more and self._budget_bytes > 0:
             sender = next(iter(self._ready))
             del self._ready[sender]
             size = min(
@@ -333,8 +333,8 @@ class Outgoing:
         self.window_bytes -= size
         sender.credit_bytes -= size
         self.waiting_bytes -= size
-        self.taken_bytes += size
-        self._turn_bytes -= size
+        self.dequeued_bytes += size
+        self._budget_bytes -= size
         self.frames.append(HEAD.pack(size >> 16, size & 0xFFFF, DATA, 0, sender.stream_id))
         self.frames += parts
         if waiting:
@@ -346,7 +346,7 @@ class Outgoing:
             sender.sent()
 
 
-def _nobody() -> None:
+def _noop() -> None:
     """The connection is gone."""
 
 
@@ -385,7 +385,7 @@ HostT = TypeVar("HostT", bound=Host)
 class Stream(Sender, Generic[HostT]):
     """Takes DATA apart into messages and gives its room back once they are read."""
 
-    __slots__ = ("_head_bytes", "_held_bytes", "_reader", "_taken_bytes", "connection")
+    __slots__ = ("_consumed_bytes", "_head_bytes", "_held_bytes", "_reader", "connection")
 
     def __init__(self, connection: HostT, stream_id: int) -> None:
         super().__init__(stream_id)
@@ -393,7 +393,7 @@ class Stream(Sender, Generic[HostT]):
         self._reader: MessageReader | None = None
         self._head_bytes = 0
         self._held_bytes = 0
-        self._taken_bytes = 0  # since the last WINDOW_UPDATE
+        self._consumed_bytes = 0  # since the last WINDOW_UPDATE
 
     # What a kind of call does with what comes.
 
@@ -404,7 +404,7 @@ class Stream(Sender, Generic[HostT]):
     def message(self, message: bytes) -> None:
         raise NotImplementedError
 
-    def other_side_ended(self) -> None:
+    def remote_ended(self) -> None:
         """It has sent all it wants to send."""
         raise NotImplementedError
 
@@ -433,8 +433,8 @@ class Stream(Sender, Generic[HostT]):
 
     def data(self, payload: bytes, frame_bytes: int, *, end_stream: bool) -> None:
         """DATA came; ``frame_bytes`` counts its padding as well."""
-        self._taken_bytes += frame_bytes
-        if self._taken_bytes > self.connection.stream_window_bytes:
+        self._consumed_bytes += frame_bytes
+        if self._consumed_bytes > self.connection.stream_window_bytes:
             raise StreamFailed(ErrorCode.FLOW_CONTROL_ERROR, "more than the stream's window")
         if self._reader is None:
             bytes_max = self.connection.limits.message_bytes_max
@@ -447,7 +447,7 @@ class Stream(Sender, Generic[HostT]):
             self.call_failed(failed)
             return
         if end_stream:
-            self.other_side_ended()
+            self.remote_ended()
 
     def account(self) -> None:
         """Tell the connection what is held here, and the other side what may be sent again.
@@ -462,13 +462,13 @@ class Stream(Sender, Generic[HostT]):
         if held != self._held_bytes:
             self.connection.hold(held - self._held_bytes)
             self._held_bytes = held
-        if self._taken_bytes > self.connection.stream_window_bytes // 2 and not unread:
-            self.connection.outgoing.add(window_update(self.stream_id, self._taken_bytes))
-            self._taken_bytes = 0
+        if self._consumed_bytes > self.connection.stream_window_bytes // 2 and not unread:
+            self.connection.outgoing.add(window_update(self.stream_id, self._consumed_bytes))
+            self._consumed_bytes = 0
 
     def release(self) -> None:
         """The stream is over: give up what it holds."""
-        self.connection.outgoing.forget(self)
+        self.connection.outgoing.discard(self)
         self.connection.hold(-self._held_bytes)
         self._held_bytes = 0
         self._reader = None
@@ -498,14 +498,14 @@ class MessageQueue:
     def put(self, message: bytes) -> None:
         self._messages.append(message)
         self.unread_bytes += len(message) + OBJECT_BYTES
-        self._tell()
+        self._wake_receiver()
 
     def end(self) -> None:
         """Nothing more will come."""
         self._has_ended = True
-        self._tell()
+        self._wake_receiver()
 
-    def _tell(self) -> None:
+    def _wake_receiver(self) -> None:
         if self._arrived is not None and not self._arrived.done():
             self._arrived.set_result(None)
 
@@ -525,7 +525,7 @@ class MessageQueue:
         return message
 
 
-class Departure:
+class DrainWaiters:
     """Tells all who wait that nothing of a stream waits to be sent any longer."""
 
     __slots__ = ("_waiters",)
@@ -538,7 +538,7 @@ class Departure:
         self._waiters.append(waiter)
         await waiter
 
-    def tell(self) -> None:
+    def notify(self) -> None:
         waiters, self._waiters = self._waiters, []
         for waiter in waiters:
             if not waiter.done():

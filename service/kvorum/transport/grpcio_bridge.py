@@ -16,7 +16,7 @@ import grpc
 from grpc import aio
 
 from kvorum.errors import StartError
-from kvorum.http2.server import Refusing, name_of
+from kvorum.http2.server import RejectingProtocol, format_peer
 from kvorum.tls.peer_certificate import PeerCertificate, certificate_of
 from kvorum.transport.options import CallObserver
 
@@ -55,7 +55,7 @@ class Relays:
         if len(self.open) < self._clients_max:
             return Relay(self)
         self._refused()
-        return Refusing()
+        return RejectingProtocol()
 
     @property
     def path(self) -> str:
@@ -144,7 +144,7 @@ class Relay(_End):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         super().connection_made(transport)
         self._relays.open.add(self)
-        self.address = name_of(self.transport.get_extra_info("peername"))
+        self.address = format_peer(self.transport.get_extra_info("peername"))
         self.transport.pause_reading()
         self._connecting = asyncio.get_running_loop().create_task(self._connect())
 

@@ -379,7 +379,7 @@ class OutgoingLink:
         while not call.is_over:
             if call.waiting:  # the peer does not read
                 flush()
-                await call.departure()
+                await call.drain()
             elif self._outbox:
                 self._send_frame(call)
             elif self._is_retired:

@@ -5,7 +5,7 @@ from typing import Protocol
 
 from msgspec import Struct
 
-from kvorum.http2.calls import Limits, Patience
+from kvorum.http2.calls import KeepaliveConfig, Limits
 from kvorum.mvcc.format_level import NEWEST_LEVEL
 from kvorum.node.options import COMMAND_BYTES_MAX
 from kvorum.raft.types import NodeId
@@ -91,9 +91,9 @@ def stream_limits(options: TransportOptions) -> Limits:
     )
 
 
-def patience(options: TransportOptions, interval_ms: int) -> Patience:
+def patience(options: TransportOptions, interval_ms: int) -> KeepaliveConfig:
     """With the other side of a stream."""
-    return Patience(interval_ms / 1000, options.keepalive_timeout_ms / 1000)
+    return KeepaliveConfig(interval_ms / 1000, options.keepalive_timeout_ms / 1000)
 
 
 def server_arguments(options: TransportOptions) -> list[tuple[str, int]]:

@@ -19,7 +19,7 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from kvorum.http2.calls import CallFailed, Handlers, Status, StreamCall, StreamHandler, host_of
-from kvorum.http2.server import Refusing, Server
+from kvorum.http2.server import RejectingProtocol, Server
 from kvorum.http2.server_calls import StreamServerCall
 from kvorum.raft.membership import address_of
 from kvorum.raft.messages import AppendEntries, AppendResponse, Message, RequestVote, VoteResponse
@@ -566,8 +566,8 @@ class PeerServer:
             ),
             limits=stream_limits(options),
             http1=self._relays,
-            others=self._relays,
-            patience=patience(options, options.caller_keepalive_ms),
+            fallback=self._relays,
+            keepalive=patience(options, options.caller_keepalive_ms),
         )
         self.for_clients = {_WATCH_METHOD: _counted(_WATCH_METHOD, watches.stream, calls)}
         """What a port for clients can serve as well."""
@@ -598,7 +598,7 @@ class PeerServer:
 
     def _served(self) -> asyncio.Protocol:
         has_room = len(self._streams.connections) < self._options.connections_max
-        return self._streams() if has_room else Refusing()
+        return self._streams() if has_room else RejectingProtocol()
 
     def set_ready(self, ready: bool) -> None:
         if ready != self._ready:

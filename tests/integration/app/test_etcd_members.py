@@ -107,7 +107,7 @@ class Writer:
         while True:
             number = self.target
             async with connect(self._cluster.nodes.host(number), self._cluster.port) as client:
-                while client.connection.takes_calls:
+                while client.connection.accepts_calls:
                     await client.unary(METHODS["Put"].path, put)
                     self.writes[number] += 1
 

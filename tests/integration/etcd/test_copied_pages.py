@@ -8,7 +8,7 @@ from itertools import pairwise
 import pytest
 
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.etcd.remote import GROWTH, PAGE_BYTES, PAGE_KEYS, Calls, EtcdStore
+from kvorum.etcd.remote import GROWTH, PAGE_BYTES, PAGE_KEYS, EtcdStore, FailoverClient
 from kvorum.http2.calls import CallFailed, Handlers, Status, UnaryCall
 from kvorum.http2.server import Server
 
@@ -47,14 +47,14 @@ class _Keys:
         if answer.ByteSize() > ANSWER_BYTES_MAX:
             self._refuse()
         else:
-            call.answer(answer.SerializeToString())
+            call.respond(answer.SerializeToString())
 
 
 @asynccontextmanager
 async def _served(keys: _Keys) -> AsyncIterator[EtcdStore]:
     server = Server(Handlers({"/etcdserverpb.KV/Range": keys.range}, {}))
     listener = await asyncio.get_running_loop().create_server(server, "127.0.0.1", 0)
-    calls = Calls([("127.0.0.1", listener.sockets[0].getsockname()[1])], TIMEOUT_S)
+    calls = FailoverClient([("127.0.0.1", listener.sockets[0].getsockname()[1])], TIMEOUT_S)
     try:
         yield EtcdStore(calls, b"", print)
     finally:

@@ -9,7 +9,15 @@ from typing import NamedTuple
 import pytest
 import uvloop
 
-from kvorum.http2.calls import CallFailed, Handlers, Limits, Patience, Status, StreamCall, UnaryCall
+from kvorum.http2.calls import (
+    CallFailed,
+    Handlers,
+    KeepaliveConfig,
+    Limits,
+    Status,
+    StreamCall,
+    UnaryCall,
+)
 from kvorum.http2.server import Server
 
 
@@ -22,11 +30,11 @@ class Running(NamedTuple):
 
 
 def _echo(call: UnaryCall, message: bytes) -> None:
-    call.answer(message)
+    call.respond(message)
 
 
 def _metadata(call: UnaryCall, _message: bytes) -> None:
-    call.answer(f"{call.metadata['token']} {call.metadata['data-bin']}".encode())
+    call.respond(f"{call.metadata['token']} {call.metadata['data-bin']}".encode())
 
 
 def _refuse(_call: UnaryCall, message: bytes) -> None:
@@ -50,8 +58,8 @@ async def running(
     http1: Callable[[], asyncio.Protocol] | None = None,
     tls: ssl.SSLContext | None = None,
     limits: Limits | None = None,
-    others: Callable[[], asyncio.Protocol] | None = None,
-    patience: Patience | None = None,
+    fallback: Callable[[], asyncio.Protocol] | None = None,
+    keepalive: KeepaliveConfig | None = None,
 ) -> AsyncIterator[Running]:
     given_up: list[str] = []
 
@@ -71,7 +79,7 @@ async def running(
         {f"/test/{name}": handler for name, handler in unary.items()},
         {f"/test/{name}": handler for name, handler in stream.items()},
     )
-    server = Server(handlers, http1=http1, limits=limits, others=others, patience=patience)
+    server = Server(handlers, http1=http1, limits=limits, fallback=fallback, keepalive=keepalive)
     if tls is not None:
         tls.set_alpn_protocols(["h2"])
     loop = asyncio.get_running_loop()

@@ -37,7 +37,7 @@ async def relays() -> AsyncIterator[Relays]:
 
 async def test_clients_of_grpcio(relays: Relays) -> None:
     large = bytes(1 << 20)
-    async with running(others=relays) as started:
+    async with running(fallback=relays) as started:
         for name, factor in (("double", 2), ("echo", 1)):
             own = [("grpc.use_local_subchannel_pool", 1)]  # channels may share connections
             address = f"127.0.0.1:{started.port}"
@@ -53,7 +53,7 @@ async def test_later_calls_for_others_get_a_connection_of_their_own(
     relays: Relays,
 ) -> None:
     async with (
-        running(others=relays) as started,
+        running(fallback=relays) as started,
         grpc.aio.insecure_channel(f"127.0.0.1:{started.port}") as channel,
     ):
         chat = stream(channel, "chat")()
@@ -72,7 +72,7 @@ async def _read_frame(reader: asyncio.StreamReader) -> Frame:
 
 
 async def test_a_client_without_calls_is_answered_until_the_server_stops() -> None:
-    async with running(others=Relays(100)) as started:
+    async with running(fallback=Relays(100)) as started:
         reader, writer = await asyncio.open_connection("127.0.0.1", started.port)
         writer.write(frames.PREFACE + frames.frame(frames.PING, 0, 0, b"12345678"))
         assert (await _read_frame(reader)).kind == frames.SETTINGS
@@ -84,7 +84,7 @@ async def test_a_client_without_calls_is_answered_until_the_server_stops() -> No
 
 
 async def test_a_connection_that_was_accepted_too_late_is_cut_off() -> None:
-    async with running(others=Relays(100)) as started:
+    async with running(fallback=Relays(100)) as started:
         await started.server.stop("going", grace_s=60)
         reader, writer = await asyncio.open_connection("127.0.0.1", started.port)
         with suppress(ConnectionResetError):
@@ -96,7 +96,7 @@ async def test_a_connection_that_was_accepted_too_late_is_cut_off() -> None:
 
 
 async def test_a_broken_first_call_ends_the_connection() -> None:
-    async with running(others=Relays(100)) as started:
+    async with running(fallback=Relays(100)) as started:
         reader, writer = await asyncio.open_connection("127.0.0.1", started.port)
         writer.write(frames.PREFACE + frames.frame(frames.HEADERS, frames.END_HEADERS, 1, b"\x80"))
         assert (await _read_frame(reader)).kind == frames.SETTINGS

@@ -6,18 +6,18 @@ from contextlib import suppress
 import pytest
 
 from kvorum.http2 import frames
-from kvorum.http2.calls import CallFailed, Limits, Patience, Status
+from kvorum.http2.calls import CallFailed, KeepaliveConfig, Limits, Status
 from kvorum.http2.client import Client
 from tests.integration.http2.conftest import Running, running
 from tests.support.wait import soon
 
-SHORT = Patience(silence_s=0.02, answer_s=0.05)
+SHORT = KeepaliveConfig(idle_s=0.02, timeout_s=0.05)
 
 
-async def _client(port: int, patience: Patience) -> Client:
+async def _client(port: int, keepalive: KeepaliveConfig) -> Client:
     loop = asyncio.get_running_loop()
     _, client = await loop.create_connection(
-        lambda: Client("http", "here", Limits(), patience), "127.0.0.1", port
+        lambda: Client("http", "here", Limits(), keepalive), "127.0.0.1", port
     )
     return client
 
@@ -33,7 +33,7 @@ async def test_a_server_that_says_nothing_is_given_up() -> None:
 
 
 async def test_a_server_that_answers_pings_is_there(server: Running) -> None:
-    client = await _client(server.port, SHORT._replace(answer_s=60))
+    client = await _client(server.port, SHORT._replace(timeout_s=60))
     waiting = client.stream("/test/wait_in_stream")
     assert await waiting.receive() == b"waiting"
     connection = next(iter(server.server.connections)).connection
@@ -52,7 +52,7 @@ async def test_a_server_that_answers_pings_is_there(server: Running) -> None:
 
 
 async def test_a_server_gives_up_silent_clients() -> None:
-    async with running(patience=SHORT) as started:
+    async with running(keepalive=SHORT) as started:
         _, writer = await asyncio.open_connection("127.0.0.1", started.port)
         writer.write(frames.PREFACE + frames.settings({}))
         await soon(lambda: started.server.connections)

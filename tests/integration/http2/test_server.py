@@ -134,10 +134,10 @@ async def test_a_client_that_takes_no_answers_is_known_until_it_does() -> None:
         await soon(lambda: any(each.connection for each in started.server.connections))
         connection = next(iter(started.server.connections)).connection
         assert connection is not None
-        assert connection.is_read
-        await soon(lambda: not connection.is_read)
+        assert connection.is_reading
+        await soon(lambda: not connection.is_reading)
         writer.write(frames.settings({Setting.INITIAL_WINDOW_SIZE: 1 << 20}))
-        await soon(lambda: connection.is_read)
+        await soon(lambda: connection.is_reading)
         writer.write(headers(3) + data(b"again", 3))
         answer = b""
         while b"again" not in answer:

@@ -128,7 +128,7 @@ async def call_until_led_away(listening: socket.socket, service: FakeService) ->
         held = service.held = []
         put = pb.PutRequest(key=b"k", value=b"1").SerializeToString()
         putting = asyncio.create_task(client.unary(METHODS["Put"].path, put))
-        await soon(lambda: held and not client.connection.takes_calls)
+        await soon(lambda: held and not client.connection.accepts_calls)
         service.release()
         revision = pb.PutResponse.FromString(await putting).header.revision
         [event] = pb.WatchResponse.FromString(await watching.receive() or b"").events
@@ -167,7 +167,7 @@ async def test_grpc_handshakes_wait_until_the_node_has_caught_up() -> None:
     async with connect(*listening.getsockname()) as connected:
         await connected.unary(METHODS["Put"].path, put)
         etcd.set_serving(Serving.BEHIND)
-        await soon(lambda: not connected.connection.takes_calls)
+        await soon(lambda: not connected.connection.accepts_calls)
     async with connect(*listening.getsockname()) as held:
         putting = asyncio.create_task(held.unary(METHODS["Put"].path, put))
         assert b"200 OK" in await status_over_http(listening)

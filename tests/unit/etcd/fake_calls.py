@@ -20,7 +20,7 @@ class FakeCall:
         self.path = path
         self.metadata = metadata or {}
         self.peer = "127.0.0.1:50000"
-        self.is_secret = False
+        self.is_tls = False
         self.certificate: PeerCertificate | None = None
         self._ended: list[Callable[[], None]] = []
 
@@ -41,7 +41,7 @@ class FakeUnaryCall(FakeCall):
         self.memory = GatewayMemory()
         self.result: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
 
-    def answer(self, message: bytes) -> None:
+    def respond(self, message: bytes) -> None:
         if not self.result.done():  # else the test has given up
             self.result.set_result(message)
 

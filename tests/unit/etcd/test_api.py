@@ -6,9 +6,9 @@ import logging
 import pytest
 
 from kvorum.errors import NoLeader, OutcomeUnknown
-from kvorum.etcd.api import Messages, Reply, service, steps, stream, unary
+from kvorum.etcd.api import Messages, Reply, async_unary, service, stream, unary
 from kvorum.etcd.convert import lease_id
-from kvorum.etcd.errors import Refusal
+from kvorum.etcd.errors import EtcdError
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed, Status, UnaryCall
 from kvorum.mvcc.commands import LeaseGrant, Put
@@ -44,7 +44,7 @@ async def test_a_reply_fails_as_its_future_does() -> None:
 
 async def test_a_result_that_means_an_error_fails_the_call() -> None:
     def refused(_: int) -> bytes:
-        raise Refusal.LEASE_EXISTS.error()
+        raise EtcdError.LEASE_EXISTS.error()
 
     call = FakeUnaryCall()
     Reply(call, refused).set_result(1)
@@ -89,7 +89,7 @@ async def test_steps_are_a_unary_method_that_may_wait() -> None:
         await asyncio.sleep(0)
         return pb.LeaseGrantResponse(TTL=request.TTL)
 
-    handlers = service("p.S", stream={"Grant": steps(pb.LeaseGrantRequest, grant)})
+    handlers = service("p.S", stream={"Grant": async_unary(pb.LeaseGrantRequest, grant)})
     answer = await ask(handlers, "/p.S/Grant", pb.LeaseGrantRequest(TTL=5), pb.LeaseGrantResponse)
     assert answer.TTL == 5
 

@@ -9,7 +9,7 @@ from google.protobuf.message import Message
 
 from kvorum.errors import Conflict, OutcomeUnknown
 from kvorum.etcd.api import member_number
-from kvorum.etcd.cluster import LOOKS, Promotions
+from kvorum.etcd.cluster import POLLS_MAX, Promotions
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed
 from kvorum.node.cluster.members_list import MembersView
@@ -238,7 +238,7 @@ async def test_a_learner_that_comes_much_later_is_somebody_elses() -> None:
     promotions = Promotions(node, interval_s=0)
     promotions.want(ADDRESS)
     async with running(promotions):
-        await soon(lambda: node.looks > LOOKS)
+        await soon(lambda: node.looks > POLLS_MAX)
         await node.change_members(AddLearner(ADDRESS))
         looks = node.looks
         promotions.want("localhost:8005")

@@ -11,7 +11,15 @@ from prometheus_client import CollectorRegistry
 
 from kvorum.errors import InvalidRequest, NoLeader
 from kvorum.etcd.api import METHODS
-from kvorum.etcd.gateway import NAMES, ROUTES, EtcdHttp, Scope, TwiceNamed, failed_later, to_json
+from kvorum.etcd.gateway import (
+    NAMES,
+    ROUTES,
+    EtcdAliasRegistry,
+    EtcdHttp,
+    Scope,
+    stream_error,
+    to_json,
+)
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed, Handlers, Status, StreamCall
 from kvorum.mvcc.commands import Put
@@ -86,7 +94,7 @@ async def test_errors_have_the_fields_of_all_releases() -> None:
     [(Status.NOT_FOUND, 404, "Not Found"), (Status.CANCELLED, 499, "")],
 )
 def test_so_have_those_within_a_stream(code: Status, status: int, phrase: str) -> None:
-    line = json.loads(failed_later(CallFailed(code, "gone")))
+    line = json.loads(stream_error(CallFailed(code, "gone")))
     assert line["error"] == {
         "grpc_code": int(code),
         "http_code": status,
@@ -237,7 +245,7 @@ async def test_pages_of_other_sites_are_refused() -> None:
 
 
 async def test_metrics_have_the_names_that_dashboards_ask_for() -> None:
-    registry = TwiceNamed()
+    registry = EtcdAliasRegistry()
     metrics = ServiceMetrics(registry, version="1")
     metrics.member.raft.proposals_failed("overloaded")
     node, client = FakeService(), Client("GET", "/metrics")
@@ -322,7 +330,7 @@ _RANGE = pb.RangeResponse(
 async def test_others_have_turns_while_a_long_answer_is_written(
     answer: Message, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("kvorum.etcd.gateway.TURN_S", 0)
+    monkeypatch.setattr("kvorum.etcd.gateway.TIME_SLICE_S", 0)
     writing = asyncio.ensure_future(to_json(type(answer), answer.SerializeToString()))
     await asyncio.sleep(0)
     assert not writing.done()
@@ -350,7 +358,7 @@ async def test_a_long_answer_is_not_encoded_at_once_to_tell_its_size() -> None:
 
 
 async def test_a_long_list_of_keys_takes_many_turns(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("kvorum.etcd.gateway.TURN_S", 0)
+    monkeypatch.setattr("kvorum.etcd.gateway.TIME_SLICE_S", 0)
     lease = pb.LeaseTimeToLiveResponse(keys=[b"%d" % number for number in range(20_000)])
     writing, turns = asyncio.ensure_future(to_json(type(lease), lease.SerializeToString())), 0
     while not writing.done():

@@ -9,7 +9,7 @@ from google.protobuf.message import Message
 
 from kvorum.errors import NoLeader, OutcomeUnknown, Rejected
 from kvorum.etcd.convert import lease_id
-from kvorum.etcd.kv import ATTEMPTS, WAITING_MAX, Lines, Place
+from kvorum.etcd.kv import ATTEMPTS, WAITING_MAX, RetryQueues, Slot
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.etcd.ranges import SLICE_KEYS
 from kvorum.etcd.txn import REQUEST_BYTES_MAX
@@ -79,7 +79,7 @@ def keys_of(pairs: Iterable[pb.KeyValue]) -> list[bytes]:
 async def test_a_long_answer_is_whole_and_of_one_revision(
     node: FakeService, client: Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("kvorum.etcd.slicing.TURN_S", 0)
+    monkeypatch.setattr("kvorum.etcd.slicing.TIME_SLICE_S", 0)
     fill(node)
     call = client.begin("Range", pb.RangeRequest(key=b"k", range_end=b"l"))
     turns = 0
@@ -552,7 +552,7 @@ async def test_whoever_fails_in_a_line_lets_the_others_go_on() -> None:
 
 async def test_whoever_gives_up_in_a_line_tries_no_more(monkeypatch: pytest.MonkeyPatch) -> None:
     """Both have lost a race; then the second one's client goes away."""
-    monkeypatch.setattr("kvorum.etcd.slicing.TURN_S", 60)  # both lose in the same one
+    monkeypatch.setattr("kvorum.etcd.slicing.TIME_SLICE_S", 60)  # both lose in the same one
     node = Contended(Put("r1", b"a", b"2"), Put("r2", b"a", b"3"))
     node.append(Put("1", b"a", b"1"))
     handlers, path = node_services(node), "/etcdserverpb.KV/Put"
@@ -576,25 +576,25 @@ async def test_whoever_gives_up_in_a_line_tries_no_more(monkeypatch: pytest.Monk
 
 
 async def test_one_after_the_other_and_each_key_by_itself() -> None:
-    lines, places = Lines(), dict[str, Place]()
+    lines, places = RetryQueues(), dict[str, Slot]()
     for name in ("a1", "a2", "a3", "b1"):
         lines.join(name[:1].encode(), partial(places.__setitem__, name))
     assert not places, "nobody begins at once"
     await asyncio.sleep(0)
     assert list(places) == ["a1", "b1"]
     for _ in range(2):
-        places["a1"].leave()
+        places["a1"].release()
         await asyncio.sleep(0)
         assert list(places) == ["a1", "b1", "a2"], "who leaves twice lets one go on"
-    places["a2"].leave()
+    places["a2"].release()
     await asyncio.sleep(0)
-    places["a3"].leave()
+    places["a3"].release()
     assert b"a" not in lines
     assert b"b" in lines
 
 
 async def test_a_line_has_an_end() -> None:
-    lines, places = Lines(), list[Place]()
+    lines, places = RetryQueues(), list[Slot]()
     for _ in range(1 + WAITING_MAX):
         lines.join(b"a", places.append)
     with pytest.raises(CallFailed, match="too many requests"):

@@ -7,7 +7,7 @@ import pytest
 from kvorum.errors import NoLeader
 from kvorum.etcd import lease as known_leases
 from kvorum.etcd.convert import lease_number
-from kvorum.etcd.lease import LEASES_PER_TURN, KnownLeases
+from kvorum.etcd.lease import LEASES_PER_SLICE, LeaseIndex
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed
 from kvorum.mvcc.commands import LeaseGrant, LeaseRevoke, Put
@@ -164,7 +164,7 @@ async def test_many_who_search_for_leases_share_one_look_at_all() -> None:
     node = Counting()
     names = [f"worker-{number}" for number in range(3000)]
     node.append(*(LeaseGrant(name, name, 60_000) for name in names))
-    known = KnownLeases(node)
+    known = LeaseIndex(node)
     wanted = [lease_number(name) for name in names[:50]]
     found = await asyncio.gather(*map(known.find, (*wanted, 1 << 62)))
     assert [lease and lease.id for lease in found] == [*names[:50], None]
@@ -198,7 +198,7 @@ async def test_writes_with_a_lease_that_ended_do_not_look_at_all_leases_each_tim
 async def test_what_was_missed_is_looked_for_again_once_many_leases_came() -> None:
     node = FakeService()
     node.append(LeaseGrant("first", "first", 60_000))
-    known, number = KnownLeases(node), lease_number("worker")
+    known, number = LeaseIndex(node), lease_number("worker")
     assert await known.find(number) is None
     for name in ("worker", *map(str, range(NEWEST_MAX))):
         node.append(LeaseGrant(name, name, 60_000))
@@ -225,14 +225,14 @@ async def test_a_long_list_is_made_while_others_are_served() -> None:
     other.cancel()
     expected = sorted(ttls_ms, key=ttls_ms.__getitem__)
     assert [lease.ID for lease in listed.leases] == list(map(lease_number, expected))
-    assert turns >= len(ttls_ms) // LEASES_PER_TURN
+    assert turns >= len(ttls_ms) // LEASES_PER_SLICE
 
 
 async def test_whoever_gives_up_leaves_the_search_to_the_others() -> None:
     node = Counting()
     names = [f"worker-{number}" for number in range(3000)]
     node.append(*(LeaseGrant(name, name, 60_000) for name in names))
-    known = KnownLeases(node)
+    known = LeaseIndex(node)
     first, *others = (asyncio.create_task(known.find(lease_number(name))) for name in names[:5])
     while not node.looked_at:  # noqa: ASYNC110 - nobody tells when the search begins
         await asyncio.sleep(0)
@@ -243,11 +243,11 @@ async def test_whoever_gives_up_leaves_the_search_to_the_others() -> None:
 async def test_more_are_searched_for_at_once_than_are_remembered(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(known_leases, "FOUND_MAX", 10)
+    monkeypatch.setattr(known_leases, "CACHE_MAX", 10)
     node = FakeService()
     names = [f"worker-{number}" for number in range(50)]
     node.append(*(LeaseGrant(name, name, 60_000) for name in names))
-    known = KnownLeases(node)
+    known = LeaseIndex(node)
     for _ in range(2):
         found = await asyncio.gather(*(known.find(lease_number(name)) for name in names))
         assert [lease and lease.id for lease in found] == names

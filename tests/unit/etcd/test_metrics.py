@@ -30,7 +30,7 @@ async def test_unary_calls() -> None:
         if request == b"fail":
             call.fail(Status.UNAVAILABLE, "no leader")
         else:
-            call.answer(request)
+            call.respond(request)
 
     durations = GrpcMetrics(CollectorRegistry()).durations
     counts = CallCounts(durations)

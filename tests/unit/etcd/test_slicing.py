@@ -5,8 +5,8 @@ from contextvars import Context, ContextVar
 
 import pytest
 
-from kvorum.etcd.errors import Refusal
-from kvorum.etcd.slicing import BUDGET_BYTES, SMALL_BYTES, STALLED_S, Steps, Then, Turns
+from kvorum.etcd.errors import EtcdError
+from kvorum.etcd.slicing import BUDGET_BYTES, SMALL_BYTES, STALLED_S, Scheduler, Steps, Then
 from kvorum.http2.calls import CallFailed
 from tests.support.virtual_time import in_virtual_time
 from tests.unit.etcd.fake_calls import FakeUnaryCall
@@ -22,18 +22,18 @@ def slices(done: list[str], name: str, count: int) -> Steps:
 
 async def test_a_short_answer_is_given_at_once() -> None:
     call = FakeUnaryCall()
-    Turns().answer(call, slices([], "a", 1))
+    Scheduler().start(call, slices([], "a", 1))
     assert call.result.result() == b"a"
 
 
 async def test_long_answers_take_turns_and_others_are_served_between(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr("kvorum.etcd.slicing.TURN_S", 0)
+    monkeypatch.setattr("kvorum.etcd.slicing.TIME_SLICE_S", 0)
     done: list[str] = []
-    turns, calls = Turns(), [FakeUnaryCall() for _ in range(2)]
+    turns, calls = Scheduler(), [FakeUnaryCall() for _ in range(2)]
     for call, name in zip(calls, "ab", strict=True):
-        turns.answer(call, slices(done, name, 3))
+        turns.start(call, slices(done, name, 3))
     assert done == ["a0", "b0"]
     await asyncio.sleep(0)
     assert len(done) == 3, "one slice a turn, however many wait"
@@ -42,9 +42,9 @@ async def test_long_answers_take_turns_and_others_are_served_between(
 
 
 async def test_short_answers_that_come_together_share_a_turn() -> None:
-    turns, calls = Turns(), [FakeUnaryCall() for _ in range(3)]
+    turns, calls = Scheduler(), [FakeUnaryCall() for _ in range(3)]
     for call in calls:
-        turns.answer_later(call, slices([], "a", 1))
+        turns.start_later(call, slices([], "a", 1))
         assert not call.result.done()
     await asyncio.sleep(0)
     assert all(call.result.done() for call in calls)
@@ -56,21 +56,21 @@ async def test_an_answer_that_was_handed_on_is_left_to_others() -> None:
         return None
 
     call = FakeUnaryCall()
-    Turns().answer(call, hand_on())
+    Scheduler().start(call, hand_on())
     assert not call.result.done()
 
 
 async def test_whatever_goes_wrong_ends_the_call_and_not_the_node() -> None:
     def refuse_later(_: int) -> Steps:
         yield None
-        raise Refusal.TOO_LARGE.error()
+        raise EtcdError.TOO_LARGE.error()
 
     def refuse_at_once(_: int) -> Steps:
-        raise Refusal.TOO_LARGE.error()
+        raise EtcdError.TOO_LARGE.error()
 
     for go_on in (refuse_later, refuse_at_once):
         call = FakeUnaryCall()
-        Then(call, Turns().answer, go_on).set_result(1)
+        Then(call, Scheduler().start, go_on).set_result(1)
         with pytest.raises(CallFailed, match="request is too large"):
             await call.result
 
@@ -85,13 +85,13 @@ async def test_each_answer_is_made_in_the_context_of_its_request() -> None:
         seen.append(asker.get())
         return b""
 
-    turns, calls = Turns(), [FakeUnaryCall() for _ in range(4)]
+    turns, calls = Scheduler(), [FakeUnaryCall() for _ in range(4)]
     for number, call in enumerate(calls[:2]):
         asker.set(f"now {number}")
-        turns.answer_later(call, noting())
+        turns.start_later(call, noting())
     for number, call in enumerate(calls[2:]):
         asker.set(f"then {number}")
-        then: Then[None] = Then(call, turns.answer, lambda _: noting())
+        then: Then[None] = Then(call, turns.start, lambda _: noting())
         asyncio.get_running_loop().call_soon(then.set_result, None, context=Context())
     for call in calls:
         await call.result
@@ -121,9 +121,9 @@ async def test_responses_larger_than_the_budget_are_built_one_after_another() ->
             seen.append(calls[0].memory.building_bytes)
         return b"done"
 
-    turns, calls, seen = Turns(), calls_of_one_connection(14), list[int]()
+    turns, calls, seen = Scheduler(), calls_of_one_connection(14), list[int]()
     for call in calls:
-        turns.answer_later(call, measured())
+        turns.start_later(call, measured())
     assert [await call.result for call in calls] == [b"done"] * 14
     assert max(seen) <= 3 * BUDGET_BYTES, "the budget plus one response"
     assert calls[0].memory.building_bytes == 0
@@ -131,11 +131,11 @@ async def test_responses_larger_than_the_budget_are_built_one_after_another() ->
 
 @in_virtual_time
 async def test_a_large_response_waits_for_its_client_and_delays_no_others() -> None:
-    turns, (large, small), elsewhere = Turns(), calls_of_one_connection(2), FakeUnaryCall()
+    turns, (large, small), elsewhere = Scheduler(), calls_of_one_connection(2), FakeUnaryCall()
     large.memory.waiting_bytes = BUDGET_BYTES + 100
-    turns.answer(large, reserving(BUDGET_BYTES))
-    turns.answer(small, reserving(SMALL_BYTES))
-    turns.answer(elsewhere, reserving(BUDGET_BYTES))
+    turns.start(large, reserving(BUDGET_BYTES))
+    turns.start(small, reserving(SMALL_BYTES))
+    turns.start(elsewhere, reserving(BUDGET_BYTES))
     assert await small.result == await elsewhere.result == b"done"
     for _ in range(4):
         await asyncio.sleep(STALLED_S / 2)
@@ -146,9 +146,9 @@ async def test_a_large_response_waits_for_its_client_and_delays_no_others() -> N
 
 @in_virtual_time
 async def test_calls_release_their_memory_if_the_client_cancels_or_stops_reading() -> None:
-    turns, calls = Turns(), calls_of_one_connection(2)
+    turns, calls = Scheduler(), calls_of_one_connection(2)
     for call in calls:
-        turns.answer(call, reserving(BUDGET_BYTES // 2, parts=2))
+        turns.start(call, reserving(BUDGET_BYTES // 2, parts=2))
     memory = calls[0].memory
     memory.waiting_bytes = 2 * BUDGET_BYTES
     calls[0].give_up()

@@ -308,7 +308,7 @@ async def test_history_for_clients_that_take_parts_comes_together(
     gathered_max: int,
     answers: int,
 ) -> None:
-    monkeypatch.setattr("kvorum.etcd.watch._GATHERED_MAX", gathered_max)
+    monkeypatch.setattr("kvorum.etcd.watch._BATCH_MAX", gathered_max)
     put(node, 900)
     put(node, 50, b"other")
     await client.create(start_revision=2, fragment=True)
@@ -450,7 +450,7 @@ async def test_a_change_is_encoded_once_for_all_who_watch_alike(
 async def test_a_deleted_folder_is_told_with_turns_for_others(
     node: FakeService, client: Client, monkeypatch: pytest.MonkeyPatch, *, takes_parts: bool
 ) -> None:
-    monkeypatch.setattr("kvorum.etcd.watch.TURN_S", 0)
+    monkeypatch.setattr("kvorum.etcd.watch.TIME_SLICE_S", 0)
     keys = [b"folder/%03d" % number for number in range(600)]
     for key in keys:
         node.append(Put(node.new_request_id(), key, b"x" * 20_000))

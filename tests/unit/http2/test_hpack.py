@@ -5,7 +5,7 @@ import pytest
 
 from kvorum.http2 import hpack, server_calls
 from kvorum.http2.calls import Status
-from kvorum.http2.client_calls import _block
+from kvorum.http2.client_calls import _request_headers
 from kvorum.http2.frames import ConnectionFailed, ErrorCode
 
 BROKEN = {
@@ -50,9 +50,9 @@ def test_long_texts_are_sent_whole() -> None:
     [
         server_calls.OPENING,
         server_calls.SUCCESS,
-        server_calls.failure(Status.NOT_FOUND, "no such key", opened=False),
-        server_calls.refusal(405),
-        _block("http", "there:1", "/test/echo", ()),
+        server_calls.error_trailers(Status.NOT_FOUND, "no such key", opened=False),
+        server_calls.http_error(405),
+        _request_headers("http", "there:1", "/test/echo", ()),
     ],
 )
 def test_who_has_no_table_reads_every_first_block(block: bytes) -> None:

@@ -96,7 +96,7 @@ def test_calls_allow_for_the_frames_that_come_with_them() -> None:
 def test_a_client_may_take_a_long_answer_in_many_steps() -> None:
     wire = Wire(effort_max=10)
     wire.send(headers(path="/test/wait"), data(b""))
-    wire.calls[0].answer(bytes(10 << 20))
+    wire.calls[0].respond(bytes(10 << 20))
     answer = wire.read()
     while wire.outgoing.waiting_bytes:
         answer += wire.ask(frames.window_update(0, 16_384), frames.window_update(1, 16_384))
@@ -108,7 +108,7 @@ def test_streams_are_refused_above_their_number() -> None:
     for stream_id in (1, 3, 5):
         wire.send(headers(stream_id, path="/test/wait"), data(b"", stream_id))
     assert resets(wire.ask(headers(7), data(b"", 7))) == {7: ErrorCode.REFUSED_STREAM}
-    wire.calls[1].answer(b"")
+    wire.calls[1].respond(b"")
     wire.read()
     assert message(wire.ask(headers(9), data(b"room", 9)), 9) == b"room"
 
@@ -194,7 +194,7 @@ class TestAnswers:
         wire = Wire(waiting_bytes_max=1000)
         wire.ask(settings(INITIAL_WINDOW_SIZE=0))
         wire.ask(headers(1), data(bytes(500), 1), headers(3), data(bytes(500), 3))
-        wire.connection.is_read = False
+        wire.connection.is_reading = False
         refused = wire.ask(headers(5), data(b"", 5))
         assert trailers(refused)["grpc-status"] == "8"
         answer = wire.ask(settings(INITIAL_WINDOW_SIZE=65535))
@@ -203,7 +203,7 @@ class TestAnswers:
 
     def test_one_that_reads_may_go_on_while_a_long_one_comes(self) -> None:
         def answer_at_length(call: UnaryCall, _message: bytes) -> None:
-            call.answer(bytes(1_000_000))
+            call.respond(bytes(1_000_000))
 
         handlers = Handlers({"/test/echo": echo, "/test/long": answer_at_length}, {})
         wire = Wire(handlers, waiting_bytes_max=200_000)
@@ -219,7 +219,7 @@ class TestAnswers:
         for stream_id in (1, 3, 5):
             wire.ask(headers(stream_id, path="/test/wait"), data(b"", stream_id))
         for call, answer in zip(wire.calls, (bytes(20_000), bytes(20_000), b"short"), strict=True):
-            call.answer(answer)
+            call.respond(answer)
         answers = wire.ask(headers(7), data(b"", 7))
         ends = {n: trailers(f for f in answers if f.stream_id == n) for n in (3, 7)}
         assert [end["grpc-status"] for end in ends.values()] == ["14", "8"]

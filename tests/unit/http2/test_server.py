@@ -9,12 +9,12 @@ import tracemalloc
 import pytest
 
 from kvorum.http2 import frames, hpack
-from kvorum.http2.calls import CallFailed, Handlers, Limits, Patience, Status, UnaryCall
+from kvorum.http2.calls import CallFailed, Handlers, KeepaliveConfig, Limits, Status, UnaryCall
 from kvorum.http2.client import Client
 from kvorum.http2.connection import Connection
 from kvorum.http2.frames import PREFACE, ConnectionFailed, ErrorCode, frame
 from kvorum.http2.server import KEPT_BYTES_MAX, FirstCall, Server
-from kvorum.http2.stream import framed, unpacked
+from kvorum.http2.stream import framed, gunzip
 from tests.unit.http2.wire import (
     HEADERS,
     Frame,
@@ -49,7 +49,7 @@ def test_all_answers_of_a_turn_leave_together() -> None:
     wire.send(data(b"", 3))
     wire.wakes = 0
     for call in wire.calls:
-        call.answer(b"late")
+        call.respond(b"late")
     assert wire.wakes == 1
     answer = wire.read()
     assert [message(answer, stream_id) for stream_id in (1, 3)] == [b"late"] * 2
@@ -146,8 +146,8 @@ def test_an_answer_counts_once() -> None:
     wire = Wire()
     wire.send(headers(path="/test/wait"), data(b""))
     (call,) = wire.calls
-    call.answer(b"first")
-    call.answer(b"second")
+    call.respond(b"first")
+    call.respond(b"second")
     call.fail(Status.INTERNAL, "third")
     answer = wire.read()
     assert message(answer) == b"first"
@@ -178,7 +178,7 @@ def test_of_a_bomb_only_as_much_is_unpacked_as_is_allowed() -> None:
     tracemalloc.start()
     try:
         with pytest.raises(CallFailed, match="RESOURCE_EXHAUSTED"):
-            unpacked(bomb, 1000)
+            gunzip(bomb, 1000)
         assert tracemalloc.get_traced_memory()[1] < 1 << 20
     finally:
         tracemalloc.stop()
@@ -263,7 +263,7 @@ class TestGivingUp:
         assert told == ["first", "second"]
         call.on_end(lambda: told.append("late"))
         assert told == ["first", "second", "late"]
-        call.answer(b"")
+        call.respond(b"")
         wire.connection.lost()
         assert wire.read() == []
         assert len(told) == 3
@@ -274,7 +274,7 @@ class TestGivingUp:
         (call,) = wire.calls
         told: list[str] = []
         call.on_end(lambda: told.append("given up"))
-        call.answer(b"")
+        call.respond(b"")
         wire.send(frames.reset(1, ErrorCode.CANCEL))
         wire.connection.lost()
         assert told == []
@@ -326,7 +326,7 @@ class TestWindowsOfTheClient:
     def test_a_long_answer_leaves_as_the_client_takes_it(self) -> None:
         wire = Wire()
         wire.send(headers(path="/test/wait"), data(b""))
-        wire.calls[0].answer(bytes(100_000))
+        wire.calls[0].respond(bytes(100_000))
         answer = wire.read()
         assert sum(len(f.payload) for f in answer if f.kind == frames.DATA) == 65535
         assert wire.ask(frames.window_update(0, 10_000)) == [], "the stream's own is closed"
@@ -341,7 +341,7 @@ class TestWindowsOfTheClient:
     def test_settings_change_the_windows_of_streams_that_there_are(self) -> None:
         wire = Wire()
         wire.send(settings(INITIAL_WINDOW_SIZE=0), headers(path="/test/wait"), data(b""))
-        wire.calls[0].answer(b"12345")
+        wire.calls[0].respond(b"12345")
         opening = [frame.kind for frame in wire.read()]
         assert opening == [frames.SETTINGS, frames.HEADERS]
         answer = wire.ask(settings(INITIAL_WINDOW_SIZE=6))
@@ -369,7 +369,7 @@ class TestWindowsOfTheClient:
         wire.send(settings(INITIAL_WINDOW_SIZE=1 << 20))
         wire.read()
         for call in wire.calls:
-            call.answer(bytes(40_000))
+            call.respond(bytes(40_000))
         answer = wire.read() + wire.ask(frames.window_update(0, 100_000))
         order = [frame.stream_id for frame in answer if frame.kind == frames.DATA]
         assert order[:4] == [1, 3, 1, 3]
@@ -378,7 +378,7 @@ class TestWindowsOfTheClient:
     def test_a_cancelled_answer_leaves_room_for_others(self) -> None:
         wire = Wire()
         wire.send(headers(path="/test/wait"), data(b""))
-        wire.calls[0].answer(bytes(100_000))
+        wire.calls[0].respond(bytes(100_000))
         wire.read()
         assert wire.outgoing.waiting_bytes > 0
         wire.send(frames.reset(1, ErrorCode.CANCEL), frames.window_update(0, 100_000))
@@ -401,11 +401,11 @@ def _first() -> FirstCall:
 def test_a_client_may_ping_for_long_before_it_calls() -> None:
     first = _first()
     first.receive(settings(ENABLE_PUSH=0) + PING + ACKNOWLEDGED)
-    assert (first.path, first.is_acknowledged, first.answers) == (None, True, [PONG])
+    assert (first.path, first.is_acknowledged, first.ping_acks) == (None, True, [PONG])
     first.receive(headers() + PING)
     assert first.path == "/test/echo"
     assert first.is_whole
-    assert first.answers == [PONG], "whoever takes over answers the second one"
+    assert first.ping_acks == [PONG], "whoever takes over answers the second one"
     assert first.all_bytes() == PREFACE + settings(ENABLE_PUSH=0) + headers() + PING
 
 
@@ -450,7 +450,7 @@ def connections() -> int:
 async def talk(port: int) -> None:
     loop = asyncio.get_running_loop()
     _, client = await loop.create_connection(
-        lambda: Client("http", "localhost", Limits(), Patience(60, 60)), "127.0.0.1", port
+        lambda: Client("http", "localhost", Limits(), KeepaliveConfig(60, 60)), "127.0.0.1", port
     )
     assert await client.unary("/test/echo", b"hello") == b"hello"
     assert connections() == 2
@@ -461,7 +461,7 @@ async def test_an_ended_connection_takes_no_memory() -> None:
     gc.collect()
     gc.disable()
     try:
-        server = Server(Handlers({"/test/echo": echo}, {}), patience=Patience(60, 60))
+        server = Server(Handlers({"/test/echo": echo}, {}), keepalive=KeepaliveConfig(60, 60))
         listening = await asyncio.get_running_loop().create_server(server, "127.0.0.1", 0)
         async with listening:
             await talk(listening.sockets[0].getsockname()[1])

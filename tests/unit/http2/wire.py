@@ -112,7 +112,7 @@ class Wire:
 
 
 def echo(call: UnaryCall, message: bytes) -> None:
-    call.answer(message)
+    call.respond(message)
 
 
 async def echo_all(call: StreamCall) -> None:

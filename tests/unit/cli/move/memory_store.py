@@ -6,12 +6,12 @@ from collections.abc import AsyncGenerator, Sequence
 from kvorum.etcd.remote import (
     Change,
     Entry,
-    Forgotten,
-    LeaseEnded,
+    LeaseExpired,
     Mark,
-    OutOfReach,
     Page,
-    RefusedWrite,
+    RevisionCompacted,
+    Unreachable,
+    WriteRejected,
 )
 
 PAGE_KEYS = 3
@@ -84,7 +84,7 @@ class MemoryStore:
             self.oldest, self.compacts_after_pages = len(self.history) + 1, 0
             await self.put(new="1")
         if revision and revision < self.oldest:
-            raise Forgotten
+            raise RevisionCompacted
         found = [entry for entry in self.state(revision).values() if entry.key > (after or b"")]
         entries = found[:PAGE_KEYS]
         if keys_only:
@@ -100,16 +100,16 @@ class MemoryStore:
         assert len(entries) <= self.operations_max
         assert len({entry.key for entry in entries}) == len(entries), "a key is written twice"
         if any(len(entry.key) > LONGEST_KEY for entry in entries):
-            raise RefusedWrite("the key is too long")
+            raise WriteRejected("the key is too long")
         if any(entry.lease and entry.lease not in self.leases for entry in entries):
-            raise LeaseEnded
+            raise LeaseExpired
         found = self.state().get(mark.key)
         if (found.revision if found else 0) != mark.revision:
             return None
         made = await self.change(*entries, Entry(mark.key, mark.value))
         if self.loses_answers:
             self.loses_answers -= 1
-            raise OutOfReach(f"{self.name} is silent")
+            raise Unreachable(f"{self.name} is silent")
         return made
 
     async def changes(self, revision: int) -> AsyncGenerator[Sequence[Change], None]:
@@ -119,7 +119,7 @@ class MemoryStore:
                 while len(self.history) < revision:
                     await self._changed.wait()
             if revision < self.oldest:
-                raise Forgotten
+                raise RevisionCompacted
             news = self.history[revision - 1 :]
             yield news
             revision += len(news)
@@ -136,4 +136,4 @@ class MemoryStore:
 
     def _check(self) -> None:
         if self.is_out_of_reach:
-            raise OutOfReach(f"{self.name} is out of reach")
+            raise Unreachable(f"{self.name} is out of reach")

@@ -5,14 +5,14 @@ import pytest
 
 from kvorum.cli.migration import KvorumStore
 from kvorum.client.errors import NotSignedIn
-from kvorum.etcd.remote import Entry, Mark, RefusedWrite
+from kvorum.etcd.remote import Entry, Mark, WriteRejected
 from tests.unit.client.scripted import make_client, refusal
 
 
 @pytest.mark.parametrize(
     ("answer", "error"),
     [
-        (refusal(403, "permission-denied"), RefusedWrite),  # it may be one key of them
+        (refusal(403, "permission-denied"), WriteRejected),  # it may be one key of them
         (refusal(401, "unauthenticated"), NotSignedIn),
     ],
 )

@@ -10,10 +10,10 @@ from kvorum.cli.migrator import Callbacks, Migrator
 from kvorum.etcd.remote import (
     Entry,
     Mark,
-    OutOfReach,
     Page,
-    RefusedWrite,
     StoreFailed,
+    Unreachable,
+    WriteRejected,
 )
 from tests.support.virtual_time import in_virtual_time
 from tests.support.wait import soon
@@ -105,11 +105,11 @@ async def test_an_interrupted_copy_is_made_good_by_the_next() -> None:
 
     async def breaks(after: bytes | None = None, **options: int) -> object:
         if after is not None and after >= b"k15":
-            raise OutOfReach("gone")
+            raise Unreachable("gone")
         return await page(after, **options)  # type: ignore[arg-type]  # as they came
 
     move.old.page = breaks  # type: ignore[assignment,method-assign]  # to break once
-    with pytest.raises(OutOfReach):
+    with pytest.raises(Unreachable):
         await move.copy()
     assert move.new.values
     assert not move.mover.revision
@@ -204,7 +204,7 @@ async def test_a_first_copy_ends_with_a_store_that_is_out_of_reach() -> None:
     move = Move()
     await move.old.put(a="1")
     move.new.is_out_of_reach = True
-    with pytest.raises(OutOfReach):
+    with pytest.raises(Unreachable):
         await move.mover.run(follows=True, replaces=False)
 
 
@@ -266,7 +266,7 @@ async def test_it_claims_nothing_of_a_target_that_is_out_of_reach() -> None:
     async with move.following():
         await move.level()
         move.new.is_out_of_reach = True
-    with pytest.raises(OutOfReach):
+    with pytest.raises(Unreachable):
         await move.mover.confirm()
     assert not move.mover.revision
 
@@ -485,7 +485,7 @@ class Closed(MemoryStore):
 
     async def write(self, _entries: Sequence[Entry], _mark: Mark) -> int | None:
         self.asked += 1
-        raise RefusedWrite("you may not write")
+        raise WriteRejected("you may not write")
 
 
 @in_virtual_time
