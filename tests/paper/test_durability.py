@@ -95,8 +95,8 @@ def test_an_ack_does_not_swallow_what_it_does_not_cover() -> None:
     core.step(append_entries(3, 2, term=2, prev=eid(1, 1)))
     answers = drain(core).of(AppendResponse)
     assert [(a.to, a.term, a.success) for a in answers] == [
+        ("2", 1, False),  # a rejection does not wait for the sync
         ("2", 1, True),
-        ("2", 1, False),
         ("3", 2, True),
     ]
 

@@ -134,7 +134,7 @@ _PROCESS = (
     Panel(
         "Long pauses",
         "Pauses of more than 100 ms for garbage collection. A full collection visits every "
-        "object: it grows with the store, and near an election timeout the leader steps down. "
+        "object: it grows with the store, and near an election timeout the leader is replaced. "
         "Normally none.",
         by(
             "instance",

@@ -19,7 +19,7 @@ _LOG = (
     Panel(
         "Sync of the log (p99)",
         "Time to write one batch and make it durable. Below 10 ms on SSDs. Above an election "
-        "timeout (500 ms) a leader steps down: docs/runbooks/slow-disk.md.",
+        "timeout a leader hands over to a faster voter: docs/runbooks/slow-disk.md.",
         by("instance", quantile(0.99, "kvorum_wal_fsync_duration_seconds", "instance")),
         unit="s",
         steps=above((0.128, YELLOW), (0.512, RED)),

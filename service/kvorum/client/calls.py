@@ -5,6 +5,7 @@ semantics of each operation. Nothing here performs I/O.
 """
 
 from collections.abc import Callable, Iterable, Mapping
+from dataclasses import replace
 from enum import Enum
 from typing import Any, NoReturn, TypeVar
 
@@ -464,7 +465,7 @@ def grant_lease(ttl_s: float, lease: str = "", *, request_id: str | None = None)
 def keep_alive(lease: str) -> Call[LeaseInfo]:
     """Build a keep-alive, which restarts the lease's TTL."""
     path = f"/leases/{quoted(lease, 'lease')}/keepalive"
-    return write_call("lease_keepalive", "POST", path, _read_lease, {})
+    return replace(write_call("lease_keepalive", "POST", path, _read_lease, {}), reconnects=True)
 
 
 def show_lease(lease: str, *, keys: bool = False) -> Call[LeaseInfo]:

@@ -50,7 +50,7 @@ _WAIT_S = 10.0
 """The longest single long poll. It bounds the time lost if the node dies during the poll."""
 
 _CALL_S_MIN = 1.0
-"""The minimum timeout of a keep-alive or acquire request, in addition to its long poll."""
+"""The minimum timeout of an acquire request, in addition to its long poll."""
 
 _OVERTIME_S = 5.0
 """How far an acquisition, including its withdrawal, may overrun the caller's ``wait_s``."""
@@ -109,15 +109,6 @@ class Keeper:
         """Return whether it is time to send a keep-alive."""
         return self.pause_s(now_s) <= self.ttl_s / 20
 
-    def keepalive_s(self, now_s: float, endpoints: int) -> float:
-        """Return the timeout for a keep-alive.
-
-        With one endpoint, it leaves time to retry on a new connection. With several, the retry loop
-        already does that.
-        """
-        remaining_s = self.remaining_s(now_s)
-        return remaining_s if endpoints > 1 else min(remaining_s, max(self.ttl_s / 3, _CALL_S_MIN))
-
     def has_ended(self, now_s: float) -> bool:
         return now_s >= self.ends_s
 
@@ -151,6 +142,7 @@ class ClaimPlan:
         """The release for a caller's lease. Retries share its ID, as one may arrive late."""
         self.keeper: Keeper | None = None
         self._clock = clock
+        self._write_s = 0.0  # how long the last grant or keepalive took
         self._over_s = math.inf
         # Since when errors other than timeouts have occurred; inf after a successful poll.
         self._failing_s = -math.inf
@@ -232,12 +224,13 @@ class ClaimPlan:
             info = yield CallStep(calls.keep_alive(self.lease), timeout_cap_s=timeout_cap_s)
         assert isinstance(info, LeaseInfo), "lease calls return LeaseInfo"
         self.keeper = Keeper(self.lease, info.ttl_s, sent_s)
+        self._write_s = self._clock() - sent_s
 
     def _claim(self, value: Json, give_up_s: float | None, *, queue: bool) -> Flow[Claim]:
         wait_s, timeout_s = _WAIT_S, None
         if self.keeper is not None:  # Leave time for the next keep-alive even if this call fails.
             wait_s = min(wait_s, self.keeper.pause_s(self._clock()))
-            timeout_s = max(self.ttl_s / 3, _CALL_S_MIN)
+            timeout_s = max(self.ttl_s / 3, _CALL_S_MIN, min(2 * self._write_s, self.ttl_s / 2))
         if give_up_s is not None:
             wait_s = min(wait_s, max(0.0, give_up_s - self._clock()))
         asked_s, timeout_cap_s = self._clock(), self._left_s() - wait_s - _SPARE_S

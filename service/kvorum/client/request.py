@@ -56,6 +56,8 @@ class Call(Generic[T]):
         request_id: Sent as ``Idempotency-Key``. A write that has one is safe to retry.
         takes_request_id: Whether the public method accepts a request ID, so that its caller can
             retry after an unknown outcome.
+        reconnects: Whether to retry on a new connection after half the timeout, even if there is
+            only one endpoint.
         long_poll_s: How long the node is asked to hold the request. Extends the timeouts.
         first_byte_s: How long the node may take to start its response. If set, the call's timeout
             limits only the search for a node.
@@ -73,6 +75,7 @@ class Call(Generic[T]):
     request_id: str = ""
     takes_request_id: bool = True
     prefers_leader: bool = True
+    reconnects: bool = False
     is_stream: bool = False
     long_poll_s: float = 0.0
     first_byte_s: float = 0.0

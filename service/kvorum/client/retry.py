@@ -525,7 +525,7 @@ def _read_timeout_s(call: Call[Any], limits: Limits, left_s: float, endpoints: i
     if call.first_byte_s:
         return call.first_byte_s
     share_s = left_s
-    if endpoints > 1 and call.is_repeatable:
+    if call.is_repeatable and (endpoints > 1 or call.reconnects):
         share_s = max(left_s / 2 + call.long_poll_s / 2, 1.0)
     upload_s = len(call.content or b"") / SLOWEST_BYTES_S
     return min(left_s, share_s, limits.attempt_s + call.long_poll_s + upload_s)

@@ -119,6 +119,11 @@ class StateReads:
         return self._leases.alive(self.time_ms)
 
     @property
+    def first_lease_deadline_ms(self) -> int | None:
+        """The log time at which the next lease expires; None if there are no leases."""
+        return self._leases.first_deadline_ms
+
+    @property
     def outcome_count(self) -> int:
         return len(self._outcomes)
 

@@ -14,7 +14,7 @@ from kvorum.errors import Conflict, Rejected, Stopped
 from kvorum.node.apply.applier import Applier
 from kvorum.node.apply.empty_batches import EmptyBatches
 from kvorum.node.apply.log_memory import LogMemory
-from kvorum.node.apply.log_time import LogTime, Stamps
+from kvorum.node.apply.log_time import LeaseGrace, LogTime, Stamps
 from kvorum.node.audit.telling import Audit
 from kvorum.node.cluster.first_revision import FirstRevision
 from kvorum.node.cluster.format_level import FormatLevel
@@ -28,6 +28,7 @@ from kvorum.node.health.fence import Fence
 from kvorum.node.health.fitness import Fitness
 from kvorum.node.health.full_store import FullStore
 from kvorum.node.health.known_leader import KnownLeader
+from kvorum.node.health.latency import LatencyMonitor
 from kvorum.node.health.stall_detector import StallDetector
 from kvorum.node.health.state_comparison import StateComparison
 from kvorum.node.loop.driver import Driver
@@ -117,9 +118,17 @@ class Member:
         self._metrics = metrics
         self.fence = Fence()
         self.fitness = Fitness(self.core, self.fence)
-        self.stall = StallDetector(options, clock, metrics.state, self.fitness.set_steady)
         self.leadership = KnownLeader(options, clock, self._is_connected, ports.lasting_clock)
         self.availability = Availability(options, self.core, self.leadership, self.fence, clock)
+        self._monitor = LatencyMonitor(options, self.core.state, clock, self.leadership.latency)
+        self.stall = StallDetector(
+            options,
+            clock,
+            metrics.state,
+            self.fitness.set_steady,
+            core=self.core,
+            monitor=self._monitor,
+        )
         tracing = ports.tracing
         self.proposals = self._proposals()
         self.reads = either(tracing, LinearizableReads, TracedReads)(
@@ -291,6 +300,8 @@ class Member:
                 wake=self.turns.ask,
             ),
             stall=self.stall,
+            monitor=self._monitor,
+            lease_grace=LeaseGrace(options, self.log_time, self.machine, clock),
             changes=self.membership_changes,
             handover=self.handover,
             introduction=SelfIntroduction(

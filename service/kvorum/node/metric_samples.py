@@ -27,6 +27,7 @@ def show_member(member: Member, metrics: MemberMetrics, name_of: Callable[[str],
 def _node_sample(member: Member, name_of: Callable[[str], str]) -> NodeSample:
     state, leadership = member.core.state, member.leadership
     membership, leader = member.core.membership, leadership.leader
+    options, latency = member.options, leadership.latency
     return NodeSample(
         term=state.term,
         commit_index=state.log.commit,
@@ -41,6 +42,9 @@ def _node_sample(member: Member, name_of: Callable[[str], str]) -> NodeSample:
         has_leader=leader is not None,
         is_serving=member.fence.reason is None,
         is_disk_stalled=member.stall.is_disk_stalled,
+        election_timeout_seconds=options.election_timeout_s_max
+        + max(latency.extra_silence_s(), latency.extra_election_s()),
+        request_timeout_seconds=options.request_timeout_s + latency.extra_request_s(),
         voters=len(membership.voters),
         learners=len(membership.learners),
         active_voters=active_voters(state),

@@ -51,7 +51,7 @@ class Services:
             obstacle=lambda: obstacle(parts.core, parts.peers, parts.name_of),
             new_request_id=self.new_request_id,
             pause=parts.narrowing.pause,
-            wait_ms=int(parts.options.request_timeout_s * 1000),
+            wait_ms=int(2 * parts.options.request_timeout_s * 1000),  # doubled in a slow cluster
             key_bytes_max=parts.options.key_bytes_max,
         )
 

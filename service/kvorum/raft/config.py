@@ -18,6 +18,17 @@ def everybody(_member: NodeId) -> bool:
     return True
 
 
+class Delays(Struct, frozen=True, kw_only=True):
+    """Ticks that are added to the configured timeouts while the cluster is slow.
+
+    They affect liveness only. The driver measures them, and may change them at any time.
+    """
+
+    silence_ticks: int = 0  # before a silent leader, or a silent majority, is presumed dead
+    election_ticks: int = 0  # before an election in progress is presumed to have failed
+    transfer_ticks: int = 0  # before a leadership transfer is aborted
+
+
 class CoreOptions(Struct, frozen=True, kw_only=True):
     """Timeouts in ticks, limits in messages and bytes."""
 

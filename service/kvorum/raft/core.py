@@ -80,7 +80,7 @@ class Core:
         state.election_elapsed += 1
         if state.role is Role.LEADER:
             replication.tick(state)
-        elif state.election_elapsed >= state.election_timeout:
+        elif state.election_elapsed >= state.election_deadline and not state.is_persisting_vote:
             election.on_silence(state)
 
     def step(self, message: Message) -> None:
@@ -249,8 +249,7 @@ class Core:
         assert save is self._saving, "saves become durable one at a time, in order"
         state = self.state
         self._saving = None
-        state.durable = save.hard_state
-        election.on_durable(state)
+        election.on_durable(state, save.hard_state)
         state.messages.extend(save.messages)
         if save.base == state.rebase:
             state.rebase = None

@@ -5,6 +5,10 @@ no term changes, so a node that was cut off cannot disturb anyone. Only with a
 majority behind it does it raise its term and ask for real votes. Voters of the latest
 membership in the log are asked and counted, nobody else; but whoever asks is answered,
 since one's own membership may be behind (§4.1).
+
+An election succeeds however long a vote takes to persist. While a node persists its vote, it
+does not time out, and it rejects pre-votes. A candidate that times out keeps counting the votes of
+its term until it starts the next one.
 """
 
 from kvorum.raft import replication
@@ -12,7 +16,7 @@ from kvorum.raft.messages import RequestVote, VoteResponse
 from kvorum.raft.quorum import VoteResult, election_result
 from kvorum.raft.ready import EventKind
 from kvorum.raft.state import State
-from kvorum.raft.types import ORIGIN, NodeId, Role, Term
+from kvorum.raft.types import ORIGIN, HardState, NodeId, Role, Term
 
 # --- asking --------------------------------------------------------------------------
 
@@ -34,6 +38,8 @@ def on_timeout_now(state: State) -> None:
 
 def pre_campaign(state: State) -> None:
     """Would a majority elect us?"""
+    if state.role is Role.CANDIDATE:
+        state.earlier_votes = state.votes
     state.role = Role.PRE_CANDIDATE
     state.leader = None
     state.votes = {}
@@ -62,7 +68,8 @@ def campaign(state: State, *, transfer: bool = False) -> None:
     state.term = Term(state.term + 1)
     state.vote = state.node
     state.leader = None
-    state.votes = {}
+    state.votes, state.earlier_votes = {}, {}
+    state.has_deferred = False
     state.restart_election_timer(is_contested=True)
     state.tell(EventKind.CAMPAIGN, is_transfer=transfer)
     for peer in state.electors:
@@ -77,19 +84,40 @@ def campaign(state: State, *, transfer: bool = False) -> None:
         )
 
 
-def on_durable(state: State) -> None:
-    """The disk holds what this node voted."""
+def on_durable(state: State, hard_state: HardState) -> None:
+    """Record that ``hard_state`` is durable. After a slow sync, the election only starts now."""
+    was_persisting_vote = state.is_persisting_vote
+    state.durable = hard_state
+    was_slow = state.delays.election_ticks or state.election_elapsed >= state.election_timeout
+    if was_persisting_vote and was_slow:
+        state.restart_election_timer(is_contested=True)
     if state.role is Role.CANDIDATE and state.durable.term == state.term:
         _count(state, state.node, granted=True)
 
 
 def on_vote(state: State, response: VoteResponse) -> None:
     """An answer of our term, or a pre-vote for the next one; many come too late to matter."""
+    if state.role is Role.PRE_CANDIDATE and state.earlier_votes and not response.pre:
+        _count_late(state, response)
+        return
     if state.role is not (Role.PRE_CANDIDATE if response.pre else Role.CANDIDATE):
         return
     if response.granted and response.pre and response.term != state.term + 1:
         return  # granted to an earlier campaign of ours
+    if response.pre and state.is_contested:
+        return  # this node has deferred to another pre-candidate since it asked
     _count(state, response.sender, granted=response.granted)
+
+
+def _count_late(state: State, response: VoteResponse) -> None:
+    """Count a vote that arrives after the campaign timed out.
+
+    A pre-vote changes neither the term nor the log, so this node is still the candidate that the
+    voter chose, and a majority of such votes elects it (§3.4).
+    """
+    state.earlier_votes[response.sender] = response.granted
+    if election_result(state.membership, state.earlier_votes) is VoteResult.WON:
+        replication.lead(state)
 
 
 def _count(state: State, voter: NodeId, *, granted: bool) -> None:
@@ -146,11 +174,23 @@ def why_not(state: State, request: RequestVote) -> str:
     if request.last < state.log.last:
         return "its log is behind"
     if request.pre:
-        return ""
+        return "an election is in progress" if _awaits_result(state) else ""
     assert request.term == state.term, "step() settles foreign terms first"
     if state.leader is not None:
         return f"{state.leader} leads"
     return "" if state.vote in (None, request.sender) else f"voted for {state.vote}"
+
+
+def _awaits_result(state: State) -> bool:
+    """Return whether this node has voted in an election that may still succeed."""
+    if state.is_persisting_vote:
+        return True
+    has_voted = state.is_contested and state.leader is None and not state.has_deferred
+    return (
+        has_voted
+        and state.vote is not None
+        and state.election_elapsed < state.delays.election_ticks
+    )
 
 
 def answer_vote(state: State, request: RequestVote, refusal: str) -> None:
@@ -164,6 +204,8 @@ def answer_vote(state: State, request: RequestVote, refusal: str) -> None:
         state.vote = request.sender
         state.role, state.votes = Role.FOLLOWER, {}  # whoever helps another stops running
         state.restart_election_timer(is_contested=True)
+    elif granted:
+        _defer_to(state, request)
     response = VoteResponse(
         to=request.sender,
         sender=state.node,
@@ -179,3 +221,20 @@ def answer_vote(state: State, request: RequestVote, refusal: str) -> None:
         state.send_after_sync(response)
     if state.role is Role.CANDIDATE and request.term == state.term and not request.pre:
         _count(state, request.sender, granted=False)  # it votes for itself
+
+
+def _defer_to(state: State, request: RequestVote) -> None:
+    """In a slow cluster, give the node whose pre-vote was granted time to campaign alone.
+
+    When a campaign takes longer than the random part of the timeout, all nodes would become
+    candidates and split the vote. Among concurrent pre-candidates, the one with the latest log and
+    then the highest id continues. A node defers once per term, because the other node may be
+    unable to receive.
+    """
+    if not state.delays.election_ticks or state.has_deferred:
+        return
+    is_asking = state.role is Role.PRE_CANDIDATE
+    if is_asking and (request.last, request.sender) < (state.log.last, state.node):
+        return
+    state.leader, state.has_deferred = None, True
+    state.restart_election_timer(is_contested=True)

@@ -52,7 +52,9 @@ def _tell_conflict(state: State, append: AppendEntries) -> None:
         append.sender,
         f"no {append.prev.term}/{append.prev.index}: try {conflict.term}/{conflict.index}",
     )
-    state.send_after_sync(
+    # A rejection promises nothing but the term. Behind a slow sync it would look like silence.
+    send = state.send if state.durable.term == state.term else state.send_after_sync
+    send(
         AppendResponse(
             to=append.sender,
             sender=state.node,

@@ -10,7 +10,7 @@ def quiet_ticks(state: State) -> int:
     if state.role is Role.LEADER:
         due = _leads_quietly_for(state)
     else:
-        due = state.election_timeout - state.election_elapsed
+        due = state.election_deadline - state.election_elapsed
     return max(due, 1)
 
 

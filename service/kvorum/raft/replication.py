@@ -22,7 +22,7 @@ def lead(state: State) -> None:
     """Won: begin the term with a no-op, which lets older entries commit (§3.6.2)."""
     state.role = Role.LEADER
     state.leader = state.node
-    state.votes = {}
+    state.votes, state.earlier_votes = {}, {}
     state.election_elapsed = 0
     state.heartbeat_elapsed = 0
     state.reads = ReadQueue()
@@ -61,7 +61,7 @@ def tick(state: State) -> None:
     elif state.log.commit == state.log.last_index:
         spread_commit(state)
     read_rounds.tick(state)
-    timeout = state.options.election_ticks_max
+    timeout = state.options.election_ticks_max + state.delays.silence_ticks
     is_half_time = state.election_elapsed in (timeout // 2, timeout)
     for peer, progress in state.progress.items():
         progress.silent_ticks += 1

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from msgspec import Struct
 
-from kvorum.raft.config import CoreOptions, IsIntroduced, RandomTicks
+from kvorum.raft.config import CoreOptions, Delays, IsIntroduced, RandomTicks
 from kvorum.raft.log import RaftLog
 from kvorum.raft.membership import NOBODY, Membership, index_of_birth
 from kvorum.raft.membership_history import Memberships
@@ -60,10 +60,14 @@ class State:
         self.heartbeat_elapsed = 0
         self._random_ticks = random_ticks
         self._haste = options.heartbeat_ticks if options.has_run else 0  # see the timer's restart
+        self.delays = Delays()
+        self.is_contested = False  # the timer is waiting for the outcome of an election
+        self.has_deferred = False  # to another node's pre-vote, in this term
         self.election_timeout = 0
         self.restart_election_timer()
 
         self.votes: dict[NodeId, bool] = {}  # answers to the running campaign
+        self.earlier_votes: dict[NodeId, bool] = {}  # a pre-candidate's real votes of this term
         self.progress: dict[NodeId, Progress] = {}  # empty unless leader
         self.departing: dict[NodeId, Progress] = {}  # they hear once more that they left
         self.transfer: Transfer | None = None
@@ -209,8 +213,33 @@ class State:
         if self._haste:
             low, high = self._haste, min(2 * self._haste, high)
             self._haste *= 2
+        self.is_contested = is_contested
         self.election_elapsed = 0
         self.election_timeout = self._random_ticks(low, high)
+
+    @property
+    def election_deadline(self) -> int:
+        """The election timeout, extended by the current delays.
+
+        During an election the random part grows as well: split votes are only resolved if it is
+        large compared with the time that a campaign takes (§9.2). Pre-votes are repeated at the
+        configured interval, so that the end of a partition is noticed quickly.
+        """
+        if self.leader is not None:
+            return self.election_timeout + self.delays.silence_ticks
+        if not self.is_contested:
+            return self.election_timeout
+        low, high = self.options.election_ticks_min, self.options.election_ticks_max
+        extra = self.delays.election_ticks
+        spread = extra * max(self.election_timeout - low, 0) // max(high - low, 1)
+        return self.election_timeout + extra + spread
+
+    @property
+    def is_persisting_vote(self) -> bool:
+        """Whether this node has voted in an undecided election, and the vote is not durable yet."""
+        if self.leader is not None or self.vote is None:
+            return False
+        return (self.term, self.vote) != (self.durable.term, self.durable.vote)
 
     def hasten_next_campaign(self) -> None:
         """Votes were split: if nobody leads soon, run again before a whole timeout is over.
@@ -219,6 +248,8 @@ class State:
         come: about as long as it took this candidate to vote for itself and hear of another.
         Then pre-votes see to it that haste disturbs no leader (§9.6).
         """
+        if self.delays.election_ticks:
+            return
         low = self.options.heartbeat_ticks + 2 * self.election_elapsed
         wait = self._random_ticks(low, low + self.options.election_ticks_min)
         self.election_timeout = min(self.election_timeout, self.election_elapsed + wait)
@@ -230,8 +261,9 @@ class State:
             self._clear_leadership(why)
         if term > self.term:
             self.term, self.vote, self.leader = term, None, None
+            self.has_deferred = False
         self.role = Role.FOLLOWER
-        self.votes = {}
+        self.votes, self.earlier_votes = {}, {}
         self.restart_election_timer()
         self.follow(leader)
 

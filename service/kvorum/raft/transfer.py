@@ -64,7 +64,7 @@ def tick(state: State) -> None:
     if transfer is None:
         return
     transfer.elapsed += 1
-    if transfer.elapsed >= state.options.election_ticks_max:
+    if transfer.elapsed >= state.options.election_ticks_max + state.delays.transfer_ticks:
         state.transfer = None
         state.failed_successors.add(transfer.target)
         state.tell(EventKind.TRANSFER_FAILED, transfer.target, "it did not take over in time")

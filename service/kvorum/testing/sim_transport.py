@@ -50,6 +50,7 @@ class Link:
         self.release = ""
         self.attempt = 0
         self.again_s = 0.0  # no attempt before
+        self.reply_s = 0.0  # when the reply to the last attempt is due
 
     @property
     def is_open(self) -> bool:
@@ -167,7 +168,8 @@ class SimulatedTransport:
         now_s = self._clock.monotonic_s()
         if link.is_open or now_s < link.again_s:
             return
-        link.again_s = now_s + _ANSWER_S
+        link.reply_s = now_s + 2 * self._network.options.delay_s[1]
+        link.again_s = link.reply_s + _ANSWER_S
         link.attempt += 1
         hello = self._handshake.hello(link.peer, link.address)
         answer = partial(self._call, hello, link, link.attempt)
@@ -201,7 +203,7 @@ class SimulatedTransport:
         connection = self._callers[hello.sender_address] = Connection(hello, caller, self)
         self._keep_links()
         link = self._links[hello.member]
-        link.again_s = 0.0  # a peer that calls can be called
+        link.again_s = link.reply_s  # a peer that calls can be called
         self._dial(link)
         return connection
 

@@ -26,6 +26,7 @@ from kvorum.testing.sim_network import NetworkOptions
 from kvorum.testing.sim_network_faults import NetworkFaults
 from kvorum.testing.sim_node import RunningNode
 from kvorum.testing.sim_operator import MemberFaults, Operator
+from kvorum.testing.sim_slowness import check_slow_cluster_serves, slow_faults
 from kvorum.testing.sim_watchers import AWAY_S_MAX
 from kvorum.testing.told import check_seen, check_told
 from kvorum.testing.trace import Trace, WriteLine
@@ -150,6 +151,7 @@ class _Simulation:
         await cluster.until(lambda: _is_level(cluster), timeout_s, "all level")
         for node in cluster.running:
             await self._progress(node)
+        await check_slow_cluster_serves(cluster, self._random)
         lease_s = 2 * TTL_MS_MAX / 1000  # clocks may still be slow
         await cluster.until(lambda: _has_no_leases(cluster), timeout_s + lease_s, "leases end")
         await cluster.until(lambda: _is_level(cluster), timeout_s, "all level again")
@@ -273,6 +275,7 @@ def _kinds(faults: Faults, operator: Operator) -> dict[str, Action]:
         **DiskFaults(faults).kinds(),
         **ClockFaults(faults).kinds(),
         **MemberFaults(faults, operator).kinds(),
+        **slow_faults(faults),
     }
 
 

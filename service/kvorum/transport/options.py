@@ -62,7 +62,7 @@ class TransportOptions(Struct, frozen=True, kw_only=True):
     unary_calls_max: int = 64
     guests_max: int = 16
 
-    handshake_timeout_ms: int = 2000
+    handshake_timeout_ms: int = 5000  # connecting by TLS takes two round trips
     reconnect_min_ms: int = 50
     reconnect_max_ms: int = 1000
     refused_retry_ms: int = 2000

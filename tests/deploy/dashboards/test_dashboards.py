@@ -120,6 +120,8 @@ UNUSED = {
     "kvorum_is_read_replica",  # alerts count voters by it
     "kvorum_users_mode",  # it changes once or twice in a cluster's life
     "kvorum_is_disk_stalled",  # an alert watches it; the log's panels show no syncs
+    "kvorum_election_timeout_seconds",  # follows from the sync and round trip panels
+    "kvorum_request_timeout_seconds",  # follows from the commit panel
     "kvorum_store_is_full",  # an alert watches it; the quota's panel shows it coming
 }
 

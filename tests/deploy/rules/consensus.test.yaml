@@ -47,7 +47,7 @@ tests:
           - exp_labels: {cause: disk, instance: n1, job: kv, severity: warning}
             exp_annotations:
               summary: "n1 of kv stood still (disk)"
-              description: "n1 has stood still for longer than an election timeout 4 times within an hour, because of: disk. A leader steps down each time."
+              description: "n1 has stood still for longer than an election timeout 4 times within an hour, because of: disk."
               runbook_url: "docs/runbooks/leader-changes.md"
 
   - name: "KvorumWritesFailing: two of a hundred writes fail"

@@ -27,7 +27,7 @@ tests:
           - exp_labels: {instance: n1, job: kv, severity: warning}
             exp_annotations:
               summary: "n1 of kv syncs its log in 192ms (p99)"
-              description: "Making one batch of the log durable takes 192ms (p99) on n1. Below 10 ms is normal. A leader steps down if a sync takes longer than an election timeout."
+              description: "Making one batch of the log durable takes 192ms (p99) on n1. Below 10 ms is normal. A write takes one or two syncs."
               runbook_url: "docs/runbooks/slow-disk.md"
 
   - name: "KvorumFsyncSlow: two of a hundred syncs take longer than 512 ms"
@@ -55,12 +55,12 @@ tests:
           - exp_labels: {instance: n1, job: kv, severity: critical}
             exp_annotations:
               summary: "n1 of kv syncs its log in 756ms (p99)"
-              description: "Making one batch of the log durable takes 756ms (p99) on n1. Below 10 ms is normal. A leader steps down if a sync takes longer than an election timeout."
+              description: "Making one batch of the log durable takes 756ms (p99) on n1. Below 10 ms is normal. A write takes one or two syncs."
               runbook_url: "docs/runbooks/slow-disk.md"
           - exp_labels: {instance: n1, job: kv, severity: warning}
             exp_annotations:
               summary: "n1 of kv syncs its log in 756ms (p99)"
-              description: "Making one batch of the log durable takes 756ms (p99) on n1. Below 10 ms is normal. A leader steps down if a sync takes longer than an election timeout."
+              description: "Making one batch of the log durable takes 756ms (p99) on n1. Below 10 ms is normal. A write takes one or two syncs."
               runbook_url: "docs/runbooks/slow-disk.md"
 
   - name: "KvorumDiskStalled: a voter's disk hangs, another's for three minutes, and a learner's"

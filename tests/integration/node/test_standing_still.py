@@ -103,13 +103,17 @@ async def test_large_writes_to_slow_disks_leave_the_leader_in_office() -> None:
 
 
 @in_virtual_time
-async def test_a_leader_whose_loop_was_blocked_steps_down_before_it_serves() -> None:
+async def test_a_leader_whose_loop_was_blocked_serves_only_with_a_majority() -> None:
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
+        await write(cluster, leader, b"k", b"1", "w1")
         cluster[leader].clock.ahead_s += 1.0
-        await asyncio.sleep(0.006)
-        assert not cluster[leader].leadership.is_leader
-        await cluster.leader()
+        assert await value(cluster, leader, b"k") == b"1"
+        assert cluster.agreed_leader() == leader
+        cluster.network.isolate([leader], cluster.others(leader))
+        cluster[leader].clock.ahead_s += 1.0
+        with pytest.raises(Rejected):
+            await cluster[leader].service.get("r", b"k")
 
 
 @in_virtual_time

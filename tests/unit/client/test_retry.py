@@ -242,6 +242,16 @@ def test_a_silent_endpoint_gets_a_part_of_the_time_if_there_are_others() -> None
     assert course.asked == ["a", "b"]
 
 
+def test_a_silent_keepalive_is_repeated_under_its_id_at_a_single_endpoint() -> None:
+    """The repetition gets the outcome of the first attempt, if that was only slow."""
+    course = Course("a")
+    with pytest.raises(OutcomeUnknown):
+        course.run(calls.keep_alive("l"), by_endpoint(a=SILENT), timeout_s=6.0)
+    first, second, *_ = course.sent
+    assert first.read_timeout_s == pytest.approx(3.0)
+    assert second.call.request_id == first.call.request_id != ""
+
+
 def test_a_lone_endpoint_gets_all_of_it() -> None:
     course = Course("a")
     course.run(calls.get("k"), in_turn(FOUND), timeout_s=2.0)

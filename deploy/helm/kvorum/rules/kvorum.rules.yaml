@@ -273,8 +273,7 @@ groups:
           summary: "{{ $labels.instance }} of {{ $labels.job }} stood still ({{ $labels.cause }})"
           description: >-
             {{ $labels.instance }} has stood still for longer than an election timeout
-            {{ $value | printf `%.0f` }} times within an hour, because of: {{ $labels.cause }}. A leader
-            steps down each time.
+            {{ $value | printf `%.0f` }} times within an hour, because of: {{ $labels.cause }}.
           runbook_url: docs/runbooks/leader-changes.md
 
       - alert: KvorumWritesFailing
@@ -501,8 +500,7 @@ groups:
           summary: "{{ $labels.instance }} of {{ $labels.job }} syncs its log in {{ $value | humanizeDuration }} (p99)"
           description: >-
             Making one batch of the log durable takes {{ $value | humanizeDuration }} (p99) on
-            {{ $labels.instance }}. Below 10 ms is normal. A leader steps down if a sync takes longer
-            than an election timeout.
+            {{ $labels.instance }}. Below 10 ms is normal. A write takes one or two syncs.
           runbook_url: docs/runbooks/slow-disk.md
 
       - alert: KvorumFsyncSlow
@@ -517,8 +515,7 @@ groups:
           summary: "{{ $labels.instance }} of {{ $labels.job }} syncs its log in {{ $value | humanizeDuration }} (p99)"
           description: >-
             Making one batch of the log durable takes {{ $value | humanizeDuration }} (p99) on
-            {{ $labels.instance }}. Below 10 ms is normal. A leader steps down if a sync takes longer
-            than an election timeout.
+            {{ $labels.instance }}. Below 10 ms is normal. A write takes one or two syncs.
           runbook_url: docs/runbooks/slow-disk.md
 
       - alert: KvorumDiskStalled

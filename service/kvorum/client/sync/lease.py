@@ -150,7 +150,7 @@ class Lease:
         if keeper.has_ended(sent_s := lease_clock()):
             return False
         call = calls.keep_alive(keeper.lease)
-        timeout_s = keeper.keepalive_s(sent_s, len(self._shell.router.endpoints))
+        timeout_s = keeper.remaining_s(sent_s)
         try:
             info = self._shell.run(call, timeout_s, stop=self._renewing.stopped)
         except ClientError as error:

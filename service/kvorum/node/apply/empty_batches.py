@@ -72,6 +72,10 @@ class EmptyBatches:
         else:
             late_ms = stamp.time_ms - machine.time_ms
             ends_tokens = machine.users.tokens.due_ms is not None
-            self.is_due = bool(machine.lease_count and late_ms >= self._checkpoint_ms) or (
-                ends_tokens and late_ms >= TOKENS_CHECKPOINT_MS
+            # Checkpoints must leave a slow disk idle most of the time: writes queue behind them.
+            latency = self._leadership.latency
+            is_spaced = late_ms >= 4000 * latency.excessive_s(latency.requests.seconds())
+            self.is_due = is_spaced and (
+                bool(machine.lease_count and late_ms >= self._checkpoint_ms)
+                or (ends_tokens and late_ms >= TOKENS_CHECKPOINT_MS)
             )

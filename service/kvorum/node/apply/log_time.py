@@ -8,6 +8,7 @@ than outside. It may be less, by what it takes to get a new leader.
 """
 
 from collections.abc import Callable
+from math import inf
 from typing import Final
 
 from kvorum.mvcc.commands import Stamp
@@ -24,6 +25,10 @@ FORGOTTEN_MAX: Final = 10_000
 """Outcomes at a time; all at once would hold everybody up."""
 _COUNTED_MS: Final = 200
 """After that outcomes are counted again, which takes some 20 µs."""
+_COVERED_MS: Final = 1000
+"""One pause serves all leases that expire within this time, which is the shortest TTL."""
+_STUCK_TIMEOUTS: Final = 8
+"""A commit that takes more than this many election timeouts is stuck, not slow."""
 
 
 class LogTime:
@@ -36,10 +41,22 @@ class LogTime:
         self._base_ms = 0.0
         self._base_s = clock.monotonic_s()
         self._applied_ms = 0  # by the last batch of its own
+        self._runs_until_s = inf
 
     def now_ms(self) -> int:
         """What it should be by now."""
-        return int(self._base_ms + (self._clock.monotonic_s() - self._base_s) * 1000)
+        now_s = min(self._clock.monotonic_s(), self._runs_until_s)
+        return int(self._base_ms + (now_s - self._base_s) * 1000)
+
+    def run_for(self, seconds: float) -> None:
+        """Let a leader's log time advance by at most ``seconds`` until the next call.
+
+        Time beyond that limit is skipped for good: the clock pauses and never catches up.
+        """
+        if self.is_running:
+            now_s = self._clock.monotonic_s()
+            self._base_s += max(now_s - self._runs_until_s, 0.0)
+            self._runs_until_s = now_s + seconds
 
     def stamp_ms(self) -> int:
         """What this node may stamp on a batch.
@@ -63,8 +80,49 @@ class LogTime:
             self._follow(time_ms)
 
     def _follow(self, time_ms: int) -> None:
-        self.is_running = False
+        self.is_running, self._runs_until_s = False, inf
         self._base_ms, self._base_s = float(time_ms), self._clock.monotonic_s()
+
+
+class LeaseGrace:
+    """Pauses the leader's log time while clients cannot get their renewals through.
+
+    A renewal is a write, and a client sends the next one only after the response. With slow
+    commits, that interval can exceed a short TTL. So, just before a lease would expire, time
+    pauses for twice the commit latency. It also pauses during a stall of the event loop, and
+    while nothing commits at all.
+    """
+
+    def __init__(
+        self, options: NodeOptions, log_time: LogTime, machine: StateMachine, clock: Clock
+    ) -> None:
+        self._options = options
+        self._log_time = log_time
+        self._machine = machine
+        self._clock = clock
+        self._paused_s = -inf  # when the last pause for a lease began
+        self._covered_ms = 0  # leases that expire before this have had their pause
+
+    def tick(self, *, latency_s: float, waiting_s: float) -> None:
+        """``latency_s`` is the recent commit latency, ``waiting_s`` that of a pending commit."""
+        timeout_s = self._options.election_timeout_s_max
+        stuck_s = _STUCK_TIMEOUTS * timeout_s
+        is_paused = waiting_s > stuck_s or self._waits_for_renewal(
+            min(max(latency_s, waiting_s), stuck_s)
+        )
+        self._log_time.run_for(0.0 if is_paused else timeout_s)
+
+    def _waits_for_renewal(self, latency_s: float) -> bool:
+        deadline_ms = self._machine.first_lease_deadline_ms
+        slow_s = self._options.election_timeout_s_min
+        if deadline_ms is None or latency_s <= slow_s or not self._log_time.is_running:
+            return False
+        now_s, now_ms = self._clock.monotonic_s(), self._log_time.now_ms()
+        if not 0 < deadline_ms - now_ms < slow_s * 1000:
+            return False
+        if deadline_ms >= self._covered_ms:
+            self._paused_s, self._covered_ms = now_s, max(now_ms + _COVERED_MS, deadline_ms + 1)
+        return now_s - self._paused_s < 2 * latency_s
 
 
 class Stamps:

@@ -63,13 +63,21 @@ class LeaderHandover:
             self._end(self._not_the_target(leader))
         elif leader == state.node and state.transfer is None:
             self._end(Rejected("whoever was to take over did not; try again, or name another one"))
-        elif self._clock.monotonic_s() >= self._deadline_s:
+        elif (
+            state.transfer is None
+            and self._clock.monotonic_s() >= self._deadline_s + self._extra_s()
+        ):
             self._end(
                 Rejected(
                     f"{self._from} still leads: nobody could take over in time. "
                     "See which members are active, and try again"
                 )
             )
+
+    def _extra_s(self) -> float:
+        """In a slow cluster, allow for the target to catch up and for the election."""
+        latency = self._leadership.latency
+        return latency.extra_request_s() + 3 * latency.extra_election_s()
 
     def _not_the_target(self, leader: NodeId) -> Rejected | None:
         """A follower that asks does not hear that the leader hands over to another already."""

@@ -160,9 +160,11 @@ class MembershipChanges:
                 _give_up(pending)
             else:
                 _fail(pending, NoLeader(self._leadership.no_leader_message()))
-        for ticket in [t for t, pending in self._pending.items() if pending.deadline_s <= now_s]:
+        latency = self._leadership.latency
+        late_s = now_s - latency.extra_request_s()
+        for ticket in [t for t, pending in self._pending.items() if pending.deadline_s <= late_s]:
             _give_up(self._pending.pop(ticket))
-        overdue_s = now_s - self._options.election_timeout_s_max
+        overdue_s = now_s - self._options.election_timeout_s_max - latency.extra_silence_s()
         for ticket, pending in list(self._pending.items()):
             if pending.entry is None and not pending.refusal and pending.proposed_s < overdue_s:
                 del self._pending[ticket]

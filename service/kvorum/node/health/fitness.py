@@ -13,7 +13,7 @@ class Fitness:
         self._is_steady = self._takes_part = True
 
     def set_steady(self, steady: bool) -> None:
-        """False: its disk or its event loop stands still."""
+        """False: this node is a follower whose disk has stalled."""
         self._is_steady = steady
         self.judge()
 

@@ -3,9 +3,10 @@
 from collections.abc import Callable
 
 from kvorum.node.health.freshness import Freshness
+from kvorum.node.health.latency import Latency
 from kvorum.node.options import NodeOptions
 from kvorum.node.ports import Clock
-from kvorum.raft.types import NodeId
+from kvorum.raft.types import NodeId, Term
 
 _REFUSAL_S = 10.0
 """For which a peer's refusal explains that nobody leads; it is repeated much more often."""
@@ -35,6 +36,8 @@ class KnownLeader:
         self._heard_s: float | None = None
         self._reached_s = clock.monotonic_s()
         self.freshness = Freshness(options, self._lasting_clock)
+        self.latency = Latency(options, clock)
+        self._heard_term: Term | None = None
         self._refusal = ""
         self._refused_s = 0.0
 
@@ -42,9 +45,12 @@ class KnownLeader:
         """A peer will not talk to this node: that may be why it knows of no leader."""
         self._refusal, self._refused_s = why, self._clock.monotonic_s()
 
-    def heard(self) -> None:
-        """The leader spoke just now."""
-        self._heard_s = self._lasting_clock.monotonic_s()
+    def heard(self, term: Term | None = None) -> None:
+        """Record a message from the leader of ``term``."""
+        now_s = self._lasting_clock.monotonic_s()
+        if term is not None and term == self._heard_term and self._heard_s is not None:
+            self.latency.heartbeat_gap(now_s - self._heard_s)
+        self._heard_s, self._heard_term = now_s, term
 
     def last_contact_s(self) -> float | None:
         """Time since a leader was heard; 0 on the leader, None if never."""
@@ -73,7 +79,9 @@ class KnownLeader:
 
     def is_leaderless(self) -> bool:
         """No leader for so long that requests are refused at once instead of parked."""
-        return self.leaderless_s() > self._grace_s
+        if self.leader is not None:
+            return False
+        return self.leaderless_s() > self._grace_s + 2 * self.latency.extra_election_s()
 
     def mute_s(self) -> float:
         """For how long this node has heard a leader that it cannot reach; 0 if it can.

@@ -42,8 +42,10 @@ from kvorum.raft.messages import (
     Message,
     Propose,
     ProposeResponse,
+    RequestVote,
     StateHash,
     StatusNote,
+    VoteResponse,
 )
 from kvorum.raft.quiet_time import quiet_ticks
 from kvorum.raft.ready import EventKind, Ready, Save
@@ -102,6 +104,7 @@ class Driver:
         self._inbox: list[Message] = []
         self._saving: Save | None = None
         self._written: Future[None] | None = None  # done when that is durable
+        self._ticks_since_batch = 0  # or since the last save began
         self._is_cut_short = False  # the last turn
         self._is_removed = False  # whoever asked for that is answered first
         self._loaded: tuple[Snapshot, StateMachine, Future[None]] | None = None
@@ -172,9 +175,14 @@ class Driver:
         self._turns.rest_ticks = self._rest_ticks()
 
     def _is_batch_out(self) -> bool:
-        """On a leader the disk sets the pace, on a follower the leader's receipts."""
+        """Return whether new writes must wait: for the leader's disk, or for its receipt.
+
+        During a slow write a leader still proposes once per heartbeat interval. Followers can
+        then store and commit those entries without waiting for the leader's disk.
+        """
         if self._leadership.is_leader:
-            return self._saving is not None
+            is_overdue = self._ticks_since_batch > self._options.heartbeat_ticks
+            return self._saving is not None and not (is_overdue and self._core.state.electors)
         return self._proposals.awaits_receipt
 
     def _rest_ticks(self) -> int:
@@ -198,13 +206,16 @@ class Driver:
                 case StateHash():
                     self._state_check.heard(message)
                 case AppendEntries() | InstallSnapshot() if message.term >= self._core.state.term:
-                    self._leadership.heard()
+                    self._leadership.heard(message.term)
                     step(message)
                     if type(message) is AppendEntries:
                         log = self._core.state.log
                         self._leadership.freshness.heard(log, message.commit, message.term)
                 case StatusNote():
                     self._periodic.reports.heard(message)
+                case RequestVote() | VoteResponse():
+                    self._periodic.monitor.received(message)
+                    step(message)
                 case _:
                     step(message)
         self._timing.heard(messages)
@@ -229,6 +240,7 @@ class Driver:
 
     def _tick(self) -> None:
         due = self._ticker.take_due(self._turns.rest_ticks)
+        self._ticks_since_batch += due
         for _ in range(due):
             self._core.tick()
         state = self._core.state
@@ -261,6 +273,7 @@ class Driver:
         empty_batches = self._periodic.empty_batches
         if not (self._proposals.pending or empty_batches.is_due):
             return
+        self._ticks_since_batch = 0
         stamp = self._stamps.now()
         batches = self._proposals.take_batches(stamp)
         for ticket, data in batches:
@@ -276,6 +289,7 @@ class Driver:
         if ready.messages:
             self._peers.send(ready.messages)  # overlaps the sync (§10.2.1)
             self._timing.sent(ready.messages)
+            self._periodic.monitor.sent(ready.messages)
         if ready.save is not None:
             self._saving = ready.save
         for event in ready.events:
@@ -333,6 +347,7 @@ class Driver:
                 used = self._log.use_level(decode_level(entry.data))
                 used.add_done_callback(lambda done: done.cancelled() or done.exception())
         self._written = self._log.append(save.hard_state, save.entries, save.base)
+        self._ticks_since_batch = 0
         self._periodic.stall.write_began()
         self._written.add_done_callback(lambda _: self._turns.take())
 
@@ -350,6 +365,7 @@ class Driver:
             if self._tracing is not None:
                 self._tracing.sending(promises)
             self._peers.send(promises)
+            self._periodic.monitor.sent(promises)
 
     # --- who leads -----------------------------------------------------------------------
 

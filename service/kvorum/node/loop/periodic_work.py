@@ -3,6 +3,7 @@
 from msgspec import Struct
 
 from kvorum.node.apply.empty_batches import EmptyBatches
+from kvorum.node.apply.log_time import LeaseGrace
 from kvorum.node.cluster.first_revision import FirstRevision
 from kvorum.node.cluster.format_level import FormatLevel
 from kvorum.node.cluster.leader_handover import LeaderHandover
@@ -10,6 +11,7 @@ from kvorum.node.cluster.membership_changes import MembershipChanges
 from kvorum.node.cluster.self_introduction import SelfIntroduction
 from kvorum.node.health.availability import Availability
 from kvorum.node.health.full_store import FullStore
+from kvorum.node.health.latency import LatencyMonitor
 from kvorum.node.health.stall_detector import StallDetector
 from kvorum.node.overview.reports import Reports
 from kvorum.node.overview.role_history import RoleHistory
@@ -28,6 +30,8 @@ class PeriodicWork(Struct, eq=False, kw_only=True):
     peers: Peers
     empty_batches: EmptyBatches
     stall: StallDetector
+    monitor: LatencyMonitor
+    lease_grace: LeaseGrace
     changes: MembershipChanges
     handover: LeaderHandover
     introduction: SelfIntroduction
@@ -45,6 +49,8 @@ class PeriodicWork(Struct, eq=False, kw_only=True):
     def tick(self, late_s: float) -> None:
         """Time passed; ``late_s``: by how much the event loop came too late."""
         self.stall.look(late_s)
+        self.monitor.tick(self.stall.writing_s())
+        self.lease_grace.tick(latency_s=self.monitor.commit_s, waiting_s=self.monitor.commit_wait_s)
         self.empty_batches.tick()
         self.changes.expire()
         self.sender.look()

@@ -102,7 +102,7 @@ class LinearizableReads:
         if self._pending_weight > PENDING_WEIGHT_FACTOR * self._options.pending_reads_max:
             self._check_weight(read.weight)
         if self._forming is None:
-            deadline_s = self._clock.monotonic_s() + self._options.leaderless_grace_s
+            deadline_s = self._clock.monotonic_s() + self._options.request_timeout_s
             self._forming = _Batch(deadline_s)
         self._forming.reads.append(read)
         self.pending += 1
@@ -153,7 +153,10 @@ class LinearizableReads:
             return
         self._confirmed.append((state.index, self._asking))
         self._asking, self._has_ended = None, True
-        self._metrics.read_index_batch(self._clock.monotonic_s() - self._asked_first_s)
+        took_s = self._clock.monotonic_s() - self._asked_first_s
+        self._metrics.read_index_batch(took_s)
+        if took_s > self._leadership.latency.normal_s_max:
+            self._leadership.latency.requests.add(took_s)
 
     def serve(self, applied: Index) -> None:
         """Answer confirmed batches that the state machine has caught up with, in order.
@@ -193,10 +196,14 @@ class LinearizableReads:
         now_s = self._clock.monotonic_s()
         if self._refused or now_s - self._asked_s >= self._retry_s:
             self._ticket, self._refused = None, False
-        is_leaderless = self._leadership.is_leaderless()
+        if not self.pending:
+            return
+        leadership = self._leadership
+        is_hopeless = leadership.is_leaderless() or leadership.is_mute()
+        late_s = now_s - leadership.latency.extra_request_s()
 
         def late(batch: _Batch | None) -> bool:
-            return batch is not None and (is_leaderless or batch.deadline_s <= now_s)
+            return batch is not None and (is_hopeless or batch.deadline_s <= late_s)
 
         if late(self._asking):
             self._fail(self._asking)

@@ -233,12 +233,13 @@ class PendingWrites:
         now_s = self._clock.monotonic_s()
         self._trust(now_s)
         is_leaderless = self._leadership.is_leaderless()
+        late_s = now_s - self._leadership.latency.extra_request_s()
         while self._by_age:
             oldest = self._by_age[0]
             if oldest.is_done():
                 if oldest.queued:
                     self.forget(oldest)
-            elif oldest.deadline_s > now_s and not is_leaderless:
+            elif oldest.deadline_s > late_s and not is_leaderless:
                 break
             else:
                 self._give_up(oldest)

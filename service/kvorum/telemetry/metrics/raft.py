@@ -232,6 +232,8 @@ class NodeSample(Struct, frozen=True, kw_only=True):
     has_leader: bool
     is_serving: bool
     is_disk_stalled: bool
+    election_timeout_seconds: float
+    request_timeout_seconds: float
     voters: int
     learners: int
     active_voters: int | None
@@ -263,8 +265,12 @@ _GAUGES: dict[str, str] = {
     "and connected.",
     "is_serving": "1 if this node is serving. 0 if it was removed from the cluster or its state "
     "has diverged; see its log.",
-    "is_disk_stalled": "1 while a log write has taken longer than an election timeout, else 0. A "
-    "node with a stalled disk can neither lead nor help to commit writes.",
+    "is_disk_stalled": "1 while a log write has taken longer than an election timeout, else 0. "
+    "Meanwhile a follower does not campaign, and a leader hands over if other voters are faster.",
+    "election_timeout_seconds": "MAX_ELECTION_TIMEOUT_MS plus the extension for measured disk and "
+    "network latency. Above the configured value, the cluster is slow and failover takes longer.",
+    "request_timeout_seconds": "REQUEST_TIMEOUT_MS plus the extension for measured commit and "
+    "network latency, at most twice the configured value.",
     "voters": "Number of voting members, as known to this node.",
     "learners": "Number of non-voting members.",
     "active_voters": "Voters that respond to the leader, including itself; leader only. Below "

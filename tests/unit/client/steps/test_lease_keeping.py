@@ -37,13 +37,6 @@ def test_a_keepalive_that_is_late_is_tried_often_and_never_after_the_end() -> No
     assert keeper.pause_s(111.0) == 0.0
 
 
-def test_a_keepalive_without_an_answer_leaves_time_for_others() -> None:
-    keeper = Keeper("l", 9.0, 100.0)
-    assert keeper.keepalive_s(103.0, endpoints=1) == pytest.approx(3.0)
-    assert keeper.keepalive_s(107.0, endpoints=1) == pytest.approx(2.0)
-    assert keeper.keepalive_s(103.0, endpoints=3) == pytest.approx(6.0)  # the call asks them all
-
-
 def test_time_counts_from_when_the_keepalive_was_sent() -> None:
     keeper = Keeper("l", 9.0, 100.0)
     keeper.renewed(103.0, 9.0)  # whenever the answer came

@@ -1,8 +1,13 @@
-"""Standing still for longer than an election timeout ends leadership."""
+"""A follower whose disk stalls for longer than an election timeout does not campaign."""
 
 from prometheus_client import CollectorRegistry
 
-from kvorum.node.health.stall_detector import StallDetector
+from kvorum.node.health.latency import Latency, LatencyMonitor
+from kvorum.node.health.stall_detector import HUNG_S, StallDetector
+from kvorum.node.member import core_options
+from kvorum.raft.core import Core
+from kvorum.raft.membership import Membership
+from kvorum.raft.types import HardState
 from kvorum.telemetry.metrics.store import StateMetrics
 from tests.unit.node.fakes import OPTIONS, FakeClock
 
@@ -12,8 +17,11 @@ TIMEOUT_S = OPTIONS.election_timeout_s_max
 class StallBench:
     def __init__(self) -> None:
         self.clock, self.registry, self.able = FakeClock(), CollectorRegistry(), [True]
+        core = Core(core_options(OPTIONS), Membership((OPTIONS.member,)), max, HardState())
+        monitor = LatencyMonitor(OPTIONS, core.state, self.clock, Latency(OPTIONS, self.clock))
+        metrics = StateMetrics(self.registry)
         self.watch = StallDetector(
-            OPTIONS, self.clock, StateMetrics(self.registry), self.able.append
+            OPTIONS, self.clock, metrics, self.able.append, core=core, monitor=monitor
         )
 
     def stalls(self, cause: str) -> float:
@@ -46,13 +54,24 @@ def test_many_quick_writes_are_no_stall() -> None:
     assert bench.able == [True]
 
 
-def test_a_blocked_loop_ends_leadership_once_and_it_may_try_again() -> None:
+def test_a_blocked_loop_is_counted_and_leaves_the_node_able() -> None:
     bench = StallBench()
     bench.watch.look(TIMEOUT_S * 1.01)
-    assert bench.able == [True, False, True]
-    assert bench.stalls("event_loop") == 1
     bench.watch.look(TIMEOUT_S * 0.5)
-    assert bench.able == [True, False, True]
+    assert bench.able == [True]
+    assert bench.stalls("event_loop") == 1
+
+
+def test_a_disk_that_is_known_to_be_slow_counts_as_hung_later() -> None:
+    bench = StallBench()
+    bench.watch.write_began()
+    bench.clock.advance(2.0)
+    bench.watch.write_ended()
+    bench.watch.write_began()
+    bench.clock.advance(HUNG_S + 1)
+    assert not bench.watch.hung_s()
+    bench.clock.advance(HUNG_S)
+    assert bench.watch.hung_s()
 
 
 def test_time_that_the_loop_slept_is_not_held_against_the_disk() -> None:
