@@ -146,10 +146,10 @@ async def test_a_leader_with_the_only_slow_disk_transfers_leadership(sync_s: flo
         leader = await cluster.leader()
         await cluster.level()
         cluster.disks[leader].sync_s = (sync_s, sync_s)
-        others, began_s = cluster.others(leader), now_s()
+        others, start_s = cluster.others(leader), now_s()
         while cluster.agreed_leader(others) not in others:
             await write_and_read(cluster, others[0])
-            assert now_s() - began_s < 1.0, "faster than a stall followed by an election timeout"
+            assert now_s() - start_s < 1.0, "faster than a stall followed by an election timeout"
 
 
 @in_virtual_time

@@ -51,7 +51,7 @@ class LogTime:
     def run_for(self, seconds: float) -> None:
         """Let a leader's log time advance by at most ``seconds`` until the next call.
 
-        Time beyond that limit is skipped for good: the clock pauses and never catches up.
+        Time beyond that limit is skipped: the clock pauses and never catches up.
         """
         if self.is_running:
             now_s = self._clock.monotonic_s()
@@ -100,7 +100,7 @@ class LeaseGrace:
         self._log_time = log_time
         self._machine = machine
         self._clock = clock
-        self._paused_s = -inf  # when the last pause for a lease began
+        self._paused_s = -inf  # when the last pause for a lease started
         self._covered_ms = 0  # leases that expire before this have had their pause
 
     def tick(self, *, latency_s: float, waiting_s: float) -> None:

@@ -34,7 +34,7 @@ class Peak:
     def __init__(self, options: NodeOptions, clock: Clock) -> None:
         self._clock = clock
         self._window_s = WINDOW_TIMEOUTS * options.election_timeout_s_max
-        self._began_s = clock.monotonic_s()
+        self._start_s = clock.monotonic_s()
         self._current_s = self._previous_s = 0.0
 
     def add(self, seconds: float) -> None:
@@ -46,11 +46,11 @@ class Peak:
         return max(self._current_s, self._previous_s)
 
     def _rotate(self) -> None:
-        windows = (self._clock.monotonic_s() - self._began_s) // self._window_s
+        windows = (self._clock.monotonic_s() - self._start_s) // self._window_s
         if windows >= 1:
             self._previous_s = self._current_s if windows == 1 else 0.0
             self._current_s = 0.0
-            self._began_s += windows * self._window_s
+            self._start_s += windows * self._window_s
 
 
 class Latency:
@@ -108,15 +108,15 @@ class _Wait:
         self.peak = peak
         self.age_s = 0.0  # of the current wait; 0 if there is none
         self._target: int | None = None
-        self._began_s = 0.0
+        self._start_s = 0.0
 
     def update(self, now_s: float, reached: int, wanted: int) -> None:
         if self._target is not None and reached >= self._target:
-            self.peak.add(now_s - self._began_s)
+            self.peak.add(now_s - self._start_s)
             self._target = None
         if self._target is None and reached < wanted:
-            self._target, self._began_s = wanted, now_s
-        self.age_s = 0.0 if self._target is None else now_s - self._began_s
+            self._target, self._start_s = wanted, now_s
+        self.age_s = 0.0 if self._target is None else now_s - self._start_s
 
     def cancel(self) -> None:
         self._target, self.age_s = None, 0.0

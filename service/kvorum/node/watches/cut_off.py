@@ -52,8 +52,11 @@ class CutOff:
     def _reasons(self) -> tuple[tuple[float, str], ...]:
         """For how long each has kept news away; 0: not at all."""
         leadership = self._leadership
+        leaderless_s = leadership.leaderless_s()
+        if leaderless_s:  # a slow election is no reason to leave
+            leaderless_s -= 2 * leadership.latency.extra_election_s()
         return (
-            (max(leadership.leaderless_s(), leadership.mute_s()), "it reaches no leader"),
+            (max(leaderless_s, leadership.mute_s()), "it reaches no leader"),
             (self._stall.hung_s(), "its disk does not answer"),
             (self._late_s(), "it lags behind its leader"),
         )

@@ -110,8 +110,8 @@ class StateMetrics(Topic):
         )
         self.stalls = self.counters_by(
             "kvorum_stalls_total",
-            "Times this node was unresponsive for longer than an election timeout, which makes a "
-            "leader step down. disk: a write took that long. event_loop: the process did not run.",
+            "Times this node was unresponsive for longer than an election timeout. "
+            "disk: a write took that long. event_loop: the process did not run.",
             "cause",
             ("disk", "event_loop"),
         )
@@ -191,7 +191,7 @@ class DiskMetrics(SampledTopic[DiskSample]):
         self._fsync = self.histogram(
             "kvorum_wal_fsync_duration_seconds",
             "Time to write and fsync one batch of the log. With a p99 above 10 ms, the disk "
-            "dominates write latency. Near the election timeout, leaders step down.",
+            "dominates write latency.",
             FSYNC_BUCKETS_S,
         )
         self._written = self.counter("kvorum_wal_written_bytes_total", "Bytes appended to the log.")
