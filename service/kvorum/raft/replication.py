@@ -24,7 +24,7 @@ def lead(state: State) -> None:
     state.leader = state.node
     state.votes, state.earlier_votes = {}, {}
     state.election_elapsed = 0
-    state.heartbeat_elapsed = 0
+    state.heartbeat_elapsed = state.lag_check_elapsed = 0
     state.reads = ReadQueue()
     state.refresh_progress()
     state.tell(EventKind.LEADER)
@@ -62,10 +62,13 @@ def tick(state: State) -> None:
         spread_commit(state)
     read_rounds.tick(state)
     timeout = state.options.election_ticks_max + state.delays.silence_ticks
-    is_half_time = state.election_elapsed in (timeout // 2, timeout)
+    state.lag_check_elapsed += 1
+    is_half_time = state.lag_check_elapsed >= timeout // 2
+    if is_half_time:
+        state.lag_check_elapsed = 0
     for peer, progress in state.progress.items():
         progress.silent_ticks += 1
-        if is_half_time:  # of the election timeout, or its end
+        if is_half_time:
             progress.expect(state.log.last_index)
         if progress.snapshot is not None:
             sending_snapshots.tick(state, peer, progress)

@@ -58,6 +58,7 @@ class State:
         self.is_able = True  # whether the node is fit to lead
         self.election_elapsed = 0  # ticks since a leader was heard, or a campaign began
         self.heartbeat_elapsed = 0
+        self.lag_check_elapsed = 0  # a leader measures lag every half election timeout
         self._random_ticks = random_ticks
         self._haste = options.heartbeat_ticks if options.has_run else 0  # see the timer's restart
         self.delays = Delays()
