@@ -211,6 +211,21 @@ async def test_a_short_lease_lasts_as_long_as_it_is_renewed(slowdown: str, size:
         await cluster.until(lambda: node.machine.lease_count == 0, timeout_s=10)
 
 
+@pytest.mark.parametrize("slowdown", ["syncs of 2 s", "round trips of 1 s"])
+@in_virtual_time
+async def test_nearly_simultaneous_writes_share_a_slow_commit(slowdown: str) -> None:
+    """etcdctl's lock sends a renewal with its first write, and waits only 3 s for the response."""
+    async with default_cluster(3) as cluster:
+        service = cluster[cluster.others(await cluster.leader())[0]].service
+        await cluster.level()
+        SLOWDOWNS[slowdown](cluster)
+        await service.grant_lease(next(_request_ids), "lease", 10_000)
+        write = service.put(next(_request_ids), b"k", b"1")
+        await asyncio.sleep(0.01)
+        async with asyncio.timeout(2.5):
+            await asyncio.gather(write, service.keep_alive(next(_request_ids), "lease"))
+
+
 @in_virtual_time
 async def test_a_stall_of_the_leaders_event_loop_does_not_count_against_leases() -> None:
     async with default_cluster(1) as cluster:

@@ -34,7 +34,7 @@ from kvorum.node.ports import Clock, LogStore, Peers
 from kvorum.node.reads.linearizable import LinearizableReads
 from kvorum.node.snapshots.receiver import SnapshotReceiver
 from kvorum.node.tracing.node_tracing import NodeTracing
-from kvorum.node.writes.proposals import Proposals
+from kvorum.node.writes.proposals import SMALL_BATCH_BYTES, Proposals
 from kvorum.raft.core import Core
 from kvorum.raft.messages import (
     AppendEntries,
@@ -51,6 +51,9 @@ from kvorum.raft.quiet_time import quiet_ticks
 from kvorum.raft.ready import EventKind, Ready, Save
 from kvorum.raft.snapshot import Snapshot
 from kvorum.raft.types import EntryKind, Index, NodeId, Role, Term
+
+_SLOW_GATHER_TICKS = 4
+"""While commits are slow, writes wait this long for others: missing a batch costs a whole sync."""
 
 _log = logging.getLogger("kvorum.node")
 
@@ -105,6 +108,8 @@ class Driver:
         self._saving: Save | None = None
         self._written: Future[None] | None = None  # done when that is durable
         self._ticks_since_batch = 0  # or since the last save began
+        self._queued_ticks = 0  # since a write was first waiting for a batch
+        self._is_slow = False  # commits or round trips, recently
         self._is_cut_short = False  # the last turn
         self._is_removed = False  # whoever asked for that is answered first
         self._loaded: tuple[Snapshot, StateMachine, Future[None]] | None = None
@@ -178,12 +183,15 @@ class Driver:
         """Return whether new writes must wait: for the leader's disk, or for its receipt.
 
         During a slow write a leader still proposes once per heartbeat interval. Followers can
-        then store and commit those entries without waiting for the leader's disk.
+        then store and commit those entries without waiting for the leader's disk. A distant
+        follower forwards small writes at the same rate.
         """
+        is_overdue = self._ticks_since_batch > self._options.heartbeat_ticks
         if self._leadership.is_leader:
-            is_overdue = self._ticks_since_batch > self._options.heartbeat_ticks
             return self._saving is not None and not (is_overdue and self._core.state.electors)
-        return self._proposals.awaits_receipt
+        return self._proposals.awaits_receipt and not (
+            is_overdue and self._is_slow and self._proposals.writes.size_bytes < SMALL_BATCH_BYTES
+        )
 
     def _rest_ticks(self) -> int:
         """While nobody waits for anything, time passes in longer steps: that costs less.
@@ -247,6 +255,8 @@ class Driver:
         if due and state.role is Role.LEADER and state.heartbeat_elapsed < due:
             self._ask_how_old()  # with a heartbeat, which is answered in any case
         if due:
+            self._is_slow = self._leadership.latency.extra_request_s() > 0
+            self._queued_ticks = self._queued_ticks + 1 if self._proposals.has_queued else 0
             self._proposals.expire()
             self._reads.expire()
             self._periodic.tick(self._ticker.late_s)
@@ -272,6 +282,8 @@ class Driver:
     def _propose_batches(self) -> None:
         empty_batches = self._periodic.empty_batches
         if not (self._proposals.pending or empty_batches.is_due):
+            return
+        if self._is_slow and self._queued_ticks < _SLOW_GATHER_TICKS and self._proposals.has_queued:
             return
         self._ticks_since_batch = 0
         stamp = self._stamps.now()

@@ -130,6 +130,10 @@ class Proposals:
         return len(self.writes)
 
     @property
+    def has_queued(self) -> bool:
+        return bool(self._queue)
+
+    @property
     def awaits_receipt(self) -> bool:
         return bool(self._batches)
 
