@@ -12,7 +12,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from kvorum.errors import OutcomeUnknown, Rejected
-from kvorum.mvcc.outcome import Status
+from kvorum.mvcc.types import Status
 from kvorum.testing.checks import require
 from kvorum.testing.sim_cluster import TICK_S, SimulatedCluster
 from kvorum.testing.sim_disk import USUAL_SYNC_S

@@ -11,7 +11,7 @@ from itertools import count
 import pytest
 
 from kvorum.errors import OutcomeUnknown, Rejected
-from kvorum.mvcc.outcome import Status
+from kvorum.mvcc.types import Status
 from kvorum.raft.types import NodeId
 from tests.support.node_cluster import NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
