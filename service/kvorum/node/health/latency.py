@@ -148,6 +148,11 @@ class LatencyMonitor:
         """Age of the uncommitted entry that is being timed; 0 if there is none."""
         return self._commit.age_s
 
+    def is_slow(self) -> bool:
+        """Return whether the pending commit, or a recent commit or round trip, was slow."""
+        latency = self._latency
+        return self._commit.age_s > latency.normal_s_max or latency.extra_request_s() > 0
+
     def synced(self, seconds: float) -> None:
         self._last_sync_s = seconds
 

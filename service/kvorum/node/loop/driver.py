@@ -255,11 +255,11 @@ class Driver:
         if due and state.role is Role.LEADER and state.heartbeat_elapsed < due:
             self._ask_how_old()  # with a heartbeat, which is answered in any case
         if due:
-            self._is_slow = self._leadership.latency.extra_request_s() > 0
             self._queued_ticks = self._queued_ticks + 1 if self._proposals.has_queued else 0
             self._proposals.expire()
             self._reads.expire()
             self._periodic.tick(self._ticker.late_s)
+            self._is_slow = self._periodic.monitor.is_slow()
 
     def _ask_how_old(self) -> None:
         """Until when this node certainly had everything (:mod:`kvorum.node.health.freshness`)."""

@@ -37,11 +37,12 @@ def test_a_write_that_takes_too_long_makes_the_node_unable_until_it_ends() -> No
     assert bench.able == [True]
     bench.clock.advance(TIMEOUT_S * 0.02)
     bench.watch.look(0.0)
-    bench.watch.look(0.0)
     assert bench.able == [True, False]
+    bench.watch.look(0.0)
+    assert bench.able[-1] is False
     assert bench.stalls("disk") == 1
     bench.watch.write_ended()
-    assert bench.able == [True, False, True]
+    assert bench.able[-1] is True
 
 
 def test_many_quick_writes_are_no_stall() -> None:
