@@ -11,7 +11,7 @@ unexport PYTHONDONTWRITEBYTECODE
 # No help text: a part of other targets.
 .PHONY: programs runtime run-tiers types rules
 
-.PHONY: image image-test kind kind-down dist installs wheels test-compiled
+.PHONY: image image-test kind kind-down kubelet dist installs wheels test-compiled
 .PHONY: console console-scale help setup cluster test test-system test-deploy test-long etcd sim chaos upgrade coverage check fix generate lock clean explore mutants pods bench
 
 help: ## show this help
@@ -64,6 +64,9 @@ upgrade: setup ## a cluster of the released program becomes today's under load, 
 
 pods: setup programs ## the chart's pods as processes through a release's life, as root (7 minutes)
 	@$(BIN)/python -m tests.deploy.pods
+
+kubelet: setup ## check the chart on a real single-node Kubernetes, as root (ARGS="dns restore" for some checks)
+	@$(BIN)/python -m tests.deploy.kubelet $(ARGS)
 
 sim: setup ## simulate clusters of ever new seeds until one fails (SEED=7 tells the story of one)
 	@$(BIN)/python -m kvorum.testing.simulate $(if $(SEED),--seed=$(SEED)) $(ARGS)

@@ -19,7 +19,11 @@ CACHES = ("var/cache/apt", "var/lib/apt/lists", "var/log")
 
 
 def make_base(podman: Podman, scratch: Path) -> None:
-    """A stand-in for debian:trixie-slim; kept, for it takes a minute to make."""
+    podman("import", "--quiet", str(base_archive(scratch)), BASE)
+
+
+def base_archive(scratch: Path) -> Path:
+    """Return a cached root file system that stands in for debian:trixie-slim."""
     archive = scratch / "base.tar"
     if not archive.exists():
         tree = scratch / "base"
@@ -35,7 +39,7 @@ def make_base(podman: Podman, scratch: Path) -> None:
         run(["tar", "--create", "--numeric-owner", f"--directory={tree}", f"--file={part}", "."])
         part.replace(archive)
         shutil.rmtree(tree)
-    podman("import", "--quiet", str(archive), BASE)
+    return archive
 
 
 def build(podman: Podman, image: str, options: list[str]) -> None:
