@@ -232,7 +232,7 @@ RULES = (
         (
             Edit(
                 KnownDisks,
-                "may_judge",
+                "can_check",
                 "all(each == uid for each in own_node.undecided_uids(member))",
                 "True",
             ),

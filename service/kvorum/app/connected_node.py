@@ -22,15 +22,15 @@ from kvorum.node.watches.beginning import reach_present
 from kvorum.node.watches.watch import Watch
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
 from kvorum.telemetry.spans import Spans
-from kvorum.transport.connections import Wire
-from kvorum.transport.hello import Admission
+from kvorum.transport.connections import PeerConnector
+from kvorum.transport.hello import PeerAuthenticator
 from kvorum.transport.options import TransportOptions
 from kvorum.transport.transport import Transport
 
 _READINESS_INTERVAL_S = 0.1
 _READY_INTERVAL_S = 0.5
 """While it is ready: only probes and watchers of the health service ask."""
-_LASTING: Final[int] = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
+_BOOT_TIME: Final[int] = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
 """Counts suspension, which the monotonic clock does on macOS only, by its manual."""
 
 
@@ -41,11 +41,11 @@ class SystemClock:
         return time.monotonic()
 
 
-class LastingClock:
+class BootTimeClock:
     """Goes on while the machine is suspended."""
 
     def monotonic_s(self) -> float:
-        return time.clock_gettime(_LASTING)
+        return time.clock_gettime(_BOOT_TIME)
 
 
 class Node:
@@ -64,8 +64,8 @@ class Node:
         assigned: Callable[[Assignment], None],
         host: Callable[[], HostSample] = HostSample,
         spans: Spans | None = None,
-        wire: Wire | None = None,
-        admission: Admission | None = None,
+        connector: PeerConnector | None = None,
+        authenticator: PeerAuthenticator | None = None,
         audit: Audit | None = None,
     ) -> None:
         """Create it inside the event loop that runs it.
@@ -84,8 +84,8 @@ class Node:
             observer=metrics.peers,
             calls=metrics.grpc,
             traces=tracing,
-            wire=wire,
-            admission=admission,
+            connector=connector,
+            authenticator=authenticator,
         )
         self.member = Member(
             options,
@@ -96,7 +96,7 @@ class Node:
                 state_mark=state_mark,
                 peers=self.transport,
                 clock=SystemClock(),
-                lasting_clock=LastingClock(),
+                lasting_clock=BootTimeClock(),
                 random_ticks=SystemRandom().randint,
                 name_of=self._name_of,
                 tracing=tracing,

@@ -10,7 +10,7 @@ from typing import cast
 from prometheus_client import CollectorRegistry
 
 from kvorum.app.connected_node import Node
-from kvorum.app.options import page_rules
+from kvorum.app.options import browser_rules
 from kvorum.app.web import WebServer
 from kvorum.etcd.api import METHODS, STREAMS
 from kvorum.etcd.cluster import Promotions
@@ -29,10 +29,10 @@ from kvorum.tls.connection import Gate
 
 _STOPPED = "etcdserver: server stopped"
 """Clients go on elsewhere by themselves."""
-_ENDLESS = STREAMS | {"Lock", "Campaign"}
-_ANSWERED_SOON = frozenset(each.path for name, each in METHODS.items() if name not in _ENDLESS)
+_LONG_CALLS = STREAMS | {"Lock", "Campaign"}
+_SHORT_CALLS = frozenset(each.path for name, each in METHODS.items() if name not in _LONG_CALLS)
 """Some of these are streams to the server, but not to clients."""
-_DRAIN_LOOK_S = 1.0
+_DRAIN_POLL_S = 1.0
 _KEEP_ALIVE = METHODS["LeaseKeepAlive"].path
 
 
@@ -73,7 +73,7 @@ class EtcdServer:
         if sockets:
             registry.register(self._calls)
         handlers = self._calls.counted(handlers)
-        pages = page_rules(settings, settings.etcd_address or settings.rest_address)
+        pages = browser_rules(settings, settings.etcd_address or settings.rest_address)
         http = EtcdHttp(
             guard,
             handlers,
@@ -148,9 +148,9 @@ class EtcdServer:
         async with asyncio.TaskGroup() as tasks:
             tasks.create_task(self._promotions.run(), name="promotions")
             if self._sockets:
-                tasks.create_task(self._lead_away(), name="drains")
+                tasks.create_task(self._redirect_during_drain(), name="drains")
 
-    async def _lead_away(self) -> None:
+    async def _redirect_during_drain(self) -> None:
         """During a drain clients of gRPC are asked to connect anew; what is under way goes on.
 
         Again and again, as some come back until load balancers have heard of it.
@@ -158,16 +158,16 @@ class EtcdServer:
         while True:
             if self._is_draining():
                 self._go_away(spared=self._server.handlers.stream)
-            await asyncio.sleep(_DRAIN_LOOK_S)  # a poll: a drain also ends by itself
+            await asyncio.sleep(_DRAIN_POLL_S)  # a poll: a drain also ends by itself
 
-    def send_away(self, spared: Collection[str] = _ANSWERED_SOON) -> None:
+    def send_away(self, spared: Collection[str] = _SHORT_CALLS) -> None:
         """Tell all connected clients to reconnect, and end the streams that are not spared."""
         self._go_away(spared)
         self._web.send_away()
 
     def send_to_leader(self) -> None:
         """The same while this node hears of none; but it gives snapshots without one."""
-        self.send_away(spared=_ANSWERED_SOON | {METHODS["Snapshot"].path})
+        self.send_away(spared=_SHORT_CALLS | {METHODS["Snapshot"].path})
 
     async def stop(self, *, grace_s: float) -> None:
         """Streams and waits for a lock end at once; other calls have ``grace_s`` to be answered."""
@@ -176,5 +176,5 @@ class EtcdServer:
         if self.gate is not None:
             self.gate.close()
         self._web.send_away()
-        await self._server.stop(_STOPPED, grace_s=grace_s, spared=_ANSWERED_SOON)
+        await self._server.stop(_STOPPED, grace_s=grace_s, spared=_SHORT_CALLS)
         await self._web.cut_off()

@@ -18,7 +18,7 @@ from kvorum.rest.http.unread_answers import UnreadAnswers
 
 LATE_MAX: Final = 16
 """Clients beyond the others who are told so, or how the node is."""
-_TOLD_S: Final = 30.0
+_WARNING_INTERVAL_S: Final = 30.0
 PROBES: Final = frozenset({"/livez", "/readyz", "/metrics"})
 _REFUSAL: Final = (
     b'{"type":"urn:kvorum:problem:rejected","title":"Rejected","status":503,'
@@ -51,7 +51,7 @@ class Room:
         self.unread = UnreadAnswers()
         self._late_max = min(LATE_MAX, connections_max // 4)
         self._late: dict[Connection, None] = {}
-        self._told_s = -_TOLD_S
+        self._warned_s = -_WARNING_INTERVAL_S
 
     def enter(self, connection: Connection, connected: int) -> bool:
         """Whether it is served; ``connected`` counts all there are, with this one."""
@@ -62,7 +62,7 @@ class Room:
             self.leave(oldest)
             oldest.transport.close()
         self._late[connection] = None
-        self._tell()
+        self._warn()
         return False
 
     def leave(self, connection: Connection) -> None:
@@ -81,10 +81,10 @@ class Room:
 
         return serve
 
-    def _tell(self) -> None:
+    def _warn(self) -> None:
         now_s = time.monotonic()
-        if now_s - self._told_s >= _TOLD_S:
-            self._told_s = now_s
+        if now_s - self._warned_s >= _WARNING_INTERVAL_S:
+            self._warned_s = now_s
             _log.warning(
                 "as many clients are connected as the limit on open files allows; others are "
                 "refused. Close idle connections, spread clients over the nodes, or raise the "
@@ -119,11 +119,11 @@ class ExplainingProtocol(HttpToolsProtocol):
         error = sys.exception()
         if error is not None and error.__context__ is not None:
             error = error.__context__  # it came from one of our callbacks
-        self.transport.write(_answer(error, len(getattr(self, "url", b"")), msg))
+        self.transport.write(_parse_error_response(error, len(getattr(self, "url", b"")), msg))
         self.transport.close()
 
 
-def _answer(error: BaseException | None, url_bytes: int, otherwise: str) -> bytes:
+def _parse_error_response(error: BaseException | None, url_bytes: int, otherwise: str) -> bytes:
     if isinstance(error, HttpParserInvalidMethodError):
         return refusal(
             HTTPStatus.NOT_IMPLEMENTED,

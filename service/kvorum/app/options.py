@@ -132,7 +132,7 @@ def _reconnect_ms(settings: Settings) -> int:
     return min(most, max(least, settings.min_election_timeout_ms * 9 // 10))
 
 
-def page_rules(settings: Settings, address: str) -> BrowserRules:
+def browser_rules(settings: Settings, address: str) -> BrowserRules:
     """What web pages may do where this node listens on ``address``."""
     own = (split_address(settings.self_address)[0], socket.gethostname())
     listens_on = split_address(address)[0]
@@ -142,7 +142,7 @@ def page_rules(settings: Settings, address: str) -> BrowserRules:
 def rest_options(settings: Settings, version: str, *, has_open_peers: bool) -> RestOptions:
     return RestOptions(
         version=version,
-        browsers=page_rules(settings, settings.rest_address),
+        browsers=browser_rules(settings, settings.rest_address),
         has_open_peers=has_open_peers,
         key_bytes_max=settings.key_bytes_max,
         value_bytes_max=settings.value_bytes_max,

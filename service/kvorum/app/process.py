@@ -31,8 +31,8 @@ from kvorum.app.options import (
 )
 from kvorum.app.security import (
     NodeTls,
-    keep_owners_door,
     read_users,
+    serve_admin_socket,
     set_up_users,
     warn_of_anonymous_access,
     warn_of_open_peers,
@@ -70,7 +70,7 @@ if TYPE_CHECKING:
 # How much room the data take, and how much is left.
 
 
-class DiskWatch:
+class DiskUsage:
     """Asks the file system anew at each scrape; what it does not tell has no series."""
 
     def __init__(self, directory: DataDirectory, log: Wal, snapshots: Snapshots) -> None:
@@ -89,7 +89,7 @@ class DiskWatch:
             snapshot_last_timestamp_seconds=(
                 None
                 if newest is None
-                else _written_s(snapshot_path(self._directory.snapshots_path, newest))
+                else _modified_s(snapshot_path(self._directory.snapshots_path, newest))
             ),
         )
 
@@ -107,7 +107,7 @@ def _space(path: Path) -> tuple[int, int] | tuple[None, None]:
     return found.f_bavail * found.f_frsize, found.f_blocks * found.f_frsize
 
 
-def _written_s(path: Path) -> float | None:
+def _modified_s(path: Path) -> float | None:
     """Unix time; None if the file was replaced by a newer one this moment."""
     try:
         return path.stat().st_mtime
@@ -121,7 +121,7 @@ def _written_s(path: Path) -> float | None:
 _STATM = Path("/proc/self/statm")
 
 
-def host_sample(release: str, url: str, disk: DiskWatch, metrics: DiskMetrics) -> HostSample:
+def host_sample(release: str, url: str, disk: DiskUsage, metrics: DiskMetrics) -> HostSample:
     """As it is now; what the system does not tell is None."""
     sync_s = metrics.sync_s
     return HostSample(
@@ -146,7 +146,7 @@ def _resident_bytes() -> int | None:
 # Memory that was freed, and that the C library keeps for later.
 
 
-def give_back() -> None:
+def trim_memory() -> None:
     """To the system, as far as whole pages are free; does nothing unless the library is glibc.
 
     A start needs memory for the whole log behind the last snapshot, all of it in a thread. What is
@@ -219,8 +219,8 @@ def _run_once(settings: Settings) -> tuple[int, Assignment | None]:
             process = _Process(settings, directory, sockets)
             code = uvloop.run(process.run())
             if process.assignment is not None:
-                _take_up(directory, process.assignment, settings)
-            return code, None if process.is_told_to_stop else process.assignment
+                _apply_assignment(directory, process.assignment, settings)
+            return code, None if process.is_signalled else process.assignment
     finally:
         sockets.close()
 
@@ -243,7 +243,7 @@ class _Sockets:
             listening.close()
 
 
-def _take_up(directory: DataDirectory, assignment: Assignment, settings: Settings) -> None:
+def _apply_assignment(directory: DataDirectory, assignment: Assignment, settings: Settings) -> None:
     """The directory becomes that of the member which the cluster knows this node as."""
     if not assignment.begins_anew:
         directory.adopt(assignment.member_id, assignment.cluster_id)
@@ -292,14 +292,14 @@ class _Process:
         self._connections_max = allow_descriptors() // ports
         self._stop = Event()
         self.assignment: Assignment | None = None  # under which this node has to begin again
-        self.is_told_to_stop = False  # and must not
+        self.is_signalled = False  # and must not
 
     async def run(self) -> int:
         self._tracing = open_tracing(self._settings, _RELEASE, self._metrics.spans)
         self._audit = _open_audit(self._settings, self._metrics)
         workers = ThreadWorker("log"), ThreadWorker("snapshots")
         try:
-            with _hang_ups(self._on_hang_up):
+            with _sighup_handler(self._on_sighup):
                 storage = await self._open_storage(*workers)
                 try:
                     return await self._run_node(storage)
@@ -342,12 +342,12 @@ class _Process:
         origin = origin_of(
             members, storage.snapshot, storage.state, found.hard_state, found.entries
         )
-        watch = DiskWatch(self._directory, storage.log, storage.snapshots)
+        watch = DiskUsage(self._directory, storage.log, storage.snapshots)
         self._metrics.disk.sample_from(watch.sample)
         host = partial(host_sample, _RELEASE, self._settings.rest_url, watch, self._metrics.disk)
-        admission = self._tls.admission()
+        authenticator = self._tls.authenticator()
         node = Node(
-            node_options(self._settings, self._identity, has_open_peers=admission.is_open),
+            node_options(self._settings, self._identity, has_open_peers=authenticator.is_open),
             origin,
             transport_options(
                 self._settings,
@@ -363,12 +363,12 @@ class _Process:
             assigned=self._on_assigned,
             host=host,
             spans=self._tracing,
-            wire=self._tls.wire(),
-            admission=admission,
+            connector=self._tls.connector(),
+            authenticator=authenticator,
             audit=self._auditing(),
         )
         await node.transport.start()
-        self._tell_start(origin)
+        self._log_start(origin)
         found.entries.clear()  # the core has its own list, and lets go of them in time
         return await self._serve(node)
 
@@ -383,14 +383,14 @@ class _Process:
         self._stop.set()
 
     def _on_signal(self) -> None:
-        self.is_told_to_stop = True
+        self.is_signalled = True
         self._stop.set()
 
-    def _on_hang_up(self) -> None:
+    def _on_sighup(self) -> None:
         self._tls.look_soon()
-        self._terminal.end_with_it(self._on_signal)
+        self._terminal.stop_if_closed(self._on_signal)
 
-    def _tell_start(self, origin: Origin) -> None:
+    def _log_start(self, origin: Origin) -> None:
         _log.info(
             "started",
             extra={
@@ -440,14 +440,14 @@ class _Process:
         etcd.gate = self._tls.gate("etcd", etcd.free)
         pauses = self._metrics.gc_pauses
         pauses.start()
-        _keep_collector_off_long_lived_objects()
+        _tune_gc()
         code = FAILED
         try:
             async with TaskGroup() as tasks:
                 serving = tasks.create_task(web.serve(sockets=self._sockets.rest), name="rest")
                 await etcd.start()
                 others = self._background(node, tasks)
-                others += self._letting_in(node, web, tasks)
+                others += self._auth_tasks(node, web, tasks)
                 others.append(tasks.create_task(etcd.run(), name="etcd"))
                 others.append(tasks.create_task(_prepare(rest, node), name="rare routes"))
                 await self._stop.wait()
@@ -483,13 +483,13 @@ class _Process:
             tasks.create_task(node.member.run(), name="member"),
             tasks.create_task(node.transport.run(), name="transport"),
             tasks.create_task(node.report_readiness(), name="readiness"),
-            tasks.create_task(self._terminal.forget_if_left(), name="terminal"),
+            tasks.create_task(self._terminal.watch_detach(), name="terminal"),
             tasks.create_task(self._metrics.loop_lag.run(), name="loop lag"),
         ]
 
-    def _letting_in(self, node: Node, web: WebServer, tasks: TaskGroup) -> list[Task[None]]:
+    def _auth_tasks(self, node: Node, web: WebServer, tasks: TaskGroup) -> list[Task[None]]:
         guard, requires_certificate = node.member.guard, self._settings.tls_client_cert_required
-        door = keep_owners_door(
+        door = serve_admin_socket(
             self._settings.data_dir,
             lambda: web.protocol(is_owners=True),
             lambda: requires_certificate or guard.has_users,
@@ -507,10 +507,10 @@ class _Process:
 
 
 @contextmanager
-def _hang_ups(heed: Callable[[], None]) -> Iterator[None]:
+def _sighup_handler(handler: Callable[[], None]) -> Iterator[None]:
     """Unlike the loop's own handlers this one leaves no moment in which SIGHUP ends the process."""
     call = asyncio.get_running_loop().call_soon_threadsafe
-    before = signal.signal(signal.SIGHUP, lambda _number, _frame: call(heed))
+    before = signal.signal(signal.SIGHUP, lambda _number, _frame: call(handler))
     try:
         yield
     finally:
@@ -545,7 +545,7 @@ async def _prepare(rest: FrontEnd, node: Node) -> None:
     await asyncio.sleep(_SETTLED_S)
     await rest.prepare()
     gc.freeze()
-    await asyncio.to_thread(give_back)
+    await asyncio.to_thread(trim_memory)
 
 
 def _send_to_leader(web: WebServer, etcd: EtcdServer) -> None:
@@ -574,7 +574,7 @@ async def _stop(
         task.cancel()
 
 
-def _keep_collector_off_long_lived_objects() -> None:
+def _tune_gc() -> None:
     """What exists now lives until the end: looking at it again would only cost pauses.
 
     Full collections come seldom from here on: with thousands of connections each takes long

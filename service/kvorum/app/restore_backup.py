@@ -57,10 +57,10 @@ class RestoreId(Struct, frozen=True):
     time_us: int  # since 1970
 
 
-def new_restore_id(now_us: int, chance: int) -> RestoreId:
+def new_restore_id(now_us: int, random_bits: int) -> RestoreId:
     """``chance``: 32 random bits. Raises ValueError if the clock is beyond all reason."""
     now = _EPOCH + timedelta(microseconds=now_us)
-    return parse_restore_id(f"{now.strftime(_TIME)}-{chance:08x}")
+    return parse_restore_id(f"{now.strftime(_TIME)}-{random_bits:08x}")
 
 
 def parse_restore_id(text: str) -> RestoreId:
@@ -99,7 +99,7 @@ class Restored(Struct, frozen=True):
     is_open: bool = True  # users do not count, if there are any
 
 
-class Loading:
+class BackupLoader:
     """A backup that is being read, checked and loaded, block by block."""
 
     def __init__(self, fs: Opener, path: Path) -> None:
@@ -152,7 +152,7 @@ class Loading:
 
 def load_backup(fs: Opener, path: Path, progress: Progress) -> Backup:
     """Raises SnapshotDamaged, which names file and place, and OSError."""
-    loading = Loading(fs, path)
+    loading = BackupLoader(fs, path)
     try:
         while loading.step() is not None:
             progress(loading.offset, loading.size_bytes)

@@ -34,8 +34,8 @@ from kvorum.settings import Settings
 from kvorum.telemetry.metrics.process import CertificateSample, TlsMetrics
 from kvorum.tls.certificates import Certificates, Files
 from kvorum.tls.connection import Gate, Handshakes, Rules
-from kvorum.transport.connections import PeerTls, Wire
-from kvorum.transport.hello import WITHOUT_SECRET, Admission
+from kvorum.transport.connections import PeerConnector, PeerTls
+from kvorum.transport.hello import WITHOUT_SECRET, PeerAuthenticator
 
 # --- tls
 
@@ -110,22 +110,22 @@ class NodeTls:
         self._handshakes = self._handshakes or _handshakes()
         return Gate(rules, self._handshakes, free)
 
-    def wire(self) -> Wire:
+    def connector(self) -> PeerConnector:
         """To the other nodes, whose handshakes wait for no client's."""
         certificates = self._peers
         if certificates is None:
-            return Wire()
+            return PeerConnector()
         is_required = self._settings.peer_tls_mode == "required"
         rules = Rules(
             context=lambda: certificates.context(0),
             refusal=_SPEAKS_TLS if is_required else None,
             counted=lambda _: None,
         )
-        return Wire(PeerTls(certificates, Gate(rules, _handshakes()), is_required))
+        return PeerConnector(PeerTls(certificates, Gate(rules, _handshakes()), is_required))
 
-    def admission(self) -> Admission:
+    def authenticator(self) -> PeerAuthenticator:
         is_required = self._settings.peer_tls_mode == "required"
-        return Admission(self._secrets, needs_certificate=is_required)
+        return PeerAuthenticator(self._secrets, needs_certificate=is_required)
 
 
 def without_certificate(app: ASGIApp) -> ASGIApp:
@@ -160,8 +160,8 @@ def _sampled(certificates: Certificates) -> Callable[[], CertificateSample]:
 def _client_files(settings: Settings) -> Files:
     return Files(
         prefix="TLS",
-        certificate=_given(settings.tls_cert_file),
-        key=_given(settings.tls_key_file),
+        certificate=_required(settings.tls_cert_file),
+        key=_required(settings.tls_key_file),
         authorities=settings.tls_client_ca_file,
         authorities_variable="TLS_CLIENT_CA_FILE",
     )
@@ -170,16 +170,16 @@ def _client_files(settings: Settings) -> Files:
 def _peer_files(settings: Settings) -> Files:
     return Files(
         prefix="PEER_TLS",
-        certificate=_given(settings.peer_tls_cert_file),
-        key=_given(settings.peer_tls_key_file),
-        authorities=_given(settings.peer_tls_ca_file),
+        certificate=_required(settings.peer_tls_cert_file),
+        key=_required(settings.peer_tls_key_file),
+        authorities=_required(settings.peer_tls_ca_file),
         authorities_variable="PEER_TLS_CA_FILE",
         proves=True,
         host=split_address(settings.self_address)[0],
     )
 
 
-def _given(path: Path | None) -> Path:
+def _required(path: Path | None) -> Path:
     assert path is not None, "the settings were checked"
     return path
 
@@ -210,8 +210,8 @@ JOBS = "jobs"
 """The user of the cluster's own jobs: backups, changes of members, self-tests."""
 _SELFTEST = "selftest"
 _PAUSE_S = 0.2
-_LOOK_S = 1.0
-_PATIENCE_S = 60.0
+_POLL_S = 1.0
+_WARN_AFTER_S = 60.0
 """Members that restart or are upgraded are nothing to warn of."""
 _ROLES = {ROOT: (ROOT,), JOBS: (OPERATOR, BACKUP, _SELFTEST)}
 _PERMISSION = GrantPermission(_SELFTEST, Permission(Access.BOTH, prefix_range(b"_selftest/")))
@@ -253,7 +253,7 @@ def _password_in(file: Path) -> str:
 async def warn_of_open_peers(guard: Guard, *, requires_certificate: bool) -> None:
     """Log, as soon as clients must authenticate, that the open peer port bypasses that."""
     while guard.serves_strangers and not requires_certificate:  # noqa: ASYNC110 - a rare change
-        await asyncio.sleep(_LOOK_S)
+        await asyncio.sleep(_POLL_S)
     _log.warning(
         "clients must authenticate, but anyone who reaches the peer port bypasses that; "
         "set PEER_TLS_MODE=required, or a CLUSTER_SECRET_FILE without a line -"
@@ -272,7 +272,7 @@ async def warn_of_anonymous_access(guard: Guard, ready: asyncio.Event) -> None:
         if is_open and not was_open:
             _log.warning(ANONYMOUS_ACCESS)
         was_open = is_open
-        await asyncio.sleep(_LOOK_S)
+        await asyncio.sleep(_POLL_S)
 
 
 async def set_up_users(guard: Guard, read: Callable[[], Sequence[NewUser]]) -> None:
@@ -283,7 +283,7 @@ async def set_up_users(guard: Guard, read: Callable[[], Sequence[NewUser]]) -> N
     """
     users: Sequence[NewUser] = ()
     now_s = asyncio.get_running_loop().time
-    patient_until_s, told = now_s() + _PATIENCE_S, ""
+    warn_at_s, told = now_s() + _WARN_AFTER_S, ""
     while True:
         try:
             status = await guard.own.users.status()
@@ -302,19 +302,19 @@ async def set_up_users(guard: Guard, read: Callable[[], Sequence[NewUser]]) -> N
             return
         except Conflict as error:  # a member is absent, or runs an older release
             reason = guard.first_users.reason() or str(error)
-            if reason != told and now_s() >= patient_until_s:
+            if reason != told and now_s() >= warn_at_s:
                 _log.warning("no users of AUTH_SETUP_DIR are there yet: %s", reason)
                 told = reason
         except (Rejected, OutcomeUnknown) as error:
             _log.debug("users are not set up yet: %s", error)
         else:
-            _tell_mode(guard, users)
+            _log_auth_mode(guard, users)
             _warn_of_short_passwords(users)
             return
         await asyncio.sleep(_PAUSE_S)
 
 
-def _tell_mode(guard: Guard, users: Sequence[NewUser]) -> None:
+def _log_auth_mode(guard: Guard, users: Sequence[NewUser]) -> None:
     extra = {"users": [one.name for one in users]}
     if guard.serves_strangers:
         _log.warning(
@@ -346,7 +346,7 @@ def _warn_of_short_passwords(users: Sequence[NewUser]) -> None:
 _ADMIN_SOCKET_POLL_S = 0.5
 
 
-async def keep_owners_door(
+async def serve_admin_socket(
     directory: Path, protocol: Callable[[], asyncio.Protocol], is_needed: Callable[[], bool]
 ) -> None:
     """Until it is cancelled. A directory that cannot hold a socket costs a warning."""

@@ -11,7 +11,7 @@ from typing import Protocol, Self
 
 from msgspec import Struct
 
-from kvorum.app.restore_backup import Loading
+from kvorum.app.restore_backup import BackupLoader
 from kvorum.cli.backup_location import Names
 from kvorum.cli.console import Exit
 from kvorum.cli.errors import CommandFailed, failed, no_directory
@@ -50,7 +50,7 @@ class VerifyingStream:
         self._on_progress = on_progress
         self._passed = bytearray()  # downloaded, but not yet returned by read()
         self._download = Download(self._keep(parts), size_bytes)
-        self._loading = Loading(self._download, Path(name))
+        self._loading = BackupLoader(self._download, Path(name))
         self._content: Content | None = None
         first = self._loading.step()
         if first is None:

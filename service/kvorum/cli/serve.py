@@ -7,7 +7,7 @@ import gc
 import os
 from argparse import Namespace
 
-from kvorum.app.signals import heed_early
+from kvorum.app.signals import install_early_sighup_handler
 from kvorum.cli.console import Console
 
 GRPC_ENVIRONMENT = {
@@ -22,7 +22,7 @@ GRPC_ENVIRONMENT = {
 
 
 def run_serve(arguments: Namespace, console: Console) -> int:
-    heed_early()
+    install_early_sighup_handler()
     for name, value in GRPC_ENVIRONMENT.items():
         os.environ.setdefault(name, value)
     gc.disable()  # imported objects live forever, and scanning them slows start-up by a fifth

@@ -38,8 +38,8 @@ from kvorum.mvcc.commands import (
     SetPassword,
 )
 from kvorum.mvcc.types import EVERYTHING, KeyRange, single_key
-from kvorum.node.guard import Guard
 from kvorum.node.asked import Asked
+from kvorum.node.guard import Guard
 from kvorum.node.service import KvService
 from kvorum.security import NAME_CHARACTERS_MAX
 

@@ -17,7 +17,7 @@ from kvorum.raft.types import Index, NodeId
 from kvorum.testing.sim_network import SimulatedNetwork
 from kvorum.testing.virtual_time import Gate
 from kvorum.transport.handshake import Handshake
-from kvorum.transport.hello import Hello, HelloReply, Refusal
+from kvorum.transport.hello import Hello, HelloReply, Rejection
 from kvorum.transport.options import TransportOptions
 
 _SWEEP_S = 0.2
@@ -141,7 +141,7 @@ class SimulatedTransport:
     def _review(self) -> None:
         self._known.release(self._clock.monotonic_s())
         for connection in self._callers.values():
-            if connection.is_open and self._handshake.judge_again(connection.hello) is not None:
+            if connection.is_open and self._handshake.recheck(connection.hello) is not None:
                 connection.close()
         self._keep_links()
         self._names.keep(list(self._links))
@@ -180,20 +180,20 @@ class SimulatedTransport:
 
     def answer(self, hello: Hello, caller: "SimulatedTransport", link: Link, attempt: int) -> None:
         """A node calls this one."""
-        refusal = self._judge(hello)
-        reply = self._handshake.reply(refusal)
+        rejection = self._check(hello)
+        reply = self._handshake.reply(rejection)
         connection = None
-        if refusal is None:
+        if rejection is None:
             connection = self._accept(hello, caller)
         else:
-            self._handshake.take_id(hello, refusal)
-        done = partial(caller.conclude, link, attempt, reply, connection)
+            self._handshake.take_id(hello, rejection)
+        done = partial(caller.check_reply, link, attempt, reply, connection)
         self._network.dial(self.address, caller.address, lambda _: caller.gate.call_soon(done))
 
-    def _judge(self, hello: Hello) -> Refusal | None:
+    def _check(self, hello: Hello) -> Rejection | None:
         there = self._callers.get(hello.sender_address)
         streaming_as = there.hello.node_id if there is not None and there.is_open else None
-        return self._handshake.judge_caller(hello, streaming_as=streaming_as)
+        return self._handshake.check_caller(hello, streaming_as=streaming_as)
 
     def _accept(self, hello: Hello, caller: "SimulatedTransport") -> Connection:
         self._names.learn(hello.member, hello.node_id)
@@ -207,17 +207,17 @@ class SimulatedTransport:
         self._dial(link)
         return connection
 
-    def conclude(
+    def check_reply(
         self, link: Link, attempt: int, reply: HelloReply, connection: Connection | None
     ) -> None:
         """The answer to a call of this node."""
         is_late = attempt != link.attempt or self._links.get(link.peer) is not link
-        refusal = None if is_late else self._handshake.conclude(link.peer, reply)
-        if is_late or refusal is not None or connection is None:
+        rejection = None if is_late else self._handshake.check_reply(link.peer, reply)
+        if is_late or rejection is not None or connection is None:
             if connection is not None:
                 connection.close()
-            if refusal is not None:
-                self._network.tell_refused(self.address, link.peer, refusal.text)
+            if rejection is not None:
+                self._network.tell_refused(self.address, link.peer, rejection.text)
                 link.again_s = self._clock.monotonic_s() + _REFUSED_S
             return
         self._names.learn(link.peer, reply.node_id)

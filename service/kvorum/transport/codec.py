@@ -302,12 +302,12 @@ class FrameEncoder:
         first = messages[0]
         if len(messages) > 1 or type(first) is not AppendEntries:
             return encode_batch(messages)
-        if self._append is None or not _are_alike(first, self._append):
+        if self._append is None or not _encode_identically(first, self._append):
             self._append, self._frame = first, encode_batch(messages)
         return self._frame
 
 
-def _are_alike(one: AppendEntries, other: AppendEntries) -> bool:
+def _encode_identically(one: AppendEntries, other: AppendEntries) -> bool:
     """Whether only their receivers differ, who are not in the frame."""
     return (
         one.prev == other.prev
@@ -630,7 +630,7 @@ class Outbox:
         self._waiting: deque[tuple[Message, int]] = deque()
         self._bytes = 0
         self._snapshot: InstallSnapshot | None = None
-        self._is_snapshots_turn = False
+        self._is_snapshot_next = False
         self.is_open = False
         self._loop = asyncio.get_running_loop()
         self._idle: Future[None] | None = None  # done when the consumer has to look around
@@ -674,10 +674,10 @@ class Outbox:
     def take(self, bytes_max: int) -> list[Message]:
         """The oldest messages, up to ``bytes_max`` together but at least one if any waits."""
         snapshot = self._snapshot
-        if snapshot is not None and (self._is_snapshots_turn or not self._waiting):
-            self._snapshot, self._is_snapshots_turn = None, False
+        if snapshot is not None and (self._is_snapshot_next or not self._waiting):
+            self._snapshot, self._is_snapshot_next = None, False
             return [snapshot]
-        self._is_snapshots_turn = snapshot is not None
+        self._is_snapshot_next = snapshot is not None
         taken: list[Message] = []
         room = bytes_max
         waiting = self._waiting

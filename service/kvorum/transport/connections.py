@@ -58,14 +58,14 @@ class PeerTls(NamedTuple):
     is_required: bool
 
 
-class Wire:
+class PeerConnector:
     """Plain text, or TLS with certificates on both sides."""
 
     def __init__(self, tls: PeerTls | None = None) -> None:
         self._tls = tls
 
     @property
-    def has_choice(self) -> bool:
+    def allows_plaintext(self) -> bool:
         """Whether a node that cannot be reached one way may be reached another."""
         return self._tls is not None and not self._tls.is_required
 
@@ -76,7 +76,7 @@ class Wire:
 
         ``plain``: without TLS, if there is a choice.
         """
-        if self._tls is not None and not (plain and self.has_choice):
+        if self._tls is not None and not (plain and self.allows_plaintext):
             context = self._tls.certificates.client_context
             return await dial(make, host, port, context=context, name=name)
         _, protocol = await asyncio.get_running_loop().create_connection(make, host, port)
@@ -174,7 +174,6 @@ def _bound(family: int, where: tuple[Any, ...]) -> socket.socket:
     return bound
 
 
-
 ALIAS_ONLY_S = 3.0
 """How long a failing alias is retried before attempts alternate with the peer's own name."""
 
@@ -183,7 +182,12 @@ class Dialler:
     """Has one look-up of the name under way at most, however long name servers are silent."""
 
     def __init__(
-        self, address: str, wire: Wire, *, alias: str = "", lookup_delay_s: float = 0.0
+        self,
+        address: str,
+        connector: PeerConnector,
+        *,
+        alias: str = "",
+        lookup_delay_s: float = 0.0,
     ) -> None:
         """In ``alias``, {} stands for the first label of the peer's name."""
         self._host, self._port = split_address(address)
@@ -191,9 +195,9 @@ class Dialler:
         self._alias = "" if _is_ip_address(self._host) else alias.replace("{}", label)
         self._uses_alias = bool(self._alias)
         self._alias_fails_since_s: float | None = None
-        self._wire = wire
+        self._connector = connector
         self._is_plain = False  # while there is a choice
-        self._is_absent = False  # nobody was there to choose for
+        self._was_unreachable = False  # nobody was there to choose for
         self._found: Future[list[str]] | None = None
         self._lookup_delay_s = lookup_delay_s
         self._hint = ""
@@ -203,7 +207,7 @@ class Dialler:
         self._reached = ""  # IP address at which the peer last responded
         self.is_hinted = False
         """Whether the current or last attempt used a hint instead of DNS."""
-        self.distrust = ""
+        self.certificate_error = ""
         """Why the last attempt by TLS found a certificate that is not trusted; "" if it did not."""
 
     @property
@@ -224,43 +228,43 @@ class Dialler:
     async def dial(self, make: Callable[[], ProtocolT], *, within_s: float) -> ProtocolT:
         """Try the hint if there is one, otherwise each address of the name. Raises OSError."""
         if not self._is_plain:
-            self.distrust = ""
-        self._is_absent = False
+            self.certificate_error = ""
+        self._was_unreachable = False
         self.is_hinted, self._dialled = bool(self._hint), ""
         try:
             async with asyncio.timeout(within_s) as self._attempt:
                 return await self._dial(make, within_s)
         except OSError as error:
-            self._is_absent = _is_absence(error)
+            self._was_unreachable = _is_unreachable(error)
             raise
         finally:
             self._attempt = None
 
     async def _dial(self, make: Callable[[], ProtocolT], within_s: float) -> ProtocolT:
-        hosts = [self._hint] if self._hint else await self._look_up()
+        hosts = [self._hint] if self._hint else await self._resolve_name()
         failure: OSError = ConnectionRefusedError(f"{self._host} has no address")
         for host in hosts:
             self._dialled = host
             try:
                 async with asyncio.timeout(within_s / len(hosts)):
-                    return await self._wire.connect(
+                    return await self._connector.connect(
                         make, host, self._port, name=self._host, plain=self._is_plain
                     )
             except OSError as error:
-                if _is_absence(failure) or not _is_absence(error):
+                if _is_unreachable(failure) or not _is_unreachable(error):
                     failure = error
         if isinstance(failure, ssl.SSLCertVerificationError):
-            self.distrust = failure.verify_message
+            self.certificate_error = failure.verify_message
         raise failure
 
-    def learn(self, *, has_answered: bool) -> None:
+    def learn(self, *, has_responded: bool) -> None:
         """Whether the peer talked: if not, the other way comes next, as long as there are two.
 
         One that is away is tried by TLS until it is back.
         """
-        is_settled = has_answered or self._is_absent or self._is_plain
-        self._is_plain = not is_settled and self._wire.has_choice
-        if has_answered:
+        is_settled = has_responded or self._was_unreachable or self._is_plain
+        self._is_plain = not is_settled and self._connector.allows_plaintext
+        if has_responded:
             self._reached, self._hint_expires_s = self._dialled, None
             self._alias_fails_since_s = None
         elif self._is_plain:
@@ -282,13 +286,17 @@ class Dialler:
         now_s = time.monotonic()
         if self._hint_expires_s is None:
             self._hint_expires_s = now_s + self._lookup_delay_s
-        if not self._is_absent or self._hint != self._reached or now_s >= self._hint_expires_s:
+        if (
+            not self._was_unreachable
+            or self._hint != self._reached
+            or now_s >= self._hint_expires_s
+        ):
             self.set_hint("")
 
-    async def _look_up(self) -> list[str]:
+    async def _resolve_name(self) -> list[str]:
         if self._found is None:
             alias = self._alias if self._uses_alias else ""
-            self._found = _look_up(self._host, self._port, alias)
+            self._found = _resolve_name(self._host, self._port, alias)
         found = self._found
         try:
             await asyncio.wait((found,))  # it goes on if nobody waits any longer
@@ -318,13 +326,13 @@ def _is_ip_address(host: str) -> bool:
     return True
 
 
-def _is_absence(error: OSError) -> bool:
+def _is_unreachable(error: OSError) -> bool:
     """Whether nobody was there: a node without TLS is not silent, but ends the handshake."""
     was_there = isinstance(error, ssl.SSLError | ConnectionError)
     return not was_there or isinstance(error, ConnectionRefusedError)
 
 
-def _look_up(host: str, port: int, alias: str) -> "Future[list[str]]":
+def _resolve_name(host: str, port: int, alias: str) -> "Future[list[str]]":
     """In a thread that nobody waits for: a node must be able to stop meanwhile."""
     loop = asyncio.get_running_loop()
     found: Future[list[str]] = loop.create_future()
@@ -338,11 +346,11 @@ def _look_up(host: str, port: int, alias: str) -> "Future[list[str]]":
 
     def look_up() -> None:
         try:
-            answer = partial(found.set_result, resolve())
+            response = partial(found.set_result, resolve())
         except OSError as error:
-            answer = partial(found.set_exception, error)
+            response = partial(found.set_exception, error)
         with suppress(RuntimeError):  # the event loop has ended
-            loop.call_soon_threadsafe(answer)
+            loop.call_soon_threadsafe(response)
 
     Thread(target=look_up, name=f"look-up of {host}", daemon=True).start()
     return found

@@ -32,10 +32,10 @@ class Relays:
     Each client needs three file descriptors: its own, and both ends of the connection to grpcio.
     """
 
-    def __init__(self, clients_max: int, refused: Callable[[], None] = lambda: None) -> None:
+    def __init__(self, clients_max: int, on_rejected: Callable[[], None] = lambda: None) -> None:
         """Beyond ``clients_max`` they are sent away, and ``refused`` is called."""
         self._clients_max = clients_max
-        self._refused = refused
+        self._on_rejected = on_rejected
         self._descriptor: int | None = None
         self.open: set[Relay] = set()
         self.by_peer: dict[str, Relay] = {}  # as grpcio calls those that it serves
@@ -54,7 +54,7 @@ class Relays:
     def __call__(self) -> asyncio.Protocol:
         if len(self.open) < self._clients_max:
             return Relay(self)
-        self._refused()
+        self._on_rejected()
         return RejectingProtocol()
 
     @property
@@ -138,7 +138,7 @@ class Relay(_End):
         self._relays = relays
         self.peer = ""
         self.address = ""
-        self._begun = b""
+        self._buffered = b""
         self._connecting: asyncio.Task[None] | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -159,8 +159,8 @@ class Relay(_End):
         except OSError:  # the server stops, or there are no descriptors left
             self.transport.abort()
             return
-        end.transport.write(self._begun)
-        self.other, self._begun = end, b""
+        end.transport.write(self._buffered)
+        self.other, self._buffered = end, b""
         if self.transport.is_closing():
             end.transport.close()
         else:
@@ -187,7 +187,7 @@ class Relay(_End):
 
     def data_received(self, data: bytes) -> None:
         if self.other is None:  # what came before, or was read already
-            self._begun += data
+            self._buffered += data
         else:
             super().data_received(data)
 
@@ -256,10 +256,10 @@ class CallCounter(aio.ServerInterceptor):
         async def timed(request: Any, context: Any) -> Any:
             began_s = perf_counter()
 
-            def tell(code: str) -> None:
-                self._observer.answered(method, code, perf_counter() - began_s)
+            def report(code: str) -> None:
+                self._observer.completed(method, code, perf_counter() - began_s)
 
-            with _ending(context, tell):
+            with _ending(context, report):
                 return await behaviour(request, context)
 
         return timed
@@ -286,7 +286,7 @@ class CallCounter(aio.ServerInterceptor):
 
 
 @contextmanager
-def _ending(context: Any, tell: Callable[[str], None]) -> Iterator[None]:
+def _ending(context: Any, report: Callable[[str], None]) -> Iterator[None]:
     """Tells how a call ended: by itself, by ``abort``, by its caller, or by a bug."""
     code = grpc.StatusCode.OK
     try:
@@ -296,7 +296,11 @@ def _ending(context: Any, tell: Callable[[str], None]) -> Iterator[None]:
         code = grpc.StatusCode.CANCELLED if has_left else grpc.StatusCode.UNKNOWN
         raise
     finally:
-        told = context.code()  # as it was set, else 0
-        if told:
-            code = CODES.get(told, grpc.StatusCode.UNKNOWN) if isinstance(told, int) else told
-        tell(code.name)
+        explicit = context.code()  # as it was set, else 0
+        if explicit:
+            code = (
+                CODES.get(explicit, grpc.StatusCode.UNKNOWN)
+                if isinstance(explicit, int)
+                else explicit
+            )
+        report(code.name)

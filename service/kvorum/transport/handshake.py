@@ -13,7 +13,7 @@ from kvorum.node.cluster.own_facts import Assignment, OwnFacts
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import Index, NodeId
 from kvorum.transport.codec import REASON_CHARACTERS_MAX, MalformedMessage, member_id, shown
-from kvorum.transport.hello import Hello, HelloReply, Refusal, RefusalKind
+from kvorum.transport.hello import Hello, HelloReply, Rejection, RejectionKind
 from kvorum.transport.members import (
     KnownDisks,
     KnownMembers,
@@ -29,22 +29,22 @@ from kvorum.transport.options import PROTOCOL_VERSION, TransportOptions
 # --- reply_effects:
 # What follows for this node from how others answer it, and from whom they look for here.
 
-_LASTING = frozenset(
+_PERSISTENT = frozenset(
     {
-        RefusalKind.PROTOCOL_VERSION,
-        RefusalKind.BAD_IDENTITY,
-        RefusalKind.OTHER_CLUSTER,
-        RefusalKind.STRANGER,
-        RefusalKind.REMOVED,
-        RefusalKind.LOST_DISK,
-        RefusalKind.OTHER_DATA,
-        RefusalKind.OTHER_EXECUTED_KEY,
-        RefusalKind.DUPLICATE_ID,
+        RejectionKind.PROTOCOL_VERSION,
+        RejectionKind.BAD_IDENTITY,
+        RejectionKind.OTHER_CLUSTER,
+        RejectionKind.STRANGER,
+        RejectionKind.REMOVED,
+        RejectionKind.LOST_DISK,
+        RejectionKind.OTHER_DATA,
+        RejectionKind.OTHER_EXECUTED_KEY,
+        RejectionKind.DUPLICATE_ID,
     }
 )
 """Refusals that somebody has to know about, if they leave this node without a leader."""
-_NOT_ADDED = (RefusalKind.STRANGER, RefusalKind.OTHER_CLUSTER)
-_PATIENCE_S = 10.0
+_NOT_ADDED = (RejectionKind.STRANGER, RejectionKind.OTHER_CLUSTER)
+_REPORT_NOT_READY_AFTER_S = 10.0
 """After so long without a leader, a peer that is not ready is worth telling, too."""
 
 
@@ -70,22 +70,24 @@ class ReplyEffects:
             self._resume()
         if self._shows_lost_disk(peer, reply, is_ours=is_ours):
             self._own_node.on_lost(peer)
-        is_late = self._own_node.leaderless_s() > _PATIENCE_S
-        if reply.refusal in _LASTING or (reply.refusal == RefusalKind.NOT_READY and is_late):
-            self._own_node.on_refused(self._refusal_text(peer, reply, has_empty_log=has_empty_log))
+        is_late = self._own_node.leaderless_s() > _REPORT_NOT_READY_AFTER_S
+        if reply.refusal in _PERSISTENT or (reply.refusal == RejectionKind.NOT_READY and is_late):
+            self._own_node.on_refused(
+                self._rejection_text(peer, reply, has_empty_log=has_empty_log)
+            )
         match reply.refusal:
-            case RefusalKind.ASSIGNED if has_empty_log:
+            case RejectionKind.ASSIGNED if has_empty_log:
                 self._accept_assignment(reply)
-            case RefusalKind.LOST_DISK if has_empty_log:
+            case RejectionKind.LOST_DISK if has_empty_log:
                 self._known.exclude(shown(reply.reason, REASON_CHARACTERS_MAX))
-            case RefusalKind.OTHER_CLUSTER if has_empty_log and not reply.has_empty_log:
-                self._refuse_second_cluster(peer, reply)
-            case RefusalKind.REMOVED if is_ours and not has_empty_log:
+            case RejectionKind.OTHER_CLUSTER if has_empty_log and not reply.has_empty_log:
+                self._prevent_second_cluster(peer, reply)
+            case RejectionKind.REMOVED if is_ours and not has_empty_log:
                 self._handle_removal(reply)
-            case RefusalKind.STRANGER | RefusalKind.REMOVED if is_ours and has_empty_log:
+            case RejectionKind.STRANGER | RejectionKind.REMOVED if is_ours and has_empty_log:
                 self._pause_until_added(peer, reply)
 
-    def apply_call(self, hello: Hello, refusal: Refusal) -> None:
+    def apply_call(self, hello: Hello, rejection: Rejection) -> None:
         """A caller that was refused may have told of a cluster that this node knows nothing of.
 
         If it looks for a later member here, this node has lost its disk, or comes back after it
@@ -93,8 +95,10 @@ class ReplyEffects:
         be as empty as this node, and would be a majority of the cluster that once was.
         """
         own, sought = self._options, hello.receiver_member
-        if refusal.kind is RefusalKind.RENAMED:  # it takes the id once the caller has its answer
-            self._stand_aside(sought)
+        if (
+            rejection.kind is RejectionKind.RENAMED
+        ):  # it takes the id once the caller has its answer
+            self._exclude_until_restart(sought)
         is_empty = self._own_node.has_empty_log() and not hello.has_empty_log
         if not is_empty or not is_successor(sought, own.member_id):
             return
@@ -102,7 +106,7 @@ class ReplyEffects:
             f"{name(hello)} of cluster {shown(hello.cluster_id)} looks for its member "
             f"{shown(sought)} here"
         )
-        if refusal.kind is RefusalKind.WRONG_RECEIVER:
+        if rejection.kind is RejectionKind.WRONG_RECEIVER:
             self._pause(
                 f"{own.node_id} ({own.self_address}) forms no cluster {own.cluster_id}: {told}. "
                 "This node takes another id as soon as the cluster has decided upon it"
@@ -114,7 +118,7 @@ class ReplyEffects:
             "start the node again"
         )
 
-    def _refusal_text(self, peer: NodeId, reply: HelloReply, *, has_empty_log: bool) -> str:
+    def _rejection_text(self, peer: NodeId, reply: HelloReply, *, has_empty_log: bool) -> str:
         if has_empty_log and not reply.has_empty_log and reply.refusal in _NOT_ADDED:
             address = self._options.self_address
             if self._options.asks_to_join:
@@ -134,7 +138,7 @@ class ReplyEffects:
             )
         return f"{peer} refuses this node: {shown(reply.reason, REASON_CHARACTERS_MAX)}"
 
-    def _refuse_second_cluster(self, peer: NodeId, reply: HelloReply) -> None:
+    def _prevent_second_cluster(self, peer: NodeId, reply: HelloReply) -> None:
         """A cluster lives where this node's own was to be: a second one must not form there.
 
         Such is the case if the others were emptied after `kvorum recover`, or if a cluster of
@@ -166,7 +170,7 @@ class ReplyEffects:
             f"knows that it exists, without this node. To let it join, run `kvorum member add "
             f"{own.self_address}`"
         )
-        if reply.refusal == RefusalKind.REMOVED:
+        if reply.refusal == RejectionKind.REMOVED:
             self._pause_reason = ""
 
     def _pause(self, why: str) -> None:
@@ -190,13 +194,13 @@ class ReplyEffects:
 
     def take_id(self, member: NodeId, cluster_id: str) -> None:
         """Start anew as ``member``; what this node has stored by then would be lost."""
-        self._stand_aside(member)
+        self._exclude_until_restart(member)
         if self._own_node.has_empty_log():
             self._own_node.on_assigned(Assignment(member, cluster_id))
         else:  # a moment ago it was
             self._known.include()
 
-    def _stand_aside(self, member: NodeId) -> None:
+    def _exclude_until_restart(self, member: NodeId) -> None:
         """Say nothing and elect nobody, until the process has stopped."""
         self._known.exclude(f"{self._options.node_id} starts anew as member {member}")
 
@@ -240,7 +244,7 @@ def _assigned(reply: HelloReply) -> NodeId | None:
 
 # --- handshake
 
-_MAY_JOIN = (RefusalKind.OTHER_CLUSTER, RefusalKind.STRANGER, RefusalKind.REMOVED)
+_MAY_JOIN = (RejectionKind.OTHER_CLUSTER, RejectionKind.STRANGER, RejectionKind.REMOVED)
 """Refusals that end once a caller has been added."""
 _LEFT_OVER = (
     "a node left over from before `kvorum recover` or a restore gets an empty DATA_DIR (on "
@@ -291,11 +295,11 @@ class Handshake:
             asks_to_join=self._asks_to_join,
         )
 
-    def reply(self, refusal: Refusal | None) -> HelloReply:
+    def reply(self, rejection: Rejection | None) -> HelloReply:
         options, known = self.options, self.known
         return HelloReply(
-            accepted=refusal is None,
-            reason="" if refusal is None else refusal.text,
+            accepted=rejection is None,
+            reason="" if rejection is None else rejection.text,
             protocol_version=PROTOCOL_VERSION,
             cluster_id=options.cluster_id,
             node_id=options.node_id,
@@ -304,151 +308,151 @@ class Handshake:
             has_empty_log=self.own_node.has_empty_log(),
             membership_index=known.index,
             members=known.members,
-            refusal="" if refusal is None else refusal.kind,
-            assigned=(refusal.assigned or "") if refusal is not None else "",
+            refusal="" if rejection is None else rejection.kind,
+            assigned=(rejection.assigned or "") if rejection is not None else "",
             level_max=options.level_max,
             etcd_address=options.etcd_address,
             release=options.release,
         )
 
-    def judge_caller(self, hello: Hello, *, streaming_as: str | None) -> Refusal | None:
+    def check_caller(self, hello: Hello, *, streaming_as: str | None) -> Rejection | None:
         """None if the caller may talk to us; otherwise the first rule that it breaks.
 
         ``streaming_as`` is the SELF_ID under which a stream from the caller's
         address is open now, if one is.
         """
-        refusal = self._first_broken(hello, streaming_as)
-        if refusal is None:
+        rejection = self._first_violation(hello, streaming_as)
+        if rejection is None:
             return None
-        self._reply_effects.apply_call(hello, refusal)
-        if hello.asks_to_join and refusal.kind in _MAY_JOIN and self._rules.let_join(hello):
-            return replace(refusal, is_joining=True)
+        self._reply_effects.apply_call(hello, rejection)
+        if hello.asks_to_join and rejection.kind in _MAY_JOIN and self._rules.request_join(hello):
+            return replace(rejection, is_joining=True)
         # Its members know this node already, and it does not know its cluster yet.
-        is_host = refusal.kind is RefusalKind.OTHER_CLUSTER and not hello.has_empty_log
+        is_host = rejection.kind is RejectionKind.OTHER_CLUSTER and not hello.has_empty_log
         if is_host and self._asks_to_join and self.own_node.has_empty_log():
-            return replace(refusal, is_joining=True)
-        return refusal
+            return replace(rejection, is_joining=True)
+        return rejection
 
-    def judge_unproven(self, hello: Hello, *, streaming_as: str | None) -> Refusal:
+    def check_unverified_caller(self, hello: Hello, *, streaming_as: str | None) -> Rejection:
         """A caller that proves no more than its address, of which no member has told.
 
         It does not get in, and has nobody join anything.
         """
         own = self.options
-        modest = replace(hello, receiver_vacant=False, asks_to_join=False)
-        refusal = self.judge_caller(modest, streaming_as=streaming_as)
-        if refusal is None:
-            return Refusal(
-                RefusalKind.NOT_READY,
+        restricted = replace(hello, receiver_vacant=False, asks_to_join=False)
+        rejection = self.check_caller(restricted, streaming_as=streaming_as)
+        if rejection is None:
+            return Rejection(
+                RejectionKind.NOT_READY,
                 f"{own.node_id} has yet to hear from a member that {name(hello)} is one. If it "
                 "knows none of the present members, name them in its OTHER_NODES and start it "
                 "again",
             )
         if not hello.asks_to_join:
-            return refusal
+            return rejection
         host = split_address(own.self_address)[0]
         return replace(
-            refusal,
+            rejection,
             text=f"{name(hello)} cannot add itself, because its certificate is not valid for "
-            f"{host}, too: {refusal.text}",
+            f"{host}, too: {rejection.text}",
         )
 
-    def _first_broken(self, hello: Hello, streaming_as: str | None) -> Refusal | None:
+    def _first_violation(self, hello: Hello, streaming_as: str | None) -> Rejection | None:
         rules = self._rules
         return (
-            self._judge_version(hello)
-            or rules.judge_form(hello)
-            or self._judge_addresses(hello)
-            or rules.judge_newcomer(hello)
-            or rules.judge_name(hello)
-            or self._judge_cluster(hello)
-            or self._judge_level(name(hello), hello.level_max)
-            or rules.judge_member(hello)  # first: who was removed has to hear of it
-            or rules.judge_aim(hello)
-            or self._judge_executed_key(hello)
-            or self._judge_caller_id(hello, streaming_as)
+            self._check_version(hello)
+            or rules.check_identity(hello)
+            or self._check_addresses(hello)
+            or rules.check_empty_caller(hello)
+            or rules.check_renamed(hello)
+            or self._check_cluster(hello)
+            or self._check_level(name(hello), hello.level_max)
+            or rules.check_member(hello)  # first: who was removed has to hear of it
+            or rules.check_target(hello)
+            or self._check_executed_key(hello)
+            or self._check_caller_id(hello, streaming_as)
         )
 
-    def take_id(self, hello: Hello, refusal: Refusal) -> None:
+    def take_id(self, hello: Hello, rejection: Rejection) -> None:
         """After a caller has got its answer: if that says so, this node is another member."""
-        if refusal.kind is RefusalKind.RENAMED and refusal.assigned is not None:
-            self._reply_effects.take_id(refusal.assigned, hello.cluster_id)
+        if rejection.kind is RejectionKind.RENAMED and rejection.assigned is not None:
+            self._reply_effects.take_id(rejection.assigned, hello.cluster_id)
 
-    def judge_again(self, hello: Hello) -> Refusal | None:
+    def recheck(self, hello: Hello) -> Rejection | None:
         """An accepted caller, by what is known by now; its log need not be empty any more."""
-        return self._judge_level(name(hello), hello.level_max) or self._rules.judge_member(
+        return self._check_level(name(hello), hello.level_max) or self._rules.check_member(
             replace(hello, has_empty_log=False)
         )
 
-    def conclude(self, peer: NodeId, reply: HelloReply) -> Refusal | None:
+    def check_reply(self, peer: NodeId, reply: HelloReply) -> Rejection | None:
         """What the dialler of ``peer`` makes of its answer; None: they can talk.
 
         Whatever the answer means for this node is told to it on the way.
         """
         self._reply_effects.apply_reply(peer, reply)
         if not reply.accepted:
-            return self._refused_by(peer, reply)
-        refusal = self._judge_receiver(peer, reply)
-        if refusal is None:
+            return self._rejected_by(peer, reply)
+        rejection = self._check_receiver(peer, reply)
+        if rejection is None:
             return None
-        return Refusal(refusal.kind, f"this node refuses peer {peer}: {refusal.text}")
+        return Rejection(rejection.kind, f"this node refuses peer {peer}: {rejection.text}")
 
-    def _judge_receiver(self, peer: NodeId, reply: HelloReply) -> Refusal | None:
+    def _check_receiver(self, peer: NodeId, reply: HelloReply) -> Rejection | None:
         """What the dialler of ``peer`` holds against an acceptance, if anything."""
         if reply.cluster_id != self.options.cluster_id:
-            return Refusal(
-                RefusalKind.OTHER_CLUSTER,
+            return Rejection(
+                RejectionKind.OTHER_CLUSTER,
                 f"{peer} belongs to cluster {shown(reply.cluster_id)}, "
                 f"this node to {self.options.cluster_id}",
             )
         return (
-            self._judge_level(f"{shown(reply.node_id)} ({peer})", reply.level_max)
-            or self._rules.judge_receiver(peer, reply)
-            or self._judge_id(peer, reply.node_id)
+            self._check_level(f"{shown(reply.node_id)} ({peer})", reply.level_max)
+            or self._rules.check_receiver(peer, reply)
+            or self._check_id(peer, reply.node_id)
         )
 
-    def _refused_by(self, peer: NodeId, reply: HelloReply) -> Refusal:
+    def _rejected_by(self, peer: NodeId, reply: HelloReply) -> Rejection:
         if reply.has_empty_log and reply.member != peer and not self.own_node.has_empty_log():
-            return Refusal(RefusalKind.RENAMED, f"the node there has yet to become {peer}")
+            return Rejection(RejectionKind.RENAMED, f"the node there has yet to become {peer}")
         is_ours = reply.cluster_id == self.options.cluster_id
         if is_ours and is_successor(reply.member, peer):
-            return Refusal(RefusalKind.RENAMED, f"{shown(reply.member)} has replaced it")
+            return Rejection(RejectionKind.RENAMED, f"{shown(reply.member)} has replaced it")
         reason = shown(reply.reason, REASON_CHARACTERS_MAX)
         try:
-            kind = RefusalKind(reply.refusal)
+            kind = RejectionKind(reply.refusal)
         except ValueError:
-            kind = RefusalKind.STRANGER  # a kind that only a later release knows
+            kind = RejectionKind.STRANGER  # a kind that only a later release knows
         may_join = kind in _MAY_JOIN and (is_ours or self.own_node.has_empty_log())
-        return Refusal(
+        return Rejection(
             kind,
             f"peer {peer} refuses this node: {reason}",
             is_joining=bool(reply.assigned) or (may_join and self._asks_to_join),
         )
 
-    def _judge_version(self, hello: Hello) -> Refusal | None:
+    def _check_version(self, hello: Hello) -> Rejection | None:
         ours = self.options
         if hello.protocol_version == PROTOCOL_VERSION:
             return None
-        return Refusal(
-            RefusalKind.PROTOCOL_VERSION,
+        return Rejection(
+            RejectionKind.PROTOCOL_VERSION,
             f"protocol version {hello.protocol_version} is not supported here: "
             f"{ours.node_id} ({ours.self_address}) speaks {PROTOCOL_VERSION}; "
             "run the same release on all nodes",
         )
 
-    def _judge_level(self, who: str, level_max: int) -> Refusal | None:
+    def _check_level(self, who: str, level_max: int) -> Rejection | None:
         """The kind is one that the first release knows: a node of it tells its operator why."""
         level = self.own_node.level()
         if level <= level_max:
             return None
-        return Refusal(
-            RefusalKind.PROTOCOL_VERSION,
+        return Rejection(
+            RejectionKind.PROTOCOL_VERSION,
             f"{who} runs a release that knows format levels up to {level_max}, but the cluster "
             f"has been at level {level} since all its members knew that; start the node with "
             "the release that the others run",
         )
 
-    def _judge_cluster(self, hello: Hello) -> Refusal | None:
+    def _check_cluster(self, hello: Hello) -> Rejection | None:
         ours = self.options
         if hello.cluster_id == ours.cluster_id:
             return None
@@ -461,8 +465,8 @@ class Handshake:
             advice = _NEVER_FORMED
         else:
             advice = f"to let it join, {how_to_join(hello.sender_address, self.known.members)}"
-        return Refusal(
-            RefusalKind.OTHER_CLUSTER,
+        return Rejection(
+            RejectionKind.OTHER_CLUSTER,
             f"{name(hello)} belongs to cluster {shown(hello.cluster_id)} "
             f"(members {theirs}), {ours.node_id} ({ours.self_address}) to cluster "
             f"{ours.cluster_id} (members {', '.join(self.known.members)}); check "
@@ -470,57 +474,57 @@ class Handshake:
             f"directory; {advice}",
         )
 
-    def _judge_addresses(self, hello: Hello) -> Refusal | None:
+    def _check_addresses(self, hello: Hello) -> Rejection | None:
         ours = self.options
         if hello.receiver_address != ours.self_address:
-            return Refusal(
-                RefusalKind.WRONG_RECEIVER,
+            return Rejection(
+                RejectionKind.WRONG_RECEIVER,
                 f"{name(hello)} dialled {shown(hello.receiver_address)} but reached "
                 f"{ours.node_id}, whose SELF_ADDRESS is {ours.self_address}; write the address "
                 "in OTHER_NODES exactly as the node itself does",
             )
         if hello.sender_address == ours.self_address:
-            return Refusal(
-                RefusalKind.STRANGER,
+            return Rejection(
+                RejectionKind.STRANGER,
                 f"the caller {shown(hello.node_id)} claims the address {ours.self_address}, "
                 f"which is that of {ours.node_id} itself; give each node its own SELF_ADDRESS",
             )
         return None
 
-    def _judge_executed_key(self, hello: Hello) -> Refusal | None:
+    def _check_executed_key(self, hello: Hello) -> Rejection | None:
         ours = self.options
         if hello.executed_commands_key == ours.executed_commands_key:
             return None
-        return Refusal(
-            RefusalKind.OTHER_EXECUTED_KEY,
+        return Rejection(
+            RejectionKind.OTHER_EXECUTED_KEY,
             f"EXECUTED_COMMANDS_KEY is {shown(hello.executed_commands_key)!r} on "
             f"{name(hello)} and {ours.executed_commands_key!r} on {ours.node_id} "
             f"({ours.self_address}); it must be the same on all nodes",
         )
 
-    def _judge_caller_id(self, hello: Hello, streaming_as: str | None) -> Refusal | None:
+    def _check_caller_id(self, hello: Hello, streaming_as: str | None) -> Rejection | None:
         if streaming_as not in (None, hello.node_id):
-            return Refusal(
-                RefusalKind.DUPLICATE_ID,
+            return Rejection(
+                RejectionKind.DUPLICATE_ID,
                 f"a node with id {shown(hello.node_id)} calls from {hello.sender_address}, "
                 f"where {streaming_as} is connected; give each node its own SELF_ADDRESS",
             )
-        return self._judge_id(hello.member, hello.node_id)
+        return self._check_id(hello.member, hello.node_id)
 
-    def _judge_id(self, member: NodeId, node_id: str) -> Refusal | None:
+    def _check_id(self, member: NodeId, node_id: str) -> Rejection | None:
         known_as = self.names.id_of(member)
         if not node_id:
-            return Refusal(RefusalKind.DUPLICATE_ID, f"{member} has no SELF_ID; set one")
+            return Rejection(RejectionKind.DUPLICATE_ID, f"{member} has no SELF_ID; set one")
         if known_as not in (None, node_id):
-            return Refusal(
-                RefusalKind.DUPLICATE_ID,
+            return Rejection(
+                RejectionKind.DUPLICATE_ID,
                 f"{member} calls itself {shown(node_id)}, but was {known_as} until now; a node "
                 "keeps its SELF_ID and its data directory: set SELF_ID back",
             )
         if self.names.may_use(member, node_id):
             return None
-        return Refusal(
-            RefusalKind.DUPLICATE_ID,
+        return Rejection(
+            RejectionKind.DUPLICATE_ID,
             f"{member} uses the id {shown(node_id)}, which already belongs to "
             f"{self.names.member_of(node_id)}; give each node its own SELF_ID, then restart those "
             "that still say this",

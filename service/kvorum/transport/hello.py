@@ -49,7 +49,7 @@ class Hello(Struct, frozen=True, kw_only=True, rename="camel"):
 class HelloReply(Struct, frozen=True, kw_only=True, rename="camel"):
     """The verdict, and who gave it.
 
-    ``reason`` explains a refusal to people, ``refusal`` (a :class:`RefusalKind`, or one of a
+    ``reason`` explains a refusal to people, ``refusal`` (a :class:`RejectionKind`, or one of a
     later release) to programs. ``assigned`` is the id that the caller has to take, or "".
     ``etcd_address``: where its giver serves etcd's API, or "". ``release``: of its program, ""
     if that is too old to say so. ``member_hosts``: IP addresses of other members, by member id.
@@ -73,7 +73,7 @@ class HelloReply(Struct, frozen=True, kw_only=True, rename="camel"):
     member_hosts: dict[str, str] = {}
 
 
-class RefusalKind(StrEnum):
+class RejectionKind(StrEnum):
     """Which rule was broken."""
 
     PROTOCOL_VERSION = "protocol-version"
@@ -95,13 +95,13 @@ class RefusalKind(StrEnum):
     BAD_SECRET = "bad-secret"
 
 
-class Refusal(Struct, frozen=True):
+class Rejection(Struct, frozen=True):
     """``assigned``: with ASSIGNED, RENAMED and (if there is one) REMOVED, the id to be taken.
 
     ``is_joining``: a part of how a node joins, which ends by itself if all goes well.
     """
 
-    kind: RefusalKind
+    kind: RejectionKind
     text: str
     is_joining: bool = False
     assigned: NodeId | None = None
@@ -115,7 +115,7 @@ STREAM_METHOD = "/raft_protocol.RaftService/Stream"
 
 HELLO_BYTES_MAX = 64 << 10
 
-_Told = TypeVar("_Told", Hello, HelloReply)
+_Handshake = TypeVar("_Handshake", Hello, HelloReply)
 
 
 def encode_hello(hello: Hello) -> bytes:
@@ -133,7 +133,7 @@ def decode_hello(raw: bytes) -> Hello:
     frame = parse(pb.PeerFrame, raw)
     if frame.WhichOneof("frame") != "hello":
         malformed("the first frame must be a hello")
-    return _told(Hello, frame.hello)
+    return _from_protobuf(Hello, frame.hello)
 
 
 def encode_reply(reply: HelloReply) -> bytes:
@@ -147,10 +147,10 @@ def decode_reply(raw: bytes) -> HelloReply:
     reply = parse(pb.StreamReply, raw)
     if reply.WhichOneof("reply") != "hello":
         malformed("the first reply must answer the hello")
-    return _told(HelloReply, reply.hello)
+    return _from_protobuf(HelloReply, reply.hello)
 
 
-def _told(kind: type[_Told], wire: pb.Hello | pb.HelloReply) -> _Told:
+def _from_protobuf(kind: type[_Handshake], wire: pb.Hello | pb.HelloReply) -> _Handshake:
     log_index(wire.membershipIndex)
     found = {name: getattr(wire, name) for name in kind.__struct_encode_fields__}
     found |= {"members": tuple(wire.members), "levelMax": wire.levelMax or FIRST_LEVEL}
@@ -167,7 +167,7 @@ WITHOUT_SECRET: Final = "-"
 """As a secret that is taken: callers that send none are let in."""
 
 
-class Admission:
+class PeerAuthenticator:
     """``secrets``: the first is sent to others, each is taken from them; none: nobody is asked.
 
     A caller that comes by TLS proves more than a secret does, and needs none.
@@ -189,30 +189,30 @@ class Admission:
             return ()
         return ((SECRET_METADATA, self._secrets[0]),)
 
-    def judge(
+    def check(
         self, certificate: PeerCertificate | None, metadata: Mapping[str, str], address: str
-    ) -> Refusal | None:
+    ) -> Rejection | None:
         """Whether a caller may be the node at ``address``. None: yes."""
         if certificate is not None:
-            refusal = _judge_name(certificate, address)
-            if refusal is None or self.needs_certificate:
-                return refusal  # else it counts as little as none
+            rejection = _check_certificate(certificate, address)
+            if rejection is None or self.needs_certificate:
+                return rejection  # else it counts as little as none
         if self.needs_certificate:
             text = "nodes have to show a certificate here (PEER_TLS_MODE=required)"
-            return Refusal(RefusalKind.BAD_CERTIFICATE, text)
-        if self._secrets and not self._takes(metadata.get(SECRET_METADATA, WITHOUT_SECRET)):
+            return Rejection(RejectionKind.BAD_CERTIFICATE, text)
+        if self._secrets and not self._accepts(metadata.get(SECRET_METADATA, WITHOUT_SECRET)):
             text = f"{shown(address)} does not know the secret of this cluster's nodes"
-            return Refusal(RefusalKind.BAD_SECRET, f"{text} (CLUSTER_SECRET_FILE)")
+            return Rejection(RejectionKind.BAD_SECRET, f"{text} (CLUSTER_SECRET_FILE)")
         return None
 
-    def proves_node(self, certificate: PeerCertificate | None, own_address: str) -> bool:
+    def verifies_node(self, certificate: PeerCertificate | None, own_address: str) -> bool:
         """Whether a caller that :meth:`judge` lets in is a node of this cluster for certain.
 
         By a certificate for its own host alone it may be anything that the authority knows.
         """
         return self.is_open or certificate is None or _is_for(certificate, own_address)
 
-    def _takes(self, secret: str) -> bool:
+    def _accepts(self, secret: str) -> bool:
         """Takes as long for wrong ones."""
         matches = [compare_digest(secret.encode(), each.encode()) for each in self._secrets]
         return any(matches)
@@ -225,9 +225,9 @@ def _is_for(certificate: PeerCertificate, address: str) -> bool:
         return False
 
 
-def _judge_name(certificate: PeerCertificate, address: str) -> Refusal | None:
+def _check_certificate(certificate: PeerCertificate, address: str) -> Rejection | None:
     if _is_for(certificate, address):
         return None
     names = ", ".join(certificate.names) or "nobody"
     text = f"the certificate is for {shown(names)}, and not for {shown(address)}"
-    return Refusal(RefusalKind.BAD_CERTIFICATE, text)
+    return Rejection(RejectionKind.BAD_CERTIFICATE, text)

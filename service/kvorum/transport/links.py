@@ -25,17 +25,17 @@ from kvorum.transport.codec import (
     Outbox,
     shown,
 )
-from kvorum.transport.connections import SCHEME, Dialler, Wire, direct_host
+from kvorum.transport.connections import SCHEME, Dialler, PeerConnector, direct_host
 from kvorum.transport.handshake import Handshake
 from kvorum.transport.hello import (
     STREAM_METHOD,
     HelloReply,
-    Refusal,
-    RefusalKind,
+    Rejection,
+    RejectionKind,
     decode_reply,
     encode_hello,
 )
-from kvorum.transport.options import DropReason, TransportObserver, patience, stream_limits
+from kvorum.transport.options import DropReason, TransportObserver, keepalive_config, stream_limits
 
 # --- backoff:
 # How long to wait before the next attempt.
@@ -82,33 +82,33 @@ class RepeatedWarnings:
         self._logger = logger
         self._clock = clock
         self._quiet_s = quiet_s
-        self._said: dict[Hashable, tuple[str, float]] = {}
+        self._logged: dict[Hashable, tuple[str, float]] = {}
         self.lasting = Lasting(clock)
         """For what is worth a warning only if it goes on for long."""
 
     def warn(self, key: Hashable, text: str, *, repeat_if_changed: bool = True) -> None:
         """``repeat_if_changed`` is for texts that a stranger cannot vary at will."""
         now = self._clock()
-        last_text, last_s = self._said.get(key, ("", now - self._quiet_s))
+        last_text, last_s = self._logged.get(key, ("", now - self._quiet_s))
         if now - last_s < self._quiet_s and not (repeat_if_changed and text != last_text):
             return
-        self._said[key] = (text, now)
+        self._logged[key] = (text, now)
         self._logger.warning("%s", text)
 
-    def settle(self, key: Hashable) -> None:
+    def clear(self, key: Hashable) -> None:
         """The problem is over: its next occurrence is news again."""
-        self._said.pop(key, None)
+        self._logged.pop(key, None)
 
 
 # --- outgoing_link
 
 Flush = Callable[[], None]
 
-_PASSING = (RefusalKind.RENAMED, RefusalKind.NOT_READY)  # refusals for a moment only
+_TRANSIENT = (RejectionKind.RENAMED, RejectionKind.NOT_READY)  # refusals for a moment only
 
 _PROBLEMS = ("dial", "unreachable", "lost", "too-large", "plain")
 
-_FAILURES_BEFORE_COMPLAINT = 8  # some seconds, with the back-off between them
+_FAILURES_BEFORE_WARNING = 8  # some seconds, with the back-off between them
 
 
 class _Ended(Exception):
@@ -119,12 +119,12 @@ class _NotYet(_Ended):
     """The peer has answered, and will agree in a moment."""
 
 
-class _Refused(Exception):
+class _Rejected(Exception):
     """One side will not talk to the other."""
 
-    def __init__(self, refusal: Refusal) -> None:
-        super().__init__(refusal.text)
-        self.refusal = refusal
+    def __init__(self, rejection: Rejection) -> None:
+        super().__init__(rejection.text)
+        self.rejection = rejection
 
 
 class OutgoingLink:
@@ -142,7 +142,7 @@ class OutgoingLink:
         warnings: RepeatedWarnings,
         logger: logging.Logger,
         random: Random,
-        wire: Wire,
+        connector: PeerConnector,
         frames: FrameEncoder,
         on_member_hosts: Callable[[Mapping[str, str]], None],
         metadata: Metadata = (),
@@ -156,7 +156,7 @@ class OutgoingLink:
         self._address = address_of(peer)
         self._dialler = Dialler(
             self._address,
-            wire,
+            connector,
             alias=handshake.options.peer_alias,
             lookup_delay_s=handshake.options.lookup_delay_ms / 1000,
         )
@@ -228,17 +228,17 @@ class OutgoingLink:
     async def run(self) -> None:
         try:
             while not self._is_retired:
-                is_refused = await self._session()
-                await self._pause(is_refused=is_refused)
+                is_rejected = await self._session()
+                await self._pause(is_rejected=is_rejected)
         finally:
-            self._observer.forgotten(self._peer)
+            self._observer.removed(self._peer)
             for problem in _PROBLEMS:
-                self._warnings.settle((problem, self._peer))
+                self._warnings.clear((problem, self._peer))
 
-    async def _pause(self, *, is_refused: bool) -> None:
+    async def _pause(self, *, is_rejected: bool) -> None:
         delay_s = self._backoff.next_s()
-        if is_refused:  # by a mistake of configuration: do not hurry
-            delay_s = self._options.refused_retry_ms / 1000
+        if is_rejected:  # by a mistake of configuration: do not hurry
+            delay_s = self._options.rejected_retry_ms / 1000
         try:
             async with asyncio.timeout(delay_s):
                 await self._retry.wait()
@@ -252,38 +252,38 @@ class OutgoingLink:
         try:
             async with self._dialled() as (call, client):
                 local = client.transport.get_extra_info("sockname")  # None if already closed
-                await self._greet(call, local[0] if local else "")
+                await self._shake_hands(call, local[0] if local else "")
                 await self._serve(call, client.flush)
-        except _Refused as refused:
-            if refused.refusal.kind is RefusalKind.WRONG_RECEIVER:
+        except _Rejected as rejected:
+            if rejected.rejection.kind is RejectionKind.WRONG_RECEIVER:
                 self._dialler.try_other_name()
-            self._complain(refused.refusal)
+            self._log_rejection(rejected.rejection)
             return True
         except (_Ended, MalformedMessage, TimeoutError) as error:
             self._unreachable(error)
         return False
 
-    def _complain(self, refusal: Refusal) -> None:
+    def _log_rejection(self, rejection: Rejection) -> None:
         """Whoever joins is refused by everybody at first."""
         lasting, key = self._warnings.lasting, ("dial", self._peer)
-        if refusal.is_joining and self._options.asks_to_join:
+        if rejection.is_joining and self._options.asks_to_join:
             if lasting.is_new("joining"):
                 self._logger.info("this read replica asked to be added to the cluster")
             lasting.is_long("joining")
-        if not refusal.is_joining or lasting.is_long(key):
-            self._warnings.warn(key, refusal.text)
+        if not rejection.is_joining or lasting.is_long(key):
+            self._warnings.warn(key, rejection.text)
 
     def _unreachable(self, error: Exception) -> None:
         """Said once it lasts: at a common start some nodes are always the first."""
         self._failures += 1
-        self._dialler.learn(has_answered=isinstance(error, _NotYet))
+        self._dialler.learn(has_responded=isinstance(error, _NotYet))
         why = str(error) or "no answer"
         self._logger.debug("cannot reach peer %s: %s", self._peer, why)
-        if self._failures >= _FAILURES_BEFORE_COMPLAINT and not self._may_come_yet():
-            text = f"cannot reach peer {self._who()}, still trying: {why}"
+        if self._failures >= _FAILURES_BEFORE_WARNING and not self._is_expected_later():
+            text = f"cannot reach peer {self._peer_name()}, still trying: {why}"
             self._warnings.warn(("unreachable", self._peer), text, repeat_if_changed=False)
 
-    def _may_come_yet(self) -> bool:
+    def _is_expected_later(self) -> bool:
         """A new member starts again under its id; a machine for it may still be on its way."""
         is_long = self._warnings.lasting.is_long(("unreachable", self._peer))
         is_new = self._names.id_of(self._peer) is None
@@ -292,7 +292,10 @@ class OutgoingLink:
     @asynccontextmanager
     async def _dialled(self) -> AsyncIterator[tuple[ClientCall, Client]]:
         options = self._options
-        limits, wait = stream_limits(options), patience(options, options.keepalive_interval_ms)
+        limits, wait = (
+            stream_limits(options),
+            keepalive_config(options, options.keepalive_interval_ms),
+        )
         try:
             client = await self._dialler.dial(
                 lambda: Client(SCHEME, self._address, limits, wait),
@@ -311,7 +314,7 @@ class OutgoingLink:
             client.transport.abort()  # the peer may have stopped reading
             await client.close()
 
-    async def _greet(self, call: ClientCall, local_host: str) -> None:
+    async def _shake_hands(self, call: ClientCall, local_host: str) -> None:
         """Handshake: returns when both sides agree. Raises _Refused, _Ended, TimeoutError."""
         options = self._options
         hello = replace(
@@ -324,16 +327,16 @@ class OutgoingLink:
         if self._dialler.is_hinted and not self._is_from_peer(reply):
             # Only the node that DNS names may cause a member to be replaced or removed.
             raise _Ended("another node responded at its last known IP address")
-        refusal = self._handshake.conclude(self._peer, reply)
-        if refusal is None:
+        rejection = self._handshake.check_reply(self._peer, reply)
+        if rejection is None:
             self._uid, self.level_max = reply.uid, reply.level_max
             self.etcd_address, self.release = reply.etcd_address, reply.release
             self._names.learn(self._peer, reply.node_id)
             self._on_member_hosts(reply.member_hosts)
-        elif refusal.kind in _PASSING:
-            raise _NotYet(refusal.text)
+        elif rejection.kind in _TRANSIENT:
+            raise _NotYet(rejection.text)
         else:
-            raise _Refused(refusal)
+            raise _Rejected(rejection)
 
     def _is_from_peer(self, reply: HelloReply) -> bool:
         uid = self._handshake.own_node.uid_of(self._peer)
@@ -343,33 +346,33 @@ class OutgoingLink:
         """Send until the stream ends."""
         began_s = time.monotonic()
         self._failures = 0
-        self._dialler.learn(has_answered=True)
-        self._warnings.settle(("dial", self._peer))
-        self._warnings.settle(("unreachable", self._peer))
+        self._dialler.learn(has_responded=True)
+        self._warnings.clear(("dial", self._peer))
+        self._warnings.clear(("unreachable", self._peer))
         where = f" at {self.hint}, without a DNS lookup" if self._dialler.is_hinted else ""
-        self._logger.info("connected to peer %s%s", self._who(), where)
-        self._tell_of_distrust()
+        self._logger.info("connected to peer %s%s", self._peer_name(), where)
+        self._warn_if_untrusted()
         self._retry.clear()
         self._outbox.open()
         self._observer.connected(self._peer, True)
         try:
             await self._pump(call, flush)
         except _Ended as error:
-            self._warnings.warn(("lost", self._peer), f"lost peer {self._who()}: {error}")
+            self._warnings.warn(("lost", self._peer), f"lost peer {self._peer_name()}: {error}")
         finally:
             self._observer.connected(self._peer, False)
             self._dropped(self._outbox.close(), DropReason.DISCONNECTED)
         if (time.monotonic() - began_s) * 1000 > self._options.reconnect_max_ms:
             self._backoff.reset()
 
-    def _tell_of_distrust(self) -> None:
+    def _warn_if_untrusted(self) -> None:
         """Plain text hides it, and TLS alone would part the two."""
-        if not self._dialler.distrust:
-            self._warnings.settle(("plain", self._peer))
+        if not self._dialler.certificate_error:
+            self._warnings.clear(("plain", self._peer))
             return
         text = (
-            f"speaking plain text with peer {self._who()}, whose certificate is not trusted: "
-            f"{self._dialler.distrust}. Mend that before PEER_TLS_MODE=required, which would part "
+            f"speaking plain text with peer {self._peer_name()}, whose certificate is not trusted: "
+            f"{self._dialler.certificate_error}. Mend that before PEER_TLS_MODE=required, which would part "
             "the two nodes"
         )
         self._warnings.warn(("plain", self._peer), text)
@@ -426,7 +429,7 @@ class OutgoingLink:
                 f"{self._options.message_bytes_max} bytes, the limit of a peer's message",
             )
 
-    def _who(self) -> str:
+    def _peer_name(self) -> str:
         node_id = self._names.id_of(self._peer)
         return str(self._peer) if node_id is None else f"{self._peer} ({node_id})"
 

@@ -7,7 +7,7 @@ from kvorum.node.cluster.own_facts import OwnFacts
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import Index, NodeId
 from kvorum.transport.codec import SHOWN_CHARACTERS_MAX, MalformedMessage, member_id, shown
-from kvorum.transport.hello import Hello, HelloReply, Refusal, RefusalKind
+from kvorum.transport.hello import Hello, HelloReply, Rejection, RejectionKind
 from kvorum.transport.options import TransportOptions
 
 # --- known_members
@@ -49,7 +49,7 @@ class KnownMembers:
         self._options = options
         self._own_node = own_node
         self._leaving: dict[NodeId, float | None] = {}  # until when, once that is known
-        self.is_told = False
+        self.is_loaded = False
         """Whether the node has said what its disk remembers."""
         self.index = Index(0)
         self.members = options.members
@@ -72,15 +72,15 @@ class KnownMembers:
 
         The first call says what the disk remembers: nobody leaves by it.
         """
-        gone = [member for member in self.members if member not in members and self.is_told]
-        self.is_told = True
+        gone = [member for member in self.members if member not in members and self.is_loaded]
+        self.is_loaded = True
         self.index, self.members = index, tuple(members)
         leaving = {**dict.fromkeys(gone), **self._leaving}
         self._leaving = {each: end for each, end in leaving.items() if each not in self.members}
 
     def release(self, now_s: float) -> None:
         """Let go of those who left long enough ago."""
-        if not self._leaving or not self._is_settled:
+        if not self._leaving or not self._is_committed:
             return
         last_s = now_s + self._options.leave_grace_ms / 1000
         ends = {each: last_s if end is None else end for each, end in self._leaving.items()}
@@ -96,7 +96,7 @@ class KnownMembers:
         return tuple(each for each in (*self.members, *self._leaving) if address_of(each) != own)
 
     @property
-    def _is_settled(self) -> bool:
+    def _is_committed(self) -> bool:
         return self.index <= self._own_node.commit_index()
 
     def knows(self, member: NodeId) -> bool:
@@ -108,7 +108,7 @@ class KnownMembers:
         there = (member for member in self.members if address_of(member) == address)
         return max(there, key=generation, default=None)
 
-    def is_decided(self, member: NodeId) -> bool:
+    def is_committed(self, member: NodeId) -> bool:
         """Whether this node knows what became of the entry that was to add ``member``."""
         return generation(member) <= self._own_node.commit_index()
 
@@ -120,7 +120,7 @@ class KnownMembers:
         """
         behind = not self.members or index > self.index
         return not (
-            behind or self.knows(member) or not self._is_settled or not self.is_decided(member)
+            behind or self.knows(member) or not self._is_committed or not self.is_committed(member)
         )
 
 
@@ -183,7 +183,7 @@ class KnownDisks:
         self._known = known
         self._own_node = own_node
 
-    def may_judge(self, member: NodeId, uid: str) -> bool:
+    def can_check(self, member: NodeId, uid: str) -> bool:
         """Whether this node can tell an empty data directory from one that was lost.
 
         Not while another introduction of ``member`` is undecided: let in meanwhile, the empty
@@ -192,7 +192,7 @@ class KnownDisks:
         own_node = self._own_node
         if own_node.has_empty_log():
             return True
-        if not (self._known.is_told and own_node.is_caught_up()):
+        if not (self._known.is_loaded and own_node.is_caught_up()):
             return False
         return all(each == uid for each in own_node.undecided_uids(member))
 
@@ -211,10 +211,10 @@ class KnownDisks:
         return (
             generation(member) > 0
             and member in known.members
-            and known.is_decided(member)
+            and known.is_committed(member)
             and own_node.is_learner(member)
             and own_node.uid_of(member) is None
-            and self.may_judge(member, "")
+            and self.can_check(member, "")
         )
 
 
@@ -248,7 +248,7 @@ class MemberRules:
 
     # --- callers -----------------------------------------------------------------------
 
-    def judge_form(self, hello: Hello) -> Refusal | None:
+    def check_identity(self, hello: Hello) -> Rejection | None:
         """What every node of this version says of itself; all of it is fit for a log line."""
         try:
             member_id(hello.member)
@@ -258,13 +258,13 @@ class MemberRules:
         is_short = len(hello.member) <= SHOWN_CHARACTERS_MAX and hello.member.isprintable()
         if fits and is_short and hello.uid:
             return None
-        return Refusal(
-            RefusalKind.BAD_IDENTITY,
+        return Rejection(
+            RejectionKind.BAD_IDENTITY,
             f"{name(hello)} calls itself member {shown(hello.member)!r} with the data directory "
             f"{shown(hello.uid)!r}, which no kvorum node does; run the same release on all nodes",
         )
 
-    def judge_newcomer(self, hello: Hello) -> Refusal | None:
+    def check_empty_caller(self, hello: Hello) -> Rejection | None:
         """A caller with an empty log from a member's address: another id, or a lost disk.
 
         Its cluster id does not count: it follows from its first configuration, which may be
@@ -273,9 +273,9 @@ class MemberRules:
         if not hello.has_empty_log:
             return None
         member = self._known.at(hello.sender_address)
-        if not self._disks.may_judge(member or hello.member, hello.uid):
+        if not self._disks.can_check(member or hello.member, hello.uid):
             return self.not_ready()
-        if member is None or not self._known.is_decided(hello.member):
+        if member is None or not self._known.is_committed(hello.member):
             return None  # nobody's address, or it knows a later entry than this node
         if self._disks.is_other(member, hello.uid):
             return self._lost(member)
@@ -285,46 +285,46 @@ class MemberRules:
         is_learner = self._own_node.is_learner(member)
         return self._assigned(hello, member) if is_learner else self._lost(member)
 
-    def _assigned(self, hello: Hello, member: NodeId) -> Refusal:
-        return Refusal(
-            RefusalKind.ASSIGNED,
+    def _assigned(self, hello: Hello, member: NodeId) -> Rejection:
+        return Rejection(
+            RejectionKind.ASSIGNED,
             f"{hello.sender_address} is member {member} of cluster {self._options.cluster_id}: "
             "the node there takes that id by itself",
             is_joining=True,
             assigned=member,
         )
 
-    def not_ready(self) -> Refusal:
-        return Refusal(
-            RefusalKind.NOT_READY,
+    def not_ready(self) -> Rejection:
+        return Rejection(
+            RejectionKind.NOT_READY,
             f"{self._options.node_id} is not ready to judge who comes with an empty data "
             "directory: it has yet to apply what is decided; try again shortly",
         )
 
-    def judge_name(self, hello: Hello) -> Refusal | None:
+    def check_renamed(self, hello: Hello) -> Rejection | None:
         """Whether this node was given an id by the caller's cluster."""
         sought = hello.receiver_member
         if not self._is_renamed(hello):
             return None
-        return Refusal(
-            RefusalKind.RENAMED,
+        return Rejection(
+            RejectionKind.RENAMED,
             f"{self._options.member_id} takes its new id {sought} and will be back in a moment",
             is_joining=True,
             assigned=sought,
         )
 
-    def judge_aim(self, hello: Hello) -> Refusal | None:
+    def check_target(self, hello: Hello) -> Rejection | None:
         """Whether the caller looks for this node or for another one at its address."""
         own, sought = self._options.member_id, hello.receiver_member
         if sought == own:
             return None
-        return Refusal(
-            RefusalKind.WRONG_RECEIVER,
+        return Rejection(
+            RejectionKind.WRONG_RECEIVER,
             f"{name(hello)} looks for the member {shown(sought)}, but at this address is "
-            f"{own}; {self._advice_on_aim(sought)}",
+            f"{own}; {self._target_advice(sought)}",
         )
 
-    def _advice_on_aim(self, sought: NodeId) -> str:
+    def _target_advice(self, sought: NodeId) -> str:
         own = self._options.member_id
         if is_successor(own, sought):
             return "the caller has yet to hear that the one replaced the other"
@@ -335,21 +335,21 @@ class MemberRules:
             "another data directory has taken that place"
         )
 
-    def judge_member(self, hello: Hello) -> Refusal | None:
+    def check_member(self, hello: Hello) -> Rejection | None:
         """Whether the caller is a member, or may be one of whom this node has not heard yet."""
         known, member = self._known, hello.member
         if known.exclusion:
-            return Refusal(RefusalKind.DISOWNED, known.exclusion)
+            return Rejection(RejectionKind.DISOWNED, known.exclusion)
         if known.knows(member):
-            return self._judge_data(member, hello.uid, has_empty_log=hello.has_empty_log)
+            return self._check_data_directory(member, hello.uid, has_empty_log=hello.has_empty_log)
         is_gone = known.is_gone(member, hello.membership_index)
         if is_gone and known.index and not self._has_empty_log:
             return self._removed(hello)
-        if is_gone or (hello.has_empty_log and (self._has_empty_log or known.is_decided(member))):
-            return self._stranger(hello)
+        if is_gone or (hello.has_empty_log and (self._has_empty_log or known.is_committed(member))):
+            return self._not_a_member(hello)
         return None
 
-    def _removed(self, hello: Hello) -> Refusal:
+    def _removed(self, hello: Hello) -> Rejection:
         known = self._known
         removed = (
             f"{name(hello)} was removed from the cluster: member {hello.member} is not among "
@@ -361,15 +361,15 @@ class MemberRules:
                 f"Stop it; or, to take it in again, run `kvorum member add {hello.sender_address}`"
             )
         elif self._disks.is_vacant(member):
-            return self._added_anew(removed, member)
+            return self._added_again(removed, member)
         else:
             advice = (
                 f"Another data directory has taken its place, as member {member}: start it with "
                 "that one, or with an empty DATA_DIR, and it is replaced once more"
             )
-        return Refusal(RefusalKind.REMOVED, f"{removed}. {advice}")
+        return Rejection(RejectionKind.REMOVED, f"{removed}. {advice}")
 
-    def _added_anew(self, removed: str, member: NodeId) -> Refusal:
+    def _added_again(self, removed: str, member: NodeId) -> Rejection:
         """The caller may begin anew as ``member``, which is as safe as an empty directory.
 
         Its own id is out of a membership that is decided, and never comes back: nobody will ask
@@ -377,8 +377,8 @@ class MemberRules:
         and that no data directory has introduced itself with; it can only be younger than the
         removal, since there is one member at an address.
         """
-        return Refusal(
-            RefusalKind.REMOVED,
+        return Rejection(
+            RejectionKind.REMOVED,
             f"{removed}. Its address was added anew, as member {member}: the node there puts its "
             "data aside and begins anew by itself; a release that cannot has to be stopped, and "
             "started with an empty DATA_DIR",
@@ -386,7 +386,7 @@ class MemberRules:
             assigned=member,
         )
 
-    def _stranger(self, hello: Hello) -> Refusal:
+    def _not_a_member(self, hello: Hello) -> Rejection:
         expected = self._known.at(hello.sender_address)
         if expected is not None:
             advice = f"it will be member {expected} as soon as that is decided; it need only wait"
@@ -395,13 +395,13 @@ class MemberRules:
                 f"run `kvorum member add {hello.sender_address}` to add it, or check "
                 "OTHER_NODES on both"
             )
-        return Refusal(
-            RefusalKind.STRANGER,
+        return Rejection(
+            RejectionKind.STRANGER,
             f"{name(hello)} is not a member of the cluster of {self._options.node_id} "
             f"(members {', '.join(self._known.members)}); {advice}",
         )
 
-    def let_join(self, hello: Hello) -> bool:
+    def request_join(self, hello: Hello) -> bool:
         """A read replica that is no member asks to be added.
 
         False: it may not be, since it has another cluster's data.
@@ -414,34 +414,36 @@ class MemberRules:
 
     # --- receivers ---------------------------------------------------------------------
 
-    def judge_receiver(self, peer: NodeId, reply: HelloReply) -> Refusal | None:
+    def check_receiver(self, peer: NodeId, reply: HelloReply) -> Rejection | None:
         """Who answered at the address of ``peer``, and accepted us."""
         if reply.member != peer:
-            return Refusal(
-                RefusalKind.WRONG_RECEIVER,
+            return Rejection(
+                RejectionKind.WRONG_RECEIVER,
                 f"at the address of member {peer} is {shown(reply.member)}",
             )
-        if reply.has_empty_log and not self._disks.may_judge(peer, reply.uid):
+        if reply.has_empty_log and not self._disks.can_check(peer, reply.uid):
             return self.not_ready()
-        return self._judge_data(peer, reply.uid, has_empty_log=reply.has_empty_log)
+        return self._check_data_directory(peer, reply.uid, has_empty_log=reply.has_empty_log)
 
     # --- both --------------------------------------------------------------------------
 
-    def _judge_data(self, member: NodeId, uid: str, *, has_empty_log: bool) -> Refusal | None:
+    def _check_data_directory(
+        self, member: NodeId, uid: str, *, has_empty_log: bool
+    ) -> Rejection | None:
         if not self._disks.is_other(member, uid):
             return None
         if has_empty_log:
             return self._lost(member)
-        return Refusal(
-            RefusalKind.OTHER_DATA,
+        return Rejection(
+            RejectionKind.OTHER_DATA,
             f"{member} uses another data directory than the one with which it joined; if two "
             "processes run under its address, stop the wrong one. Give it its own directory "
             "back, or, if that is lost, an empty one: then it is replaced",
         )
 
-    def _lost(self, member: NodeId) -> Refusal:
-        return Refusal(
-            RefusalKind.LOST_DISK,
+    def _lost(self, member: NodeId) -> Rejection:
+        return Rejection(
+            RejectionKind.LOST_DISK,
             f"{member} has lost its data: an empty data directory is where it was. The leader "
             "lets a new member take its place; wait, or give it back the right DATA_DIR. If "
             "no majority of the voters has its data, nothing can be decided: see `kvorum recover`",
@@ -449,7 +451,7 @@ class MemberRules:
 
     def _was_added(self, member: NodeId) -> bool:
         """First members have their ids from the start; and what is not decided may vanish."""
-        return generation(member) > 0 and self._known.is_decided(member)
+        return generation(member) > 0 and self._known.is_committed(member)
 
     def _is_renamed(self, hello: Hello) -> bool:
         """The cluster knows a later id for this node than it has.

@@ -65,7 +65,7 @@ class TransportOptions(Struct, frozen=True, kw_only=True):
     handshake_timeout_ms: int = 5000  # connecting by TLS takes two round trips
     reconnect_min_ms: int = 50
     reconnect_max_ms: int = 1000
-    refused_retry_ms: int = 2000
+    rejected_retry_ms: int = 2000
     lookup_delay_ms: int = 10_000
     keepalive_interval_ms: int = 1000
     keepalive_timeout_ms: int = 3000
@@ -91,7 +91,7 @@ def stream_limits(options: TransportOptions) -> Limits:
     )
 
 
-def patience(options: TransportOptions, interval_ms: int) -> KeepaliveConfig:
+def keepalive_config(options: TransportOptions, interval_ms: int) -> KeepaliveConfig:
     """With the other side of a stream."""
     return KeepaliveConfig(interval_ms / 1000, options.keepalive_timeout_ms / 1000)
 
@@ -151,17 +151,17 @@ class TransportObserver(Protocol):
     def dialled(self, peer: str) -> None:
         """A connection to ``peer`` is attempted."""
 
-    def forgotten(self, peer: str) -> None:
+    def removed(self, peer: str) -> None:
         """The link has ended for good: ``peer`` is no member any more, or this node stops."""
 
-    def refused(self, kind: str) -> None:
+    def rejected(self, kind: str) -> None:
         """An incoming call was refused or broken off; ``kind`` from a fixed list."""
 
 
 class CallObserver(Protocol):
     """Told of the calls that the server answers; ``method`` is one that it has."""
 
-    def answered(self, method: str, code: str, seconds: float) -> None:
+    def completed(self, method: str, code: str, seconds: float) -> None:
         """A call that is no stream has ended."""
 
     def unknown(self) -> None:

@@ -35,15 +35,15 @@ from kvorum.transport.codec import (
     encode_vote_response,
     shown,
 )
-from kvorum.transport.connections import Wire, bind
+from kvorum.transport.connections import PeerConnector, bind
 from kvorum.transport.grpcio_bridge import CODES, CallCounter, Context, Relays, metadata_of
 from kvorum.transport.handshake import Handshake
 from kvorum.transport.hello import (
     STREAM_METHOD,
-    Admission,
     Hello,
-    Refusal,
-    RefusalKind,
+    PeerAuthenticator,
+    Rejection,
+    RejectionKind,
     decode_hello,
     encode_reply,
 )
@@ -52,7 +52,7 @@ from kvorum.transport.options import (
     CallObserver,
     TransportObserver,
     TransportOptions,
-    patience,
+    keepalive_config,
     server_arguments,
     stream_limits,
 )
@@ -68,7 +68,7 @@ Deliver = Callable[[Sequence[Message]], None]
 
 MALFORMED = "malformed"
 
-HEARSAY_S: Final = 10.0
+MEMBER_LIST_AGE_S_MAX: Final = 10.0
 """So old may be what a caller has said of the members, while nobody leads this node."""
 
 
@@ -127,7 +127,7 @@ class IncomingStreams:
         warnings: RepeatedWarnings,
         on_caller: Callable[[NodeId, str], None],
         member_hosts: Callable[[], dict[str, str]],
-        admission: Admission,
+        authenticator: PeerAuthenticator,
         traces: FrameTraces | None = None,
     ) -> None:
         """``on_caller`` receives each accepted member and its verified IP address, or "".
@@ -142,7 +142,7 @@ class IncomingStreams:
         self._warnings = warnings
         self._on_caller = on_caller
         self._member_hosts = member_hosts
-        self._admission = admission
+        self._authenticator = authenticator
         self._traces = traces
         self._self = handshake.options.member_id
         self._callers: dict[str, _Caller] = {}  # the newest stream of each address
@@ -160,17 +160,17 @@ class IncomingStreams:
     def review(self) -> None:
         """End the streams of those who would be refused by now."""
         for caller in self._callers.values():
-            refusal = None if caller.cut else self._handshake.judge_again(caller.hello)
-            if refusal is not None:
+            rejection = None if caller.cut else self._handshake.recheck(caller.hello)
+            if rejection is not None:
                 caller.cut = True
-                caller.call.fail(Status.PERMISSION_DENIED, refusal.text)
+                caller.call.fail(Status.PERMISSION_DENIED, rejection.text)
 
     async def stream(self, call: PeerCall) -> None:
         """Serve a peer for as long as it wants. Raises CallFailed."""
         try:
             await self._receive(call)
         except MalformedMessage as error:
-            self._observer.refused(MALFORMED)
+            self._observer.rejected(MALFORMED)
             self._warnings.warn(
                 MALFORMED,
                 f"broke off a stream from {call.peer}: {error}",
@@ -198,53 +198,53 @@ class IncomingStreams:
         if hello is None:
             return None
         address = hello.sender_address
-        refusal = self._admission.judge(call.certificate, call.metadata, address) or self._judge(
-            hello, call.certificate
-        )
-        reply = self._handshake.reply(refusal)
-        if refusal is None:
+        rejection = self._authenticator.check(
+            call.certificate, call.metadata, address
+        ) or self._check(hello, call.certificate)
+        reply = self._handshake.reply(rejection)
+        if rejection is None:
             self._handshake.names.learn(hello.member, hello.node_id)
             reply = replace(reply, member_hosts=self._member_hosts())
         else:
-            self._complain(hello, refusal)
+            self._log_rejection(hello, rejection)
         try:
             await call.send(encode_reply(reply))
         finally:  # the caller may have hung up
-            if refusal is not None:
-                self._handshake.take_id(hello, refusal)
-        return hello if refusal is None else None
+            if rejection is not None:
+                self._handshake.take_id(hello, rejection)
+        return hello if rejection is None else None
 
-    def _judge(self, hello: Hello, certificate: PeerCertificate | None) -> Refusal | None:
+    def _check(self, hello: Hello, certificate: PeerCertificate | None) -> Rejection | None:
         there = self._callers.get(hello.sender_address)
         streaming_as = there.hello.node_id if there else None
-        is_proven = self._admission.proves_node(certificate, self._options.self_address)
-        if not is_proven and not self._is_told_of(hello.sender_address):
-            self._ask_anew()
-            return self._handshake.judge_unproven(hello, streaming_as=streaming_as)
-        refusal = self._handshake.judge_caller(hello, streaming_as=streaming_as)
-        if refusal is not None or self._known.knows(hello.member):
-            return refusal
+        is_proven = self._authenticator.verifies_node(certificate, self._options.self_address)
+        if not is_proven and not self._is_listed(hello.sender_address):
+            self._refresh_member_lists()
+            return self._handshake.check_unverified_caller(hello, streaming_as=streaming_as)
+        rejection = self._handshake.check_caller(hello, streaming_as=streaming_as)
+        if rejection is not None or self._known.knows(hello.member):
+            return rejection
         if there or len(self.guests) < self._options.guests_max:
             return None
-        return Refusal(
-            RefusalKind.TOO_MANY_GUESTS,
+        return Rejection(
+            RejectionKind.TOO_MANY_GUESTS,
             f"{self._options.node_id} talks to {self._options.guests_max} nodes already of which "
             "it does not know whether they are members; try again when it has caught up",
         )
 
-    def _is_told_of(self, address: str) -> bool:
+    def _is_listed(self, address: str) -> bool:
         """By this node's own log or variables, or by a node that it listens to."""
         named = [*self._options.other_nodes, *self._known.peers]
         for caller in self._callers.values():
             named += () if caller.cut else caller.hello.members
         return address in {address_of(NodeId(member)) for member in named}
 
-    def _ask_anew(self) -> None:
+    def _refresh_member_lists(self) -> None:
         """Have members call again and say who belongs to them: the one refused may lead them."""
-        if self._handshake.own_node.leaderless_s() < HEARSAY_S:
+        if self._handshake.own_node.leaderless_s() < MEMBER_LIST_AGE_S_MAX:
             return
         for caller in self._callers.values():
-            if not caller.cut and time.monotonic() - caller.since_s > HEARSAY_S:
+            if not caller.cut and time.monotonic() - caller.since_s > MEMBER_LIST_AGE_S_MAX:
                 caller.cut = True
                 caller.call.fail(Status.ABORTED, "call again, and say who the members are")
 
@@ -271,16 +271,16 @@ class IncomingStreams:
         self._deliver(messages)
         self._observer.received(caller.member, len(messages), len(raw))
 
-    def _complain(self, hello: Hello, refusal: Refusal) -> None:
-        self._observer.refused(refusal.kind)
-        if refusal.kind is RefusalKind.NOT_READY:
+    def _log_rejection(self, hello: Hello, rejection: Rejection) -> None:
+        self._observer.rejected(rejection.kind)
+        if rejection.kind is RejectionKind.NOT_READY:
             return  # for a moment only, and the caller says so if it lasts
-        if refusal.is_joining and not self._warnings.lasting.is_long(hello.sender_address):
+        if rejection.is_joining and not self._warnings.lasting.is_long(hello.sender_address):
             return
         known = self._known.at(hello.sender_address)
         self._warnings.warn(
-            (refusal.kind, known),
-            f"refused a peer: {refusal.text}",
+            (rejection.kind, known),
+            f"refused a peer: {rejection.text}",
             repeat_if_changed=False,
         )
 
@@ -317,13 +317,13 @@ class UnaryCalls:
         """The answer to ``request``, to be forgotten; None if too many calls wait already."""
         if len(self.waiting) >= self._calls_max:
             return None
-        answer: asyncio.Future[Response] = asyncio.get_running_loop().create_future()
-        self.waiting[answer] = _awaited_by(request)
-        return answer
+        response: asyncio.Future[Response] = asyncio.get_running_loop().create_future()
+        self.waiting[response] = _awaited_by(request)
+        return response
 
-    def forget(self, answer: "asyncio.Future[Response]") -> None:
+    def forget(self, response: "asyncio.Future[Response]") -> None:
         """Its caller has the answer, or has given up."""
-        del self.waiting[answer]
+        del self.waiting[response]
 
     def resolve(self, message: Message) -> bool:
         """True if ``message`` was what a call waited for."""
@@ -331,9 +331,9 @@ class UnaryCalls:
             return False
         pre = isinstance(message, VoteResponse) and message.pre
         key = message.to, type(message), pre
-        for answer, awaited in self.waiting.items():
-            if awaited == key and not answer.done():
-                answer.set_result(message)
+        for response, awaited in self.waiting.items():
+            if awaited == key and not response.done():
+                response.set_result(message)
                 return True
         return False
 
@@ -348,11 +348,11 @@ class UnaryService:
         calls: UnaryCalls,
         deliver: Deliver,
         observer: TransportObserver,
-        admission: Admission,
+        authenticator: PeerAuthenticator,
         certificate_of: Callable[[str], PeerCertificate | None],
     ) -> None:
         """``certificate_of``: what a caller has shown, by what grpcio calls it."""
-        self._admission = admission
+        self._authenticator = authenticator
         self._certificate_of = certificate_of
         self._options = handshake.options
         self._known = handshake.known
@@ -362,34 +362,34 @@ class UnaryService:
         self._self = handshake.options.member_id
 
     async def request_for_vote(self, raw: bytes, context: Context) -> bytes:
-        answer = await self._answer(decode_vote_request, raw, context)
-        assert isinstance(answer, VoteResponse), "the registry pairs by type"
-        return encode_vote_response(answer).SerializeToString()
+        response = await self._respond(decode_vote_request, raw, context)
+        assert isinstance(response, VoteResponse), "the registry pairs by type"
+        return encode_vote_response(response).SerializeToString()
 
     async def append_entries(self, raw: bytes, context: Context) -> bytes:
-        answer = await self._answer(decode_append_request, raw, context)
-        assert isinstance(answer, AppendResponse), "the registry pairs by type"
-        return encode_append_response(answer).SerializeToString()
+        response = await self._respond(decode_append_request, raw, context)
+        assert isinstance(response, AppendResponse), "the registry pairs by type"
+        return encode_append_response(response).SerializeToString()
 
-    async def _answer(self, decode: Decode, raw: bytes, context: Context) -> Response:
+    async def _respond(self, decode: Decode, raw: bytes, context: Context) -> Response:
         await self._check_cluster(context)
         try:
             request = decode(raw, self._self)
         except MalformedMessage as error:
-            await self._refuse(context, grpc.StatusCode.INVALID_ARGUMENT, MALFORMED, str(error))
-        refusal = self._judge(request.sender, context)
-        if refusal is not None:
+            await self._reject(context, grpc.StatusCode.INVALID_ARGUMENT, MALFORMED, str(error))
+        rejection = self._check(request.sender, context)
+        if rejection is not None:
             code = grpc.StatusCode.PERMISSION_DENIED
-            await self._refuse(context, code, refusal.kind, refusal.text)
-        answer = self._calls.expect(request)
-        if answer is None:
+            await self._reject(context, code, rejection.kind, rejection.text)
+        response = self._calls.expect(request)
+        if response is None:
             await context.abort(
                 grpc.StatusCode.RESOURCE_EXHAUSTED, "too many unary calls wait; try again later"
             )
         try:
             self._deliver((request,))
             async with asyncio.timeout(self._timeout_s(context)):
-                return await answer
+                return await response
         except TimeoutError:
             await context.abort(
                 grpc.StatusCode.DEADLINE_EXCEEDED,
@@ -397,7 +397,7 @@ class UnaryService:
                 "because it hears from a leader",
             )
         finally:
-            self._calls.forget(answer)
+            self._calls.forget(response)
 
     def _timeout_s(self, context: Context) -> float:
         """Our limit, or a little less than the caller's, so that it sees our reason."""
@@ -411,29 +411,29 @@ class UnaryService:
         if theirs == ours:
             return
         told = "is missing" if theirs is None else f"is {shown(theirs)}"
-        await self._refuse(
+        await self._reject(
             context,
             grpc.StatusCode.FAILED_PRECONDITION,
-            RefusalKind.OTHER_CLUSTER,
+            RejectionKind.OTHER_CLUSTER,
             f"metadata {CLUSTER_ID_METADATA} {told}; this node belongs to cluster {ours}",
         )
 
-    def _judge(self, sender: NodeId, context: Context) -> Refusal | None:
+    def _check(self, sender: NodeId, context: Context) -> Rejection | None:
         known, certificate = self._known, self._certificate_of(context.peer())
-        refusal = self._admission.judge(certificate, metadata_of(context), address_of(sender))
-        if refusal is not None:
-            return refusal
+        rejection = self._authenticator.check(certificate, metadata_of(context), address_of(sender))
+        if rejection is not None:
+            return rejection
         if known.exclusion:
-            return Refusal(RefusalKind.DISOWNED, known.exclusion)
+            return Rejection(RejectionKind.DISOWNED, known.exclusion)
         if sender in known.peers:
             return None
         text = f"{shown(sender)} is none of this node's peers ({', '.join(known.peers)})"
-        return Refusal(RefusalKind.STRANGER, text)
+        return Rejection(RejectionKind.STRANGER, text)
 
-    async def _refuse(
+    async def _reject(
         self, context: Context, code: grpc.StatusCode, kind: str, text: str
     ) -> NoReturn:
-        self._observer.refused(kind)
+        self._observer.rejected(kind)
         await context.abort(code, text)
 
 
@@ -553,10 +553,10 @@ class PeerServer:
         calls: CallObserver,
         *,
         relays: Relays,
-        wire: Wire,
+        connector: PeerConnector,
     ) -> None:
         self._options = options
-        self._wire = wire
+        self._connector = connector
         self._listeners: list[asyncio.Server] = []
         self._watches = watches
         self._relays = relays
@@ -567,7 +567,7 @@ class PeerServer:
             limits=stream_limits(options),
             http1=self._relays,
             fallback=self._relays,
-            keepalive=patience(options, options.caller_keepalive_ms),
+            keepalive=keepalive_config(options, options.caller_keepalive_ms),
         )
         self.for_clients = {_WATCH_METHOD: _counted(_WATCH_METHOD, watches.stream, calls)}
         """What a port for clients can serve as well."""
@@ -593,12 +593,12 @@ class PeerServer:
         self._relays.bind(lambda path: self._server.add_insecure_port(f"unix:{path}"))
         await self._publish(is_serving=False)
         await self._server.start()
-        self._listeners = await self._wire.listen(self._served, sockets)
+        self._listeners = await self._connector.listen(self._accept, sockets)
         return int(sockets[0].getsockname()[1])
 
-    def _served(self) -> asyncio.Protocol:
-        has_room = len(self._streams.connections) < self._options.connections_max
-        return self._streams() if has_room else RejectingProtocol()
+    def _accept(self) -> asyncio.Protocol:
+        is_below_limit = len(self._streams.connections) < self._options.connections_max
+        return self._streams() if is_below_limit else RejectingProtocol()
 
     def set_ready(self, ready: bool) -> None:
         if ready != self._ready:
@@ -622,7 +622,7 @@ class PeerServer:
         await self._health.enter_graceful_shutdown()
         for listener in self._listeners:
             listener.close()
-        self._wire.close()
+        self._connector.close()
         grace_s = self._options.stop_grace_ms / 1000
         await self._streams.stop(f"{self._options.node_id} is stopping", grace_s=grace_s)
         await self._server.stop(grace_s)

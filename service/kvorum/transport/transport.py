@@ -13,10 +13,10 @@ from kvorum.raft.messages import Message
 from kvorum.raft.types import Index, NodeId
 from kvorum.telemetry.spans import FrameTraces
 from kvorum.transport.codec import FrameEncoder
-from kvorum.transport.connections import Wire
+from kvorum.transport.connections import PeerConnector
 from kvorum.transport.grpcio_bridge import Relays
 from kvorum.transport.handshake import Handshake
-from kvorum.transport.hello import Admission
+from kvorum.transport.hello import PeerAuthenticator
 from kvorum.transport.links import LinkSet, OutgoingLink, RepeatedWarnings
 from kvorum.transport.options import CallObserver, DropReason, TransportObserver, TransportOptions
 from kvorum.transport.server import Deliver, IncomingStreams, PeerServer, UnaryCalls, UnaryService
@@ -47,12 +47,12 @@ class Transport:
         logger: logging.Logger | None = None,
         random: Random | None = None,
         traces: FrameTraces | None = None,
-        wire: Wire | None = None,
-        admission: Admission | None = None,
+        connector: PeerConnector | None = None,
+        authenticator: PeerAuthenticator | None = None,
     ) -> None:
         """Without ``wire`` and ``admission`` nodes speak plain text, and believe each other."""
-        self._wire = wire or Wire()
-        self._admission = admission or Admission()
+        self._connector = connector or PeerConnector()
+        self._authenticator = authenticator or PeerAuthenticator()
         self._options = options
         self._own_node = own_node
         self._observer = observer
@@ -73,10 +73,10 @@ class Transport:
             warnings=self._warnings,
             on_caller=self._on_caller,
             member_hosts=self._member_hosts,
-            admission=self._admission,
+            authenticator=self._authenticator,
             traces=traces,
         )
-        relays = Relays(options.connections_max, self._tell_full)
+        relays = Relays(options.connections_max, self._warn_connection_limit)
         self._server = PeerServer(
             options,
             self._incoming,
@@ -85,13 +85,13 @@ class Transport:
                 calls=self._calls,
                 deliver=deliver,
                 observer=self._observer,
-                admission=self._admission,
+                authenticator=self._authenticator,
                 certificate_of=relays.certificate_of,
             ),
             WatchService(open_watch, relays.address_of, streams_max=options.watch_streams_max),
             calls,
             relays=relays,
-            wire=self._wire,
+            connector=self._connector,
         )
         self._stopping = asyncio.Event()
 
@@ -203,7 +203,7 @@ class Transport:
 
     def _on_member_hosts(self, hosts: Mapping[str, str]) -> None:
         """Use a peer's hints for the members whose IP address this node does not know."""
-        if self._admission.metadata and not self._admission.needs_certificate:
+        if self._authenticator.metadata and not self._authenticator.needs_certificate:
             # On this node's network the address may belong to an unrelated host, which would
             # receive the cluster secret.
             return
@@ -213,7 +213,7 @@ class Transport:
 
     # --- parts -------------------------------------------------------------------------
 
-    def _tell_full(self) -> None:
+    def _warn_connection_limit(self) -> None:
         self._warnings.warn(
             "full",
             f"{self._options.connections_max} clients are connected to the port of the nodes, and "
@@ -229,9 +229,9 @@ class Transport:
             warnings=self._warnings,
             logger=self._logger,
             random=self._random,
-            wire=self._wire,
+            connector=self._connector,
             frames=self._frames,
             on_member_hosts=self._on_member_hosts,
-            metadata=self._admission.metadata,
+            metadata=self._authenticator.metadata,
             traces=self._traces,
         )

@@ -233,9 +233,9 @@ class WatchService:
         caller = Caller(credentials, address=host_of(self._address_of(context.peer())))
         try:
             await self._serve(raw, caller, context.write)
-        except CallFailed as refused:
-            code = CODES[refused.status]
-            await context.abort(code, refused.text, refused.metadata)
+        except CallFailed as rejected:
+            code = CODES[rejected.status]
+            await context.abort(code, rejected.text, rejected.metadata)
 
     async def _serve(self, raw: bytes, caller: Caller, send: Send) -> None:
         if self.streams >= self._streams_max:
@@ -248,7 +248,7 @@ class WatchService:
             request = _decode(raw)
             watch = await self._open(request, caller)
             try:
-                await self._tell(watch, request, send)
+                await self._send_changes(watch, request, send)
             finally:
                 watch.close()
         finally:
@@ -264,9 +264,9 @@ class WatchService:
                 deletes=request.deletes,
             )
         except (InvalidRequest, Rejected) as error:
-            raise _refusal(error) from error
+            raise _call_error(error) from error
 
-    async def _tell(self, watch: Watch, request: WatchRequest, send: Send) -> None:
+    async def _send_changes(self, watch: Watch, request: WatchRequest, send: Send) -> None:
         await send(encode_opened(watch.revision))
         try:
             while True:
@@ -290,7 +290,7 @@ def _decode(raw: bytes) -> WatchRequest:
         raise CallFailed(Status.INVALID_ARGUMENT, str(error)) from error
 
 
-def _refusal(error: InvalidRequest | Rejected) -> CallFailed:
+def _call_error(error: InvalidRequest | Rejected) -> CallFailed:
     metadata: Metadata = ()
     match error:
         case Compacted():

@@ -12,7 +12,7 @@ from kvorum.mvcc.commands import Introduce, Put, Stamp, encode_batch, encode_com
 from kvorum.raft.membership import Membership, encode_membership
 from kvorum.raft.types import Entry, EntryKind, HardState, Index, NodeId, Term
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
-from kvorum.transport.hello import RefusalKind
+from kvorum.transport.hello import RejectionKind
 from tests.support.node_cluster import OPTIONS, Disk
 from tests.unit.transport.parties import FIRST, ONE, THREE, TWO, Party, options_of
 
@@ -69,7 +69,7 @@ async def test_an_empty_directory_is_not_given_the_id_of_a_voter_while_the_log_i
     applied: set[int] = set()
     try:
         async with asyncio.timeout(10):
-            while not heard or heard[-1] == RefusalKind.NOT_READY:
+            while not heard or heard[-1] == RejectionKind.NOT_READY:
                 applied.add(node.member.machine.applied_index)
                 refusal = node.transport._handshake.judge_caller(hello, streaming_as=None)
                 assert refusal is not None
@@ -80,5 +80,5 @@ async def test_an_empty_directory_is_not_given_the_id_of_a_voter_while_the_log_i
         with suppress(asyncio.CancelledError):
             await running
         await node.transport.stop()
-    assert set(heard) == {RefusalKind.NOT_READY, RefusalKind.LOST_DISK}
+    assert set(heard) == {RejectionKind.NOT_READY, RejectionKind.LOST_DISK}
     assert len(applied) > 2, "the log was replayed in one turn, so that nothing was tested"

@@ -114,7 +114,7 @@ async def test_a_member_of_an_older_release_keeps_nobody_waiting(hashed: list[st
 async def test_it_is_told_who_has_to_start_before_a_new_cluster_serves(
     hashed: list[str], caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(security, "_PATIENCE_S", 10.0)
+    monkeypatch.setattr(security, "_WARN_AFTER_S", 10.0)
     async with cluster_of(3, begins_with_users=True) as cluster:
         one, _, absent = cluster.ids
         await cluster.crash(absent)

@@ -14,8 +14,8 @@ from kvorum.node.users.sign_in import Caller
 from kvorum.node.watches.watch import Watch
 from kvorum.raft.messages import AppendEntries, AppendResponse, Message
 from kvorum.raft.types import Entry, EntryId, EntryKind, Index, NodeId, Term
-from kvorum.transport.connections import PeerTls, Wire
-from kvorum.transport.hello import Admission
+from kvorum.transport.connections import PeerConnector, PeerTls
+from kvorum.transport.hello import PeerAuthenticator
 from kvorum.transport.options import DropReason, TransportOptions
 from kvorum.transport.transport import Transport
 from tests.support.fake_history import HubKit
@@ -43,7 +43,7 @@ def node_options(addresses: Sequence[str], number: int, **changes: object) -> Tr
         members=tuple(map(NodeId, addresses)),
         executed_commands_key="_executed",
         reconnect_max_ms=100,
-        refused_retry_ms=100,
+        rejected_retry_ms=100,
         leave_grace_ms=200,
         sweep_interval_ms=50,
     )
@@ -109,13 +109,13 @@ class Recorder:
     def dialled(self, peer: str) -> None:
         self.dials[peer] += 1
 
-    def forgotten(self, peer: str) -> None:
+    def removed(self, peer: str) -> None:
         self.forgot[peer] += 1
 
-    def refused(self, kind: str) -> None:
+    def rejected(self, kind: str) -> None:
         self.refusals[kind] += 1
 
-    def answered(self, method: str, code: str, seconds: float) -> None:
+    def completed(self, method: str, code: str, seconds: float) -> None:
         self.calls[method, code] += 1
         self.durations_s.append(seconds)
 
@@ -159,8 +159,8 @@ class Node:
             calls=self.recorder,
             logger=logging.getLogger(f"kvorum.transport.{options.node_id}"),
             random=Random(1),
-            wire=Wire(tls),
-            admission=Admission(needs_certificate=tls is not None),
+            connector=PeerConnector(tls),
+            authenticator=PeerAuthenticator(needs_certificate=tls is not None),
         )
         self._running: asyncio.Task[None] | None = None
 

@@ -3,7 +3,7 @@
 import pytest
 
 from kvorum.raft.types import Index, NodeId
-from kvorum.transport.hello import RefusalKind
+from kvorum.transport.hello import RejectionKind
 from kvorum.transport.options import TransportOptions
 from tests.integration.transport.harness import (
     Cluster,
@@ -51,7 +51,7 @@ async def test_a_program_with_a_certificate_of_its_own_adds_itself_to_no_cluster
     reader = await cluster.start_one(
         replica(places), FakeOwnFacts(has_empty_log=True), tls=tls(HOSTS[2])
     )
-    await eventually(lambda: one.recorder.refusals[RefusalKind.OTHER_CLUSTER] > 1)
+    await eventually(lambda: one.recorder.refusals[RejectionKind.OTHER_CLUSTER] > 1)
     assert one.own_node.asked_to_join == []
     [told] = [each for each in caplog.messages if each.startswith("refused a peer")]
     assert "not valid for 127.0.0.1, too" in told
@@ -86,7 +86,7 @@ async def test_nobody_is_believed_to_be_a_member_by_his_own_word(
     one, two = await pair(cluster, tls, places)
     stranger = await cluster.start_one(later_member(places), tls=tls(HOSTS[2]))
     stranger.set_members(0x10000, one.member, two.member, stranger.member)
-    await eventually(lambda: one.recorder.refusals[RefusalKind.NOT_READY] > 1)
+    await eventually(lambda: one.recorder.refusals[RejectionKind.NOT_READY] > 1)
     assert stranger.recorder.up == set()
     assert one.inbox == []
 
@@ -100,7 +100,7 @@ async def test_a_new_member_is_heard_once_another_one_tells_of_it(
     for node in (two, three):
         node.set_members(0xFFFF, one.member, two.member, three.member)
     await three.linked_to(two)
-    await eventually(lambda: one.recorder.refusals[RefusalKind.NOT_READY] > 1)
+    await eventually(lambda: one.recorder.refusals[RejectionKind.NOT_READY] > 1)
     await two.stop()
     two = await cluster.start_one(node_options(places[:2], 2), tls=tls(HOSTS[1]))
     two.set_members(0xFFFF, one.member, two.member, three.member)
@@ -116,7 +116,7 @@ async def test_members_are_asked_anew_while_nobody_leads(
     three = await cluster.start_one(later_member(places), tls=tls(HOSTS[2]))
     for node in (two, three):
         node.set_members(0xFFFF, one.member, two.member, three.member)
-    await eventually(lambda: one.recorder.refusals[RefusalKind.NOT_READY] > 1)
+    await eventually(lambda: one.recorder.refusals[RejectionKind.NOT_READY] > 1)
     assert one.member not in three.recorder.up
     monkeypatch.setattr("kvorum.transport.server.HEARSAY_S", 0.1)
     one.own_node.has_waited_s = 1.0
@@ -134,7 +134,7 @@ async def test_a_node_that_was_added_believes_other_nodes_and_whom_they_name(
     )
     three = await cluster.start_one(added, FakeOwnFacts(has_empty_log=True), tls=tls(HOSTS[2]))
     two.set_members(9, one.member, two.member, three.member)
-    await eventually(lambda: three.recorder.refusals[RefusalKind.NOT_READY] > 1)
+    await eventually(lambda: three.recorder.refusals[RejectionKind.NOT_READY] > 1)
     assert two.recorder.up == {one.member}
     one.set_members(9, one.member, two.member, three.member)
     await one.linked_to(three)

@@ -10,7 +10,7 @@ from kvorum.raft.membership import Membership
 from kvorum.raft.messages import InstallSnapshot, InstallSnapshotResponse, Message
 from kvorum.raft.snapshot import Snapshot
 from kvorum.raft.types import EntryId, Index, NodeId, Term
-from kvorum.transport.hello import RefusalKind
+from kvorum.transport.hello import RejectionKind
 from kvorum.transport.options import DropReason, TransportOptions
 from tests.integration.transport.harness import (
     Cluster,
@@ -83,7 +83,7 @@ async def test_a_removed_member_is_told_and_let_go_of(
     assert f"member {two.member} is not among {one.member}" in two.own_node.removed[0]
     await eventually(lambda: one.recorder.forgot[two.member] == 1)
     assert one.recorder.up == set()
-    assert one.recorder.refusals[RefusalKind.REMOVED] >= 1
+    assert one.recorder.refusals[RejectionKind.REMOVED] >= 1
     one.transport.send([ack(one.member, two.member, 1)])
     assert one.recorder.drops[("", DropReason.UNKNOWN_PEER)] == 1
     (refused,) = [each for each in caplog.messages if each.startswith("refused a peer")]
@@ -123,7 +123,7 @@ async def test_a_newcomer_gets_its_id(cluster: Cluster, caplog: pytest.LogCaptur
     newcomer = await cluster.start_one(
         node_options(addresses, 3, cluster_id="cluster-b"), FakeOwnFacts(has_empty_log=True)
     )
-    await eventually(lambda: one.recorder.refusals[RefusalKind.OTHER_CLUSTER])
+    await eventually(lambda: one.recorder.refusals[RejectionKind.OTHER_CLUSTER])
     assert any(f"run `kvorum member add {addresses[2]}`" in each for each in caplog.messages)
     member = NodeId(f"{addresses[2]}#17")
     one.set_members(0x17, one.member, two.member, member)
@@ -158,10 +158,10 @@ async def test_who_is_not_ready_to_judge_is_asked_again_soon(
     one.own_node.caught_up = False
     one.set_members(0x17, one.member, two.member, member)
     newcomer = await cluster.start_one(
-        node_options([addresses[0], addresses[2]], 2, refused_retry_ms=60_000),
+        node_options([addresses[0], addresses[2]], 2, rejected_retry_ms=60_000),
         FakeOwnFacts(has_empty_log=True),
     )
-    await eventually(lambda: one.recorder.refusals[RefusalKind.NOT_READY])
+    await eventually(lambda: one.recorder.refusals[RejectionKind.NOT_READY])
     assert not newcomer.own_node.assigned
     assert not [each for each in caplog.messages if "not ready" in each]
     one.own_node.caught_up = True
@@ -188,7 +188,7 @@ async def test_emptied_nodes_stop_talking_once_they_hear_of_another_cluster(
     two.transport._known.include()  # it may hear of it later
     heard = len(three.inbox)
     two.transport.send([ack(two.member, three.member, 2)])
-    await eventually(lambda: three.recorder.refusals[RefusalKind.DISOWNED])
+    await eventually(lambda: three.recorder.refusals[RejectionKind.DISOWNED])
     three.transport.send([ack(three.member, two.member, 2)])
     assert three.recorder.drops[("", DropReason.DISOWNED)] == 1
     assert len(three.inbox) == heard
@@ -234,7 +234,7 @@ async def test_a_data_directory_that_turns_out_wrong_is_cut_off(cluster: Cluster
     one, two, _ = await pair(cluster)
     await exchange(one, two, 1)
     one.own_node.uids[two.member] = "uid-of-old"
-    await eventually(lambda: one.recorder.refusals[RefusalKind.OTHER_DATA])
+    await eventually(lambda: one.recorder.refusals[RejectionKind.OTHER_DATA])
     await eventually(lambda: two.member not in one.recorder.up)
     await eventually(lambda: one.member not in two.recorder.up)
     two.transport.send([ack(two.member, one.member, 2)])
@@ -255,7 +255,7 @@ async def test_callers_of_whom_nothing_is_known_are_bounded(
         if number < 4:
             await exchange(node, one, number)
             await exchange(one, node, number)
-    await eventually(lambda: one.recorder.refusals[RefusalKind.TOO_MANY_GUESTS] >= 2)
+    await eventually(lambda: one.recorder.refusals[RejectionKind.TOO_MANY_GUESTS] >= 2)
     assert one.recorder.up == {guests[0].member, guests[1].member}
     assert any("talks to 2 nodes already" in each for each in caplog.messages)
     await guests[0].stop()

@@ -8,7 +8,7 @@ import pytest
 
 from kvorum.raft.types import NodeId
 from kvorum.transport.handshake import Handshake
-from kvorum.transport.hello import Hello, RefusalKind
+from kvorum.transport.hello import Hello, RejectionKind
 from tests.integration.transport.harness import (
     Cluster,
     Node,
@@ -27,7 +27,7 @@ def warnings_of(caplog: pytest.LogCaptureFixture, node_id: str) -> list[str]:
     ]
 
 
-async def refused(receiver: Node, kind: RefusalKind, times: int = 2) -> None:
+async def refused(receiver: Node, kind: RejectionKind, times: int = 2) -> None:
     """Wait until ``receiver`` refused often enough to show that warnings do not repeat."""
     await eventually(lambda: receiver.recorder.refusals[kind] >= times)
 
@@ -39,7 +39,7 @@ async def test_a_node_of_another_cluster(
     one, two = await cluster.start(
         node_options(addresses, 1), node_options(addresses, 2, cluster_id="cluster-b")
     )
-    await refused(one, RefusalKind.OTHER_CLUSTER, times=3)
+    await refused(one, RejectionKind.OTHER_CLUSTER, times=3)
     (here,) = [w for w in warnings_of(caplog, "Node-1") if w.startswith("refused a peer")]
     (there,) = [w for w in warnings_of(caplog, "Node-2") if "refuses this node" in w]
     for warning in (here, there):
@@ -54,7 +54,7 @@ async def test_a_node_of_another_cluster(
 async def test_a_stranger(cluster: Cluster, caplog: pytest.LogCaptureFixture) -> None:
     addresses = free_addresses(3)
     one, _ = await cluster.start(node_options(addresses[:2], 1), node_options(addresses, 3))
-    await refused(one, RefusalKind.STRANGER)
+    await refused(one, RejectionKind.STRANGER)
     (here,) = warnings_of(caplog, "Node-1")
     (there,) = warnings_of(caplog, "Node-3")
     expected = f"Node-3 ({addresses[2]}) is not a member of the cluster of Node-1"
@@ -70,7 +70,7 @@ async def test_two_spellings_of_one_address(
     one, _ = await cluster.start(
         node_options(addresses, 1), node_options([other_spelling, addresses[1]], 2)
     )
-    await refused(one, RefusalKind.WRONG_RECEIVER)
+    await refused(one, RejectionKind.WRONG_RECEIVER)
     expected = f"dialled {other_spelling} but reached Node-1, whose SELF_ADDRESS is {addresses[0]}"
     assert any(expected in warning for warning in warnings_of(caplog, "Node-1"))
     assert any(expected in warning for warning in warnings_of(caplog, "Node-2"))
@@ -81,8 +81,8 @@ async def test_a_peer_with_our_own_id(cluster: Cluster, caplog: pytest.LogCaptur
     one, two = await cluster.start(
         node_options(addresses, 1), node_options(addresses, 2, node_id="Node-1")
     )
-    await refused(one, RefusalKind.DUPLICATE_ID)
-    await refused(two, RefusalKind.DUPLICATE_ID)
+    await refused(one, RejectionKind.DUPLICATE_ID)
+    await refused(two, RejectionKind.DUPLICATE_ID)
     expected = (
         f"{addresses[1]} uses the id Node-1, which already belongs to {addresses[0]}; "
         "give each node its own SELF_ID, then restart those that still say this"
@@ -98,7 +98,7 @@ async def test_two_peers_with_one_id(cluster: Cluster, caplog: pytest.LogCapture
     await two.linked_to(one)
     await one.linked_to(two)
     await cluster.start(node_options(addresses, 3, node_id="Node-2"))
-    await refused(one, RefusalKind.DUPLICATE_ID)
+    await refused(one, RejectionKind.DUPLICATE_ID)
     expected = f"{addresses[2]} uses the id Node-2, which already belongs to {addresses[1]}"
     assert any(expected in warning for warning in warnings_of(caplog, "Node-1"))
     assert one.recorder.up == {two.address}
@@ -110,7 +110,7 @@ async def test_another_key_for_outcomes(cluster: Cluster, caplog: pytest.LogCapt
     one, _ = await cluster.start(
         node_options(addresses, 1), node_options(addresses, 2, executed_commands_key="_done")
     )
-    await refused(one, RefusalKind.OTHER_EXECUTED_KEY)
+    await refused(one, RejectionKind.OTHER_EXECUTED_KEY)
     for node_id in ("Node-1", "Node-2"):
         assert any(
             "EXECUTED_COMMANDS_KEY is '_done' on Node-2" in warning
@@ -135,7 +135,7 @@ async def test_another_version_of_the_protocol(
     link = two.transport._links.by_member[one.member]
     link._handshake = NewerHandshake(options, two.own_node)
     cluster.nodes.append(await two.start())
-    await refused(one, RefusalKind.PROTOCOL_VERSION)
+    await refused(one, RejectionKind.PROTOCOL_VERSION)
     for node_id in ("Node-1", "Node-2"):
         assert any(
             "protocol version 99 is not supported here" in warning
@@ -148,7 +148,7 @@ async def test_a_refused_peer_is_accepted_once_it_is_mended(cluster: Cluster) ->
     one, two = await cluster.start(
         node_options(addresses, 1), node_options(addresses, 2, executed_commands_key="_done")
     )
-    await refused(one, RefusalKind.OTHER_EXECUTED_KEY, times=1)
+    await refused(one, RejectionKind.OTHER_EXECUTED_KEY, times=1)
     await two.stop()
     (mended,) = await cluster.start(node_options(addresses, 2))
     await mended.linked_to(one)
@@ -194,7 +194,7 @@ async def test_a_refusal_ends_the_stream_not_the_node(cluster: Cluster) -> None:
     one, two = await cluster.start_linked(2)
     stranger = free_addresses(1)[0]
     await cluster.start(node_options([one.address, two.address, stranger], 3))
-    await refused(one, RefusalKind.STRANGER)
+    await refused(one, RejectionKind.STRANGER)
     one.transport.send([ack(one.address, two.address, 5)])
     await eventually(lambda: two.inbox)
     assert not [t for t in asyncio.all_tasks() if t.done() and t.exception()]

@@ -5,7 +5,7 @@ import socket
 import pytest
 
 from kvorum.transport.connections import PeerTls
-from kvorum.transport.hello import Admission, RefusalKind
+from kvorum.transport.hello import PeerAuthenticator, RejectionKind
 from tests.integration.transport.harness import (
     Cluster,
     MakeTls,
@@ -122,7 +122,7 @@ async def test_a_rejected_caller_is_not_dialled_at_its_address(
 ) -> None:
     one = await start(cluster, addresses, 1)
     two = await start(cluster, addresses, 2, cluster_id="cluster-b")
-    await eventually(lambda: one.recorder.refusals[RefusalKind.OTHER_CLUSTER])
+    await eventually(lambda: one.recorder.refusals[RejectionKind.OTHER_CLUSTER])
     assert await is_never_linked(one, two)
     assert not two.recorder.refusals
 
@@ -131,7 +131,8 @@ async def test_the_cluster_secret_is_not_sent_to_an_address_from_a_third_node(
     cluster: Cluster, addresses: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(
-        "tests.integration.transport.harness.Admission", lambda **_: Admission(("secret",))
+        "tests.integration.transport.harness.PeerAuthenticator",
+        lambda **_: PeerAuthenticator(("secret",)),
     )
     one, two, three = [await start(cluster, addresses, number) for number in (1, 2, 3)]
     await one.linked_to(two, three)
@@ -150,5 +151,5 @@ async def test_an_empty_node_at_a_reused_address_is_not_a_lost_disk(
     one.set_members(8, *addresses)
     empty = FakeOwnFacts(has_empty_log=True)
     three = await start(cluster, addresses, 3, host=STALE, own_node=empty)  # where two was
-    await eventually(lambda: three.recorder.refusals[RefusalKind.WRONG_RECEIVER] > 1)
+    await eventually(lambda: three.recorder.refusals[RejectionKind.WRONG_RECEIVER] > 1)
     assert not one.own_node.lost

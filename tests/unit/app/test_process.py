@@ -12,7 +12,7 @@ from typing import Any, cast
 import pytest
 
 from kvorum.app import process
-from kvorum.app.process import DiskWatch, _stop
+from kvorum.app.process import DiskUsage, _stop
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.cluster.own_facts import Assignment
 from kvorum.node.snapshots.loader import load_state
@@ -196,7 +196,7 @@ async def take_snapshot(storage: Storage[StateMachine]) -> None:
 
 
 def sample(directory: DataDirectory, storage: Storage[StateMachine]) -> DiskSample:
-    return DiskWatch(directory, storage.log, storage.snapshots).sample()
+    return DiskUsage(directory, storage.log, storage.snapshots).sample()
 
 
 async def test_room_on_the_file_system(
@@ -241,7 +241,7 @@ async def test_what_is_gone_has_no_figures(
 
 PROGRAM = """
 import threading
-from kvorum.app.process import give_back
+from kvorum.app.process import trim_memory
 
 def resident_kib():
     with open("/proc/self/status") as file:
@@ -258,7 +258,7 @@ thread = threading.Thread(target=read)
 thread.start()
 thread.join()
 freed = resident_kib()
-give_back()
+trim_memory()
 print(freed - before, resident_kib() - before)
 """
 

@@ -332,8 +332,8 @@ def test_it_is_the_time_and_chance() -> None:
 
 
 @given(st.integers(0, 7 * 10**15), st.integers(0, 2**32 - 1))
-def test_its_text_says_all(time_us: int, chance: int) -> None:
-    made = new_restore_id(time_us, chance)
+def test_its_text_says_all(time_us: int, random_bits: int) -> None:
+    made = new_restore_id(time_us, random_bits)
     assert made.time_us == time_us < 2**53
     assert parse_restore_id(made.text) == made
 

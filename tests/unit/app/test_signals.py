@@ -12,9 +12,9 @@ from tests.support.virtual_time import in_virtual_time
 @in_virtual_time
 async def test_a_terminal_that_was_left_counts_no_longer(monkeypatch: pytest.MonkeyPatch) -> None:
     is_there = [True]
-    monkeypatch.setattr(signals, "_is_there", lambda: is_there[0])
+    monkeypatch.setattr(signals, "_has_terminal", lambda: is_there[0])
     terminal = Terminal()
-    watching = asyncio.create_task(terminal.forget_if_left())
+    watching = asyncio.create_task(terminal.watch_detach())
     await asyncio.sleep(100)
     seen = [terminal.is_closed]
     is_there[0] = False
@@ -29,11 +29,11 @@ async def test_a_shell_that_exits_tells_its_jobs_before_the_terminal_is_closed(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     is_there = [True]
-    monkeypatch.setattr(signals, "_is_there", lambda: is_there[0])
+    monkeypatch.setattr(signals, "_has_terminal", lambda: is_there[0])
     terminal, ended = Terminal(), asyncio.Event()
-    terminal.end_with_it(ended.set)
+    terminal.stop_if_closed(ended.set)
     await asyncio.sleep(100)  # it was about the files
     assert not ended.is_set()
-    terminal.end_with_it(ended.set)
+    terminal.stop_if_closed(ended.set)
     is_there[0] = False
     await ended.wait()

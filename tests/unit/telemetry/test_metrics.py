@@ -36,7 +36,7 @@ from kvorum.telemetry.metrics.store import (
     StoreMetrics,
     StoreSample,
 )
-from kvorum.transport.hello import RefusalKind
+from kvorum.transport.hello import RejectionKind
 from kvorum.transport.options import CallObserver, DropReason, TransportObserver
 from kvorum.transport.server import MALFORMED
 
@@ -111,8 +111,8 @@ def everything(registry: CollectorRegistry) -> ServiceMetrics:
     metrics.rest.request("/key/{key}", "POST", 200, 0.001)
     metrics.peers.sent("a:1", 1, 1)
     metrics.peers.dropped("a:1", 1, "queue-full")
-    metrics.peers.refused("handshake")
-    metrics.grpc.answered("a.B/C", "OK", 0.001)
+    metrics.peers.rejected("handshake")
+    metrics.grpc.completed("a.B/C", "OK", 0.001)
     metrics.grpc.opened("a.B/D")
     return metrics
 
@@ -236,7 +236,7 @@ def test_traffic_by_peer(registry: CollectorRegistry) -> None:
     observer.sent("a:1", 1, 100)
     observer.received("b:1", 5, 50)
     observer.dropped("a:1", 7, DropReason.QUEUE_FULL)
-    observer.refused("handshake")
+    observer.rejected("handshake")
     assert value(registry, "kvorum_peer_sent_messages_total", peer="a:1") == 3
     assert value(registry, "kvorum_peer_sent_bytes_total", peer="a:1") == 400
     assert value(registry, "kvorum_peer_received_messages_total", peer="b:1") == 5
@@ -341,7 +341,7 @@ def test_peers_are_shown_by_their_names(registry: CollectorRegistry) -> None:
     assert value(registry, "kvorum_peer_sent_bytes_total", peer="name of a:1") == 10
     dropped = "kvorum_peer_dropped_messages_total"
     assert value(registry, dropped, peer="name of b:1", reason="queue-full") == 3
-    metrics.forgotten("a:1")
+    metrics.removed("a:1")
     assert value(registry, "kvorum_peer_sent_bytes_total", peer="name of a:1") is None
     assert value(registry, dropped, peer="name of a:1", reason="queue-full") is None
 
@@ -349,8 +349,8 @@ def test_peers_are_shown_by_their_names(registry: CollectorRegistry) -> None:
 def test_grpc_calls(registry: CollectorRegistry) -> None:
     metrics = GrpcMetrics(registry)
     observer: CallObserver = metrics
-    observer.answered("a.B/C", "OK", 0.003)
-    observer.answered("a.B/C", "UNAVAILABLE", 0.003)
+    observer.completed("a.B/C", "OK", 0.003)
+    observer.completed("a.B/C", "UNAVAILABLE", 0.003)
     observer.opened("a.B/D")
     observer.opened("a.B/D")
     observer.closed("a.B/D", "CANCELLED")
@@ -370,7 +370,7 @@ def test_grpc_calls_of_two_servers(registry: CollectorRegistry) -> None:
     """Both have the health service."""
     metrics = GrpcMetrics(registry)
     metrics.count_too(lambda: Counter({("a.B/C", "OK"): 2, ("e.F/G", "INTERNAL"): 3}))
-    metrics.answered("a.B/C", "OK", 0.003)
+    metrics.completed("a.B/C", "OK", 0.003)
     requests = "kvorum_grpc_requests_total"
     assert value(registry, requests, method="a.B/C", code="OK") == 3
     assert value(registry, requests, method="e.F/G", code="INTERNAL") == 3
@@ -386,7 +386,7 @@ def labels_of(metrics: ServiceMetrics, name: str, label: str) -> set[str]:
 def test_the_descriptions_name_all_values_that_code_uses(registry: CollectorRegistry) -> None:
     metrics = ServiceMetrics(registry, version="1.2.3")
     kinds = labels_of(metrics, "kvorum_peer_refused_calls_total", "kind")
-    assert kinds == {MALFORMED, *RefusalKind}
+    assert kinds == {MALFORMED, *RejectionKind}
     reasons = labels_of(metrics, "kvorum_peer_dropped_messages_total", "reason")
     assert reasons == set(DropReason)
     ends = labels_of(metrics, "kvorum_watches_ended_total", "reason")

@@ -7,7 +7,7 @@ import msgspec
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import Index, NodeId
 from kvorum.transport.handshake import Handshake
-from kvorum.transport.hello import Hello, HelloReply, Refusal
+from kvorum.transport.hello import Hello, HelloReply, Rejection
 from kvorum.transport.options import TransportOptions
 from tests.unit.transport.fakes import FakeOwnFacts
 
@@ -49,7 +49,7 @@ class Party:
         has_empty_log: bool = False,
         uids: dict[NodeId, str] | None = None,
         voters: Iterable[NodeId] = (),
-        is_told: bool = True,
+        is_loaded: bool = True,
         founders: Iterable[NodeId] = FIRST,
         **changes: object,
     ) -> None:
@@ -59,7 +59,7 @@ class Party:
         self.own_node.voters.update(voters)
         self.handshake = Handshake(self.options, self.own_node)
         self.names, self.known = self.handshake.names, self.handshake.known
-        if is_told:
+        if is_loaded:
             self.known.set(Index(index), tuple(members))
 
     def hello(self, receiver: NodeId, **changes: object) -> Hello:
@@ -67,20 +67,20 @@ class Party:
         hello = self.handshake.hello(receiver, address_of(receiver))
         return msgspec.structs.replace(hello, **changes)
 
-    def judge(self, hello: Hello, *, streaming_as: str | None = None) -> Refusal | None:
-        return self.handshake.judge_caller(hello, streaming_as=streaming_as)
+    def check(self, hello: Hello, *, streaming_as: str | None = None) -> Rejection | None:
+        return self.handshake.check_caller(hello, streaming_as=streaming_as)
 
     def answer(self, hello: Hello) -> HelloReply:
-        return self.handshake.reply(self.judge(hello))
+        return self.handshake.reply(self.check(hello))
 
 
-def dial(caller: Party, receiver: Party) -> Refusal | None:
+def dial(caller: Party, receiver: Party) -> Rejection | None:
     """A whole handshake, as the caller sees it; None: both agree."""
     target = receiver.options.member_id
-    return caller.handshake.conclude(target, receiver.answer(caller.hello(target)))
+    return caller.handshake.check_reply(target, receiver.answer(caller.hello(target)))
 
 
-def kind_of(refusal: Refusal | None) -> str | None:
+def kind_of(refusal: Rejection | None) -> str | None:
     return None if refusal is None else refusal.kind
 
 

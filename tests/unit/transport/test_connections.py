@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from kvorum.transport.connections import Dialler, Wire, direct_host
+from kvorum.transport.connections import Dialler, PeerConnector, direct_host
 from tests.support.wait import soon
 
 
@@ -39,7 +39,7 @@ def names(monkeypatch: pytest.MonkeyPatch) -> Names:
 
 
 async def test_a_silent_name_server_is_asked_once_at_a_time(names: Names) -> None:
-    dialler = Dialler("peer:8001", Wire())
+    dialler = Dialler("peer:8001", PeerConnector())
     for _ in range(3):
         with pytest.raises(TimeoutError):
             await dialler.dial(asyncio.Protocol, within_s=0.01)
@@ -54,7 +54,7 @@ async def test_a_silent_name_server_is_asked_once_at_a_time(names: Names) -> Non
 async def test_all_addresses_of_a_name_are_tried(names: Names) -> None:
     names.answers.set()
     server = await asyncio.start_server(lambda _reader, writer: writer.close(), "127.0.0.3", 0)
-    dialler = Dialler(f"peer:{server.sockets[0].getsockname()[1]}", Wire())
+    dialler = Dialler(f"peer:{server.sockets[0].getsockname()[1]}", PeerConnector())
     names.hosts = ("127.0.0.2", "127.0.0.3")
     protocol = await dialler.dial(asyncio.Protocol, within_s=60)
     assert protocol is not None
@@ -73,7 +73,7 @@ async def test_a_failure_that_nobody_waits_for_is_no_news(names: Names) -> None:
 
 
 async def _give_up_before_it_fails(names: Names) -> None:
-    dialler = Dialler("peer:8001", Wire())
+    dialler = Dialler("peer:8001", PeerConnector())
     dialling = asyncio.create_task(dialler.dial(asyncio.Protocol, within_s=60))
     await soon(lambda: names.asked)
     found = dialler._found
@@ -85,10 +85,10 @@ async def _give_up_before_it_fails(names: Names) -> None:
     await soon(found.done)
 
 
-class Choosy(Wire):
+class Choosy(PeerConnector):
     """Plain text works, TLS fails at the addresses in ``failures``."""
 
-    has_choice = True
+    allows_plaintext = True
 
     def __init__(self, failures: dict[str, OSError]) -> None:
         super().__init__()
@@ -111,17 +111,17 @@ def distrusted() -> OSError:
 async def test_a_certificate_that_is_not_trusted_is_known_until_tls_works(names: Names) -> None:
     names.answers.set()
     names.hosts = ("127.0.0.1", "127.0.0.2")
-    wire = Choosy({"127.0.0.1": distrusted(), "127.0.0.2": ConnectionRefusedError()})
-    dialler = Dialler("peer:8001", wire)
+    connector = Choosy({"127.0.0.1": distrusted(), "127.0.0.2": ConnectionRefusedError()})
+    dialler = Dialler("peer:8001", connector)
     with pytest.raises(ssl.SSLCertVerificationError):
         await dialler.dial(asyncio.Protocol, within_s=60)
-    dialler.learn(has_answered=False)
+    dialler.learn(has_responded=False)
     await dialler.dial(asyncio.Protocol, within_s=60)
-    assert dialler.distrust == "unable to get local issuer certificate"
-    dialler.learn(has_answered=True)
-    del wire.failures["127.0.0.2"]
+    assert dialler.certificate_error == "unable to get local issuer certificate"
+    dialler.learn(has_responded=True)
+    del connector.failures["127.0.0.2"]
     await dialler.dial(asyncio.Protocol, within_s=60)
-    assert not dialler.distrust
+    assert not dialler.certificate_error
 
 
 @pytest.mark.parametrize(
@@ -143,7 +143,7 @@ async def test_a_peer_that_was_away_is_not_taken_for_one_without_tls(
     for _ in range(2):
         with pytest.raises(type(failure)):
             await dialler.dial(asyncio.Protocol, within_s=60)
-        dialler.learn(has_answered=False)
+        dialler.learn(has_responded=False)
 
 
 @pytest.mark.parametrize("failure", [ssl.SSLError("wrong version"), ConnectionResetError()])
@@ -155,11 +155,11 @@ async def test_a_peer_that_ends_the_handshake_is_asked_in_plain_text(
     dialler = Dialler("peer:8001", Choosy({"127.0.0.1": failure, "127.0.0.2": TimeoutError()}))
     with pytest.raises(type(failure)):
         await dialler.dial(asyncio.Protocol, within_s=60)
-    dialler.learn(has_answered=False)
+    dialler.learn(has_responded=False)
     await dialler.dial(asyncio.Protocol, within_s=60)
 
 
-class Network(Wire):
+class Network(PeerConnector):
     """Hosts in ``up`` accept connections, those in ``silent`` hang, and the rest refuse."""
 
     def __init__(self, *up: str, silent: str = "") -> None:
@@ -183,9 +183,9 @@ async def attempt(dialler: Dialler) -> bool:
     try:
         await dialler.dial(asyncio.Protocol, within_s=3600)
     except OSError:
-        dialler.learn(has_answered=False)
+        dialler.learn(has_responded=False)
         return False
-    dialler.learn(has_answered=True)
+    dialler.learn(has_responded=True)
     return True
 
 

@@ -8,7 +8,7 @@ from kvorum.node.cluster.own_facts import Assignment
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import Index, NodeId
 from kvorum.transport.codec import shown
-from kvorum.transport.hello import Hello, Refusal, RefusalKind, decode_hello, encode_hello
+from kvorum.transport.hello import Hello, Rejection, RejectionKind, decode_hello, encode_hello
 from kvorum.transport.options import PROTOCOL_VERSION
 from tests.unit.transport.parties import FIRST, FOUR, ONE, THREE, TWO, Party, dial, kind_of
 
@@ -27,68 +27,68 @@ def hello() -> Hello:
 
 
 def test_a_peer_is_welcome(one: Party, hello: Hello) -> None:
-    assert one.judge(hello) is None
-    assert one.judge(hello, streaming_as="Node-2") is None
+    assert one.check(hello) is None
+    assert one.check(hello, streaming_as="Node-2") is None
     assert dial(Party(TWO), one) is None
 
 
 @pytest.mark.parametrize(
     ("changes", "kind"),
     [
-        ({"protocol_version": PROTOCOL_VERSION + 1}, RefusalKind.PROTOCOL_VERSION),
-        ({"protocol_version": 0}, RefusalKind.PROTOCOL_VERSION),
-        ({"cluster_id": "cluster-b"}, RefusalKind.OTHER_CLUSTER),
-        ({"cluster_id": ""}, RefusalKind.OTHER_CLUSTER),
-        ({"receiver_address": "127.0.0.1:8001"}, RefusalKind.WRONG_RECEIVER),
-        ({"receiver_member": f"{ONE}#7"}, RefusalKind.WRONG_RECEIVER),
-        ({"sender_address": ONE, "member": ONE}, RefusalKind.STRANGER),
-        ({"sender_address": "localhost:9", "member": "localhost:9"}, RefusalKind.STRANGER),
-        ({"member": THREE}, RefusalKind.BAD_IDENTITY),
-        ({"member": ""}, RefusalKind.BAD_IDENTITY),
-        ({"member": f"{TWO}#first"}, RefusalKind.BAD_IDENTITY),
-        ({"uid": ""}, RefusalKind.BAD_IDENTITY),
-        ({"executed_commands_key": "_done"}, RefusalKind.OTHER_EXECUTED_KEY),
-        ({"node_id": "Node-1"}, RefusalKind.DUPLICATE_ID),
-        ({"node_id": ""}, RefusalKind.DUPLICATE_ID),
+        ({"protocol_version": PROTOCOL_VERSION + 1}, RejectionKind.PROTOCOL_VERSION),
+        ({"protocol_version": 0}, RejectionKind.PROTOCOL_VERSION),
+        ({"cluster_id": "cluster-b"}, RejectionKind.OTHER_CLUSTER),
+        ({"cluster_id": ""}, RejectionKind.OTHER_CLUSTER),
+        ({"receiver_address": "127.0.0.1:8001"}, RejectionKind.WRONG_RECEIVER),
+        ({"receiver_member": f"{ONE}#7"}, RejectionKind.WRONG_RECEIVER),
+        ({"sender_address": ONE, "member": ONE}, RejectionKind.STRANGER),
+        ({"sender_address": "localhost:9", "member": "localhost:9"}, RejectionKind.STRANGER),
+        ({"member": THREE}, RejectionKind.BAD_IDENTITY),
+        ({"member": ""}, RejectionKind.BAD_IDENTITY),
+        ({"member": f"{TWO}#first"}, RejectionKind.BAD_IDENTITY),
+        ({"uid": ""}, RejectionKind.BAD_IDENTITY),
+        ({"executed_commands_key": "_done"}, RejectionKind.OTHER_EXECUTED_KEY),
+        ({"node_id": "Node-1"}, RejectionKind.DUPLICATE_ID),
+        ({"node_id": ""}, RejectionKind.DUPLICATE_ID),
     ],
 )
 def test_every_rule_refuses(
-    one: Party, hello: Hello, changes: dict[str, object], kind: RefusalKind
+    one: Party, hello: Hello, changes: dict[str, object], kind: RejectionKind
 ) -> None:
-    assert kind_of(one.judge(msgspec.structs.replace(hello, **changes))) == kind
+    assert kind_of(one.check(msgspec.structs.replace(hello, **changes))) == kind
 
 
 def test_the_first_release_is_told_of_the_version(one: Party) -> None:
     """Its hello lacks what came later; that must not look like nonsense."""
     old = Party(TWO).hello(ONE, protocol_version=1, member="", uid="", receiver_member="")
-    assert kind_of(one.judge(old)) == RefusalKind.PROTOCOL_VERSION
+    assert kind_of(one.check(old)) == RejectionKind.PROTOCOL_VERSION
 
 
 def test_another_member_list_alone_is_no_reason(one: Party, hello: Hello) -> None:
     """Membership has one source of truth, the log; lists only help people."""
-    assert one.judge(msgspec.structs.replace(hello, members=(ONE, TWO))) is None
+    assert one.check(msgspec.structs.replace(hello, members=(ONE, TWO))) is None
 
 
 def test_an_id_never_moves_to_another_address(one: Party, hello: Hello) -> None:
     one.names.learn(THREE, "Node-2")
-    assert kind_of(one.judge(hello)) == RefusalKind.DUPLICATE_ID
+    assert kind_of(one.check(hello)) == RejectionKind.DUPLICATE_ID
 
 
 def test_a_member_keeps_its_id(one: Party, hello: Hello) -> None:
     one.names.learn(TWO, "Node-9")
-    assert kind_of(one.judge(hello, streaming_as="Node-9")) == RefusalKind.DUPLICATE_ID
-    assert kind_of(one.judge(hello)) == RefusalKind.DUPLICATE_ID
+    assert kind_of(one.check(hello, streaming_as="Node-9")) == RejectionKind.DUPLICATE_ID
+    assert kind_of(one.check(hello)) == RejectionKind.DUPLICATE_ID
 
 
 def test_the_dialler_judges_too(one: Party) -> None:
     reply = Party(TWO).answer(one.hello(TWO))
-    assert one.handshake.conclude(TWO, reply) is None
+    assert one.handshake.check_reply(TWO, reply) is None
     for changes, kind in (
-        ({"cluster_id": "cluster-b"}, RefusalKind.OTHER_CLUSTER),
-        ({"member": f"{TWO}#7"}, RefusalKind.WRONG_RECEIVER),
-        ({"node_id": "Node-1"}, RefusalKind.DUPLICATE_ID),
+        ({"cluster_id": "cluster-b"}, RejectionKind.OTHER_CLUSTER),
+        ({"member": f"{TWO}#7"}, RejectionKind.WRONG_RECEIVER),
+        ({"node_id": "Node-1"}, RejectionKind.DUPLICATE_ID),
     ):
-        refusal = one.handshake.conclude(TWO, msgspec.structs.replace(reply, **changes))
+        refusal = one.handshake.check_reply(TWO, msgspec.structs.replace(reply, **changes))
         assert refusal is not None
         assert refusal.kind == kind
         assert refusal.text.startswith(f"this node refuses peer {TWO}: ")
@@ -108,19 +108,19 @@ def test_nodes_of_two_clusters_are_told_what_to_do(is_new: tuple[bool, bool], ad
     one = Party(ONE, has_empty_log=caller, cluster_id="cluster-b")
     refusal = dial(one, Party(TWO, has_empty_log=receiver))
     assert refusal is not None
-    assert refusal.kind is RefusalKind.OTHER_CLUSTER
+    assert refusal.kind is RejectionKind.OTHER_CLUSTER
     assert advice in refusal.text
 
 
 def test_a_refusal_travels_with_its_reason(one: Party, hello: Hello) -> None:
-    refusal = one.judge(msgspec.structs.replace(hello, cluster_id="cluster-b"))
+    refusal = one.check(msgspec.structs.replace(hello, cluster_id="cluster-b"))
     assert refusal is not None
     reply = one.handshake.reply(refusal)
     assert not reply.accepted
     assert reply.reason == refusal.text
     assert reply.refusal == "other-cluster"
     assert one.handshake.reply(None).accepted
-    told = Party(TWO, cluster_id="cluster-b").handshake.conclude(ONE, reply)
+    told = Party(TWO, cluster_id="cluster-b").handshake.check_reply(ONE, reply)
     assert told is not None
     assert told.text == f"peer {ONE} refuses this node: {refusal.text}"
 
@@ -128,7 +128,7 @@ def test_a_refusal_travels_with_its_reason(one: Party, hello: Hello) -> None:
 def test_a_refusal_of_a_later_release_is_still_a_refusal(one: Party) -> None:
     reply = Party(TWO).answer(one.hello(TWO))
     later = msgspec.structs.replace(reply, accepted=False, refusal="bad-hair-day", reason="hm")
-    refusal = one.handshake.conclude(TWO, later)
+    refusal = one.handshake.check_reply(TWO, later)
     assert refusal is not None
     assert refusal.text == f"peer {TWO} refuses this node: hm"
 
@@ -146,7 +146,7 @@ def test_text_from_the_wire_is_bounded_and_printable(one: Party, hello: Hello) -
         {"executed_commands_key": f"{long}\n"},
         {"uid": ""},
     ):
-        refusal = one.judge(msgspec.structs.replace(hello, **changes))
+        refusal = one.check(msgspec.structs.replace(hello, **changes))
         assert refusal is not None
         assert refusal.text.isprintable()
         assert len(refusal.text) < 1500
@@ -156,15 +156,15 @@ def test_a_release_that_does_not_know_the_level_in_force_is_refused(one: Party) 
     """By whoever is called, by whoever calls, and while a stream is open."""
     old = Party(TWO, level_max=FIRST_LEVEL)
     hello = old.hello(ONE)
-    assert one.judge(hello) is None
+    assert one.check(hello) is None
     assert dial(one, old) is None
     one.own_node.format_level = NEWEST_LEVEL
-    refusal = one.judge(hello)
-    assert kind_of(refusal) == RefusalKind.PROTOCOL_VERSION, "which the first release heeds"
+    refusal = one.check(hello)
+    assert kind_of(refusal) == RejectionKind.PROTOCOL_VERSION, "which the first release heeds"
     assert refusal is not None
     assert f"levels up to 3, but the cluster has been at level {NEWEST_LEVEL}" in refusal.text
-    assert kind_of(dial(one, old)) == RefusalKind.PROTOCOL_VERSION
-    assert one.handshake.judge_again(hello) is not None
+    assert kind_of(dial(one, old)) == RejectionKind.PROTOCOL_VERSION
+    assert one.handshake.recheck(hello) is not None
 
 
 # --- test_second_cluster:
@@ -193,17 +193,17 @@ def emptied(member: NodeId) -> Party:
 
 def told_by(one: Party, caller: Party) -> str | None:
     """What a node hears that looks for the first member at the address where ``one`` is."""
-    return kind_of(caller.handshake.conclude(ONE, one.answer(caller.hello(ONE))))
+    return kind_of(caller.handshake.check_reply(ONE, one.answer(caller.hello(ONE))))
 
 
 def test_emptied_nodes_form_none_beside_a_rescued_one() -> None:
     """They are two of the three that OTHER_NODES names, under the id of the old cluster."""
     two, three = emptied(TWO), emptied(THREE)
     for each in (two, three):
-        assert told_by(rescued(), each) == RefusalKind.OTHER_CLUSTER
+        assert told_by(rescued(), each) == RejectionKind.OTHER_CLUSTER
     refusal = dial(two, three)
     assert refusal is not None
-    assert refusal.kind == RefusalKind.DISOWNED
+    assert refusal.kind == RejectionKind.DISOWNED
     assert "belongs to cluster cluster-new already" in refusal.text
     assert f"run `kvorum member add {THREE}`" in refusal.text
 
@@ -211,22 +211,22 @@ def test_emptied_nodes_form_none_beside_a_rescued_one() -> None:
 def test_one_that_was_told_lets_nobody_in_who_was_not() -> None:
     two, three = emptied(TWO), emptied(THREE)
     told_by(rescued(), two)
-    assert kind_of(dial(three, two)) == RefusalKind.DISOWNED
+    assert kind_of(dial(three, two)) == RejectionKind.DISOWNED
     assert not three.known.exclusion, "it may reach others, and has heard nothing of itself"
 
 
 def test_new_nodes_that_were_started_before_they_were_added_form_none() -> None:
     one = Party(ONE, (ONE,), commit=9, cluster_id="cluster-of-one", uids={ONE: "uid-1"})
     two, three = emptied(TWO), emptied(THREE)
-    assert told_by(one, two) == told_by(one, three) == RefusalKind.OTHER_CLUSTER
-    assert kind_of(dial(two, three)) == RefusalKind.DISOWNED
+    assert told_by(one, two) == told_by(one, three) == RejectionKind.OTHER_CLUSTER
+    assert kind_of(dial(two, three)) == RejectionKind.DISOWNED
 
 
 def test_a_node_that_is_joining_takes_no_new_one_for_a_stranger() -> None:
     """Both were added; the other one has yet to be told."""
-    two = Party(NodeId(f"{TWO}#5"), founders=(), is_told=False, has_empty_log=True)
+    two = Party(NodeId(f"{TWO}#5"), founders=(), is_loaded=False, has_empty_log=True)
     three = Party(THREE, has_empty_log=True, cluster_id="cluster-b")
-    assert kind_of(dial(three, two)) == RefusalKind.NOT_READY
+    assert kind_of(dial(three, two)) == RejectionKind.NOT_READY
     assert three.own_node.refused == []
 
 
@@ -235,7 +235,7 @@ def test_they_join_as_soon_as_they_are_added() -> None:
     told_by(one, two)
     one.known.set(Index(0x1A), (RESCUED, added))
     one.own_node.commit = 0x1A
-    assert told_by(one, two) == RefusalKind.ASSIGNED
+    assert told_by(one, two) == RejectionKind.ASSIGNED
     assert two.own_node.assigned == [Assignment(added, "cluster-new")]
 
 
@@ -244,9 +244,9 @@ def test_one_that_was_left_out_of_a_restore_is_removed_before_it_is_added() -> N
     uids = {ONE: "uid-1", TWO: "uid-2"}
     one = Party(ONE, FIRST, commit=9, cluster_id="cluster-restored", uids=uids, voters=FIRST)
     three = emptied(THREE)
-    refusal = three.handshake.conclude(ONE, one.answer(three.hello(ONE)))
+    refusal = three.handshake.check_reply(ONE, one.answer(three.hello(ONE)))
     assert refusal is not None
-    assert refusal.kind == RefusalKind.OTHER_CLUSTER
+    assert refusal.kind == RejectionKind.OTHER_CLUSTER
     (told,) = three.own_node.refused
     for text in (refusal.text, told, three.known.exclusion):
         assert f"run `kvorum member remove {THREE}`, then `kvorum member add {THREE}`" in text
@@ -254,7 +254,7 @@ def test_one_that_was_left_out_of_a_restore_is_removed_before_it_is_added() -> N
     one.known.set(Index(0xA), (ONE, TWO))
     one.known.set(Index(0xB), (ONE, TWO, NodeId(f"{THREE}#b")))
     one.own_node.commit = 0xB
-    assert told_by(one, three) == RefusalKind.ASSIGNED
+    assert told_by(one, three) == RejectionKind.ASSIGNED
 
 
 def test_two_first_members_that_lost_their_disks_hear_of_it_from_who_calls_them() -> None:
@@ -264,10 +264,10 @@ def test_two_first_members_that_lost_their_disks_hear_of_it_from_who_calls_them(
     three = Party(three_9, later, index=0x18, commit=0x20, uids={one_18: "uid-1", TWO: "uid-2"})
     one, two = (Party(each, founders, has_empty_log=True, uid="uid-new") for each in founders)
     reply = one.answer(three.hello(one_18))
-    assert reply.refusal == RefusalKind.WRONG_RECEIVER
+    assert reply.refusal == RejectionKind.WRONG_RECEIVER
     assert f"looks for its member {one_18} here" in one.known.exclusion
     assert one.own_node.is_excluded, "it does not even elect itself"
-    assert kind_of(dial(two, one)) == RefusalKind.DISOWNED
+    assert kind_of(dial(two, one)) == RejectionKind.DISOWNED
 
 
 def test_one_that_was_called_by_a_name_that_was_never_decided_goes_on() -> None:
@@ -309,7 +309,7 @@ def test_a_lost_disk_stays_the_reason() -> None:
 def test_not_every_other_cluster_keeps_one_from_forming(
     what: str, two: Party, other: Party
 ) -> None:
-    assert kind_of(dial(two, other)) == RefusalKind.OTHER_CLUSTER
+    assert kind_of(dial(two, other)) == RejectionKind.OTHER_CLUSTER
     assert not two.known.exclusion, what
 
 
@@ -334,7 +334,7 @@ def replica(*, asks_to_join: bool = True) -> Party:
     )
 
 
-def is_joining(refusal: Refusal | None) -> bool:
+def is_joining(refusal: Rejection | None) -> bool:
     """Whether it is a part of joining, and no reason for a warning."""
     return refusal is not None and refusal.is_joining
 
@@ -342,10 +342,10 @@ def is_joining(refusal: Refusal | None) -> bool:
 def test_it_is_added_by_whom_it_asks() -> None:
     one, four = member(), replica()
     refusal = dial(four, one)
-    assert kind_of(refusal) == RefusalKind.OTHER_CLUSTER
+    assert kind_of(refusal) == RejectionKind.OTHER_CLUSTER
     assert is_joining(refusal)
-    assert is_joining(one.judge(four.hello(ONE)))
-    assert is_joining(four.judge(one.hello(FOUR))), "it is called before it has its new id"
+    assert is_joining(one.check(four.hello(ONE)))
+    assert is_joining(four.check(one.hello(FOUR))), "it is called before it has its new id"
     assert set(one.own_node.asked_to_join) == {address_of(FOUR)}
     assert "has asked" in four.own_node.refused[-1]
 
@@ -354,8 +354,8 @@ def test_other_nodes_wait_for_an_operator() -> None:
     one = member()
     four = replica(asks_to_join=False)
     assert not is_joining(dial(four, one))
-    assert not is_joining(one.judge(four.hello(ONE)))
-    assert not is_joining(four.judge(one.hello(FOUR)))
+    assert not is_joining(one.check(four.hello(ONE)))
+    assert not is_joining(four.check(one.hello(FOUR)))
     assert one.own_node.asked_to_join == []
 
 
@@ -363,7 +363,7 @@ def test_nobody_is_asked_twice_once_it_is_added() -> None:
     one, four = member(), replica()
     one.known.set(Index(9), (*FIRST, ADDED))
     one.own_node.commit = 9
-    assert kind_of(dial(four, one)) == RefusalKind.ASSIGNED
+    assert kind_of(dial(four, one)) == RejectionKind.ASSIGNED
     assert one.own_node.asked_to_join == []
 
 
@@ -371,9 +371,9 @@ def test_data_of_another_cluster_do_not_join() -> None:
     one = member()
     four = Party(FOUR, (*FIRST, FOUR), cluster_id="cluster-b", asks_to_join=True)
     refusal = dial(four, one)
-    assert kind_of(refusal) == RefusalKind.OTHER_CLUSTER
+    assert kind_of(refusal) == RejectionKind.OTHER_CLUSTER
     assert not is_joining(refusal)
-    assert not is_joining(one.judge(four.hello(ONE)))
+    assert not is_joining(one.check(four.hello(ONE)))
     assert one.own_node.asked_to_join == []
 
 
@@ -398,9 +398,9 @@ def test_one_that_was_removed_comes_back_only_after_a_restart() -> None:
     assert dial(running, one) is None
     running.own_node.has_leader = True
     remove_replica(one)
-    assert kind_of(dial(running, one)) == RefusalKind.REMOVED
+    assert kind_of(dial(running, one)) == RejectionKind.REMOVED
     assert one.own_node.asked_to_join == []
-    assert kind_of(dial(started_again(), one)) == RefusalKind.REMOVED
+    assert kind_of(dial(started_again(), one)) == RejectionKind.REMOVED
     assert one.own_node.asked_to_join == [address_of(FOUR)]
 
 
@@ -408,7 +408,7 @@ def test_a_member_that_has_yet_to_hear_of_the_removal_does_not_stop_it() -> None
     one, replica = with_replica(), started_again()
     assert dial(replica, one) is None
     remove_replica(one)
-    assert kind_of(dial(replica, one)) == RefusalKind.REMOVED
+    assert kind_of(dial(replica, one)) == RejectionKind.REMOVED
     assert one.own_node.asked_to_join == [address_of(FOUR)]
 
 

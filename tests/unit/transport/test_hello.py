@@ -3,7 +3,7 @@
 import pytest
 
 from kvorum.tls.peer_certificate import PeerCertificate
-from kvorum.transport.hello import SECRET_METADATA, Admission, RefusalKind
+from kvorum.transport.hello import SECRET_METADATA, PeerAuthenticator, RejectionKind
 
 OURS, OLD = "a secret of this cluster", "the secret of last year"
 ADDRESS = "kv-1.pods.example:8001"
@@ -14,47 +14,51 @@ def certificate(*names: str) -> PeerCertificate:
 
 
 def test_without_settings_everybody_is_heard() -> None:
-    admission = Admission()
-    assert admission.judge(None, {}, ADDRESS) is None
-    assert admission.metadata == ()
+    authenticator = PeerAuthenticator()
+    assert authenticator.check(None, {}, ADDRESS) is None
+    assert authenticator.metadata == ()
 
 
 def test_a_certificate_is_for_one_host() -> None:
-    admission = Admission(needs_certificate=True)
-    assert admission.judge(certificate("a.example", "*.pods.example"), {}, ADDRESS) is None
+    authenticator = PeerAuthenticator(needs_certificate=True)
+    assert authenticator.check(certificate("a.example", "*.pods.example"), {}, ADDRESS) is None
     for wrong in (certificate("kv-2.pods.example"), certificate(), None):
-        refusal = admission.judge(wrong, {}, ADDRESS)
+        refusal = authenticator.check(wrong, {}, ADDRESS)
         assert refusal is not None
-        assert refusal.kind is RefusalKind.BAD_CERTIFICATE
-    assert admission.judge(certificate("a.example"), {}, "nonsense") is not None
+        assert refusal.kind is RejectionKind.BAD_CERTIFICATE
+    assert authenticator.check(certificate("a.example"), {}, "nonsense") is not None
 
 
 def test_one_for_another_host_counts_as_none_while_none_is_needed() -> None:
     wrong = certificate("kv-2.pods.example")
-    assert Admission().judge(wrong, {}, ADDRESS) is None
-    guarded = Admission((OURS,))
-    assert guarded.judge(wrong, {SECRET_METADATA: OURS}, ADDRESS) is None
-    refusal = guarded.judge(wrong, {}, ADDRESS)
+    assert PeerAuthenticator().check(wrong, {}, ADDRESS) is None
+    guarded = PeerAuthenticator((OURS,))
+    assert guarded.check(wrong, {SECRET_METADATA: OURS}, ADDRESS) is None
+    refusal = guarded.check(wrong, {}, ADDRESS)
     assert refusal is not None
-    assert refusal.kind is RefusalKind.BAD_SECRET
+    assert refusal.kind is RejectionKind.BAD_SECRET
 
 
 @pytest.mark.parametrize(
-    ("admission", "shown", "is_proven"),
+    ("authenticator", "shown", "is_proven"),
     [
-        (Admission(needs_certificate=True), certificate("billing.example"), False),
-        (Admission(needs_certificate=True), certificate("*.pods.example"), True),
-        (Admission(needs_certificate=True), certificate("kv-2.pods.example", "10.0.0.1"), False),
-        (Admission((OURS,)), certificate("billing.example"), False),
-        (Admission((OURS,)), None, True),
-        (Admission(), certificate("billing.example"), True),
+        (PeerAuthenticator(needs_certificate=True), certificate("billing.example"), False),
+        (PeerAuthenticator(needs_certificate=True), certificate("*.pods.example"), True),
+        (
+            PeerAuthenticator(needs_certificate=True),
+            certificate("kv-2.pods.example", "10.0.0.1"),
+            False,
+        ),
+        (PeerAuthenticator((OURS,)), certificate("billing.example"), False),
+        (PeerAuthenticator((OURS,)), None, True),
+        (PeerAuthenticator(), certificate("billing.example"), True),
     ],
 )
 def test_a_node_of_the_cluster_has_a_certificate_for_its_other_nodes_too(
-    admission: Admission, shown: PeerCertificate | None, is_proven: bool
+    authenticator: PeerAuthenticator, shown: PeerCertificate | None, is_proven: bool
 ) -> None:
     """Unless everybody is let in anyway, or it knows the secret."""
-    assert admission.proves_node(shown, ADDRESS) is is_proven
+    assert authenticator.verifies_node(shown, ADDRESS) is is_proven
 
 
 @pytest.mark.parametrize(
@@ -70,25 +74,27 @@ def test_a_node_of_the_cluster_has_a_certificate_for_its_other_nodes_too(
 )
 def test_a_secret_is_known(secrets: tuple[str, ...], sent: str | None, is_heard: bool) -> None:
     metadata = {} if sent is None else {SECRET_METADATA: sent}
-    refusal = Admission(secrets).judge(None, metadata, ADDRESS)
+    refusal = PeerAuthenticator(secrets).check(None, metadata, ADDRESS)
     assert (refusal is None) is is_heard
-    assert refusal is None or refusal.kind is RefusalKind.BAD_SECRET
+    assert refusal is None or refusal.kind is RejectionKind.BAD_SECRET
 
 
 def test_the_first_secret_is_sent() -> None:
-    assert Admission((OURS, OLD)).metadata == ((SECRET_METADATA, OURS),)
-    assert Admission(("-", OURS)).metadata == ()
+    assert PeerAuthenticator((OURS, OLD)).metadata == ((SECRET_METADATA, OURS),)
+    assert PeerAuthenticator(("-", OURS)).metadata == ()
 
 
 @pytest.mark.parametrize(
-    ("admission", "is_open"),
+    ("authenticator", "is_open"),
     [
-        (Admission(), True),
-        (Admission((OURS, "-")), True),
-        (Admission((OURS, OLD)), False),
-        (Admission((OURS, "-"), needs_certificate=True), False),
+        (PeerAuthenticator(), True),
+        (PeerAuthenticator((OURS, "-")), True),
+        (PeerAuthenticator((OURS, OLD)), False),
+        (PeerAuthenticator((OURS, "-"), needs_certificate=True), False),
     ],
 )
-def test_it_is_known_whether_strangers_are_let_in(admission: Admission, is_open: bool) -> None:
-    assert admission.is_open is is_open
-    assert (admission.judge(None, {}, ADDRESS) is None) is is_open
+def test_it_is_known_whether_strangers_are_let_in(
+    authenticator: PeerAuthenticator, is_open: bool
+) -> None:
+    assert authenticator.is_open is is_open
+    assert (authenticator.check(None, {}, ADDRESS) is None) is is_open

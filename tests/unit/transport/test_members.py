@@ -5,7 +5,7 @@ import pytest
 
 from kvorum.node.cluster.own_facts import Assignment
 from kvorum.raft.types import Index, NodeId
-from kvorum.transport.hello import RefusalKind
+from kvorum.transport.hello import RejectionKind
 from kvorum.transport.members import generation
 from tests.unit.transport.parties import (
     FIRST,
@@ -42,58 +42,58 @@ def test_the_entry_in_an_id() -> None:
         ("no uid means anything yet", Party(ONE, has_empty_log=True, uids=KNOWN), fresh(TWO), None),
         ("first start, the others are ahead", member_one(uids={}), fresh(TWO), None),
         ("back before its first entry", member_one(), fresh(TWO, uid="uid-2"), None),
-        ("nobody's address", member_one(), fresh(FOUR), RefusalKind.STRANGER),
+        ("nobody's address", member_one(), fresh(FOUR), RejectionKind.STRANGER),
         (
             "nobody's address, configured as if it were a member",
             member_one(),
             fresh(FOUR, members=(*FIRST, FOUR), cluster_id="cluster-b"),
-            RefusalKind.OTHER_CLUSTER,
+            RejectionKind.OTHER_CLUSTER,
         ),
         (
             "added under its address",
             member_one(members=FIVE, index=0x17),
             fresh(FOUR),
-            RefusalKind.ASSIGNED,
+            RejectionKind.ASSIGNED,
         ),
         (
             "added; it comes from another first configuration",
             member_one(members=FIVE, index=0x17),
             fresh(FOUR, cluster_id="cluster-b"),
-            RefusalKind.ASSIGNED,
+            RejectionKind.ASSIGNED,
         ),
         (
             "added, but that may yet be undone",
             member_one(members=FIVE, index=0x17, commit=0x16),
             fresh(FOUR),
-            RefusalKind.STRANGER,
+            RejectionKind.STRANGER,
         ),
         ("it has taken the id", member_one(members=FIVE, index=0x17), fresh(FOUR_17), None),
         ("it knows an entry that we do not", member_one(commit=0x16), fresh(FOUR_17), None),
-        ("it was removed meanwhile", member_one(index=0x20), fresh(FOUR_17), RefusalKind.REMOVED),
-        ("a lost disk", member_one(), fresh(TWO), RefusalKind.LOST_DISK),
+        ("it was removed meanwhile", member_one(index=0x20), fresh(FOUR_17), RejectionKind.REMOVED),
+        ("a lost disk", member_one(), fresh(TWO), RejectionKind.LOST_DISK),
         (
             "a lost disk, started with other variables",
             member_one(),
             fresh(TWO, cluster_id="cluster-b"),
-            RefusalKind.LOST_DISK,
+            RejectionKind.LOST_DISK,
         ),
         (
             "replaced: the old id may still be a voter of the joint membership",
             member_one(members=(*FIRST, TWO_1E), index=0x1E),
             fresh(TWO),
-            RefusalKind.ASSIGNED,
+            RejectionKind.ASSIGNED,
         ),
         (
             "replaced, and lost again",
             member_one(members=(ONE, THREE, TWO_1E), index=0x20, uids={**KNOWN, TWO_1E: "uid-5"}),
             fresh(TWO),
-            RefusalKind.LOST_DISK,
+            RejectionKind.LOST_DISK,
         ),
         (
             "added, and votes by now: whoever was given the id has introduced itself",
             member_one(members=FIVE, index=0x17, voters=[FOUR_17]),
             fresh(FOUR),
-            RefusalKind.LOST_DISK,
+            RejectionKind.LOST_DISK,
         ),
         (
             "replaced; we have not heard of it",
@@ -107,7 +107,7 @@ def test_the_entry_in_an_id() -> None:
 def test_a_caller_with_an_empty_log(
     what: str, receiver: Party, caller: Party, kind: str | None
 ) -> None:
-    refusal = receiver.judge(caller.hello(ONE))
+    refusal = receiver.check(caller.hello(ONE))
     assert kind_of(refusal) == kind, what
 
 
@@ -116,22 +116,22 @@ def test_nobody_judges_an_empty_directory_before_it_applied_what_is_decided(call
     """The introduction of the one that was lost may be among that."""
     one = member_one(members=FIVE, index=0x17, uids={})
     one.own_node.caught_up = False
-    assert kind_of(one.judge(caller.hello(ONE))) == RefusalKind.NOT_READY
-    assert kind_of(dial(caller, one)) == RefusalKind.NOT_READY
+    assert kind_of(one.check(caller.hello(ONE))) == RejectionKind.NOT_READY
+    assert kind_of(dial(caller, one)) == RejectionKind.NOT_READY
     assert not caller.known.exclusion
-    assert one.judge(Party(TWO).hello(ONE)) is None, "a node with a past is no riddle"
+    assert one.check(Party(TWO).hello(ONE)) is None, "a node with a past is no riddle"
     one.own_node.caught_up = True
-    assert kind_of(one.judge(caller.hello(ONE))) != RefusalKind.NOT_READY
+    assert kind_of(one.check(caller.hello(ONE))) != RejectionKind.NOT_READY
 
 
 def test_nor_while_another_introduction_is_undecided() -> None:
     """Let in, it would get entries, and once the other is decided, be neither new nor known."""
     one, two = member_one(uids={}), fresh(TWO)
     one.own_node.undecided[TWO] = ["lost"]
-    assert kind_of(one.judge(two.hello(ONE))) == RefusalKind.NOT_READY
-    assert kind_of(dial(one, two)) == RefusalKind.NOT_READY
+    assert kind_of(one.check(two.hello(ONE))) == RejectionKind.NOT_READY
+    assert kind_of(dial(one, two)) == RejectionKind.NOT_READY
     one.own_node.undecided[TWO] = [two.options.uid]
-    assert one.judge(two.hello(ONE)) is None
+    assert one.check(two.hello(ONE)) is None
     assert dial(one, two) is None
 
 
@@ -140,14 +140,14 @@ def test_nor_does_it_talk_to_one_that_it_dialled() -> None:
     one, two = member_one(uids={}), fresh(TWO)
     assert dial(one, two) is None
     one.own_node.caught_up = False
-    assert kind_of(dial(one, two)) == RefusalKind.NOT_READY
+    assert kind_of(dial(one, two)) == RejectionKind.NOT_READY
 
 
 def test_nor_before_it_knows_what_its_own_disk_remembers() -> None:
-    one = Party(ONE, commit=99, is_told=False)
-    assert kind_of(one.judge(fresh(TWO).hello(ONE))) == RefusalKind.NOT_READY
-    empty = Party(ONE, has_empty_log=True, is_told=False)
-    assert empty.judge(fresh(TWO).hello(ONE)) is None, "its disk remembers nothing"
+    one = Party(ONE, commit=99, is_loaded=False)
+    assert kind_of(one.check(fresh(TWO).hello(ONE))) == RejectionKind.NOT_READY
+    empty = Party(ONE, has_empty_log=True, is_loaded=False)
+    assert empty.check(fresh(TWO).hello(ONE)) is None, "its disk remembers nothing"
 
 
 def test_an_assignment_reaches_the_newcomer() -> None:
@@ -155,7 +155,7 @@ def test_an_assignment_reaches_the_newcomer() -> None:
     four = fresh(FOUR, cluster_id="cluster-b")
     refusal = dial(four, one)
     assert refusal is not None
-    assert refusal.kind == RefusalKind.ASSIGNED
+    assert refusal.kind == RejectionKind.ASSIGNED
     assert f"{FOUR} is member {FOUR_17} of cluster cluster-a" in refusal.text
     assert four.own_node.assigned == [Assignment(FOUR_17, "cluster-a")]
     assert not four.own_node.removed
@@ -166,7 +166,7 @@ def test_an_assignment_reaches_the_newcomer() -> None:
 def test_only_an_id_at_its_own_address_is_taken(assigned: str) -> None:
     one, four = member_one(members=FIVE, index=0x17), fresh(FOUR)
     reply = msgspec.structs.replace(one.answer(four.hello(ONE)), assigned=assigned)
-    assert four.handshake.conclude(ONE, reply) is not None
+    assert four.handshake.check_reply(ONE, reply) is not None
     assert not four.own_node.assigned
 
 
@@ -174,7 +174,7 @@ def test_nobody_with_a_past_takes_another_id() -> None:
     one, four = member_one(members=FIVE, index=0x17), fresh(FOUR)
     reply = one.answer(four.hello(ONE))
     four.own_node.log_is_empty = False
-    four.handshake.conclude(ONE, reply)
+    four.handshake.check_reply(ONE, reply)
     assert not four.own_node.assigned
 
 
@@ -183,14 +183,14 @@ def test_a_newcomer_without_peers_learns_its_later_id_from_a_call() -> None:
     four = fresh(FOUR_17, members=())
     later = NodeId(f"{FOUR}#2a")
     one = member_one(members=(*FIRST, later), index=0x2A)
-    refusal = four.judge(one.hello(later))
+    refusal = four.check(one.hello(later))
     assert refusal is not None
-    assert refusal.kind == RefusalKind.RENAMED
+    assert refusal.kind == RejectionKind.RENAMED
     assert refusal.assigned == later
     assert four.own_node.is_excluded, "before the answer has left"
-    told = one.handshake.conclude(later, four.handshake.reply(refusal))
+    told = one.handshake.check_reply(later, four.handshake.reply(refusal))
     assert told is not None
-    assert told.kind == RefusalKind.RENAMED
+    assert told.kind == RejectionKind.RENAMED
     four.handshake.take_id(one.hello(later), refusal)
     assert four.own_node.assigned == [Assignment(later, "cluster-a")]
     assert four.own_node.is_excluded
@@ -199,7 +199,7 @@ def test_a_newcomer_without_peers_learns_its_later_id_from_a_call() -> None:
 def test_who_got_an_entry_while_it_answered_keeps_its_id() -> None:
     four, later = fresh(FOUR_17, members=()), NodeId(f"{FOUR}#2a")
     hello = member_one(members=(*FIRST, later), index=0x2A).hello(later)
-    refusal = four.judge(hello)
+    refusal = four.check(hello)
     assert refusal is not None
     four.own_node.log_is_empty = False
     four.handshake.take_id(hello, refusal)
@@ -212,9 +212,9 @@ def test_one_that_knows_only_its_first_configuration_joins_whoever_added_it() ->
     two, later = fresh(TWO), NodeId(f"{TWO}#2a")
     added = (NodeId(f"{FOUR}#18"), later, NodeId(f"{THREE}#2b"))
     four = Party(added[0], added, index=0x2B, commit=99, cluster_id="cluster-recovered")
-    refusal = two.judge(four.hello(later))
+    refusal = two.check(four.hello(later))
     assert refusal is not None
-    assert refusal.kind == RefusalKind.RENAMED
+    assert refusal.kind == RejectionKind.RENAMED
     assert refusal.assigned == later
 
 
@@ -222,19 +222,19 @@ def test_nobody_joins_a_caller_that_proves_no_more_than_its_address() -> None:
     two, later = fresh(TWO), NodeId(f"{TWO}#2a")
     four = Party(FOUR_17, (FOUR_17, later), index=0x2A, commit=99)
     hello = four.hello(later)
-    refusal = two.handshake.judge_unproven(hello, streaming_as=None)
-    assert refusal.kind == RefusalKind.WRONG_RECEIVER
+    refusal = two.handshake.check_unverified_caller(hello, streaming_as=None)
+    assert refusal.kind == RejectionKind.WRONG_RECEIVER
     assert refusal.assigned is None
-    assert kind_of(two.judge(hello)) == RefusalKind.RENAMED
+    assert kind_of(two.check(hello)) == RejectionKind.RENAMED
 
 
 def test_one_that_is_about_to_form_a_cluster_joins_no_other_that_was_given_its_address() -> None:
     two, later = fresh(TWO), NodeId(f"{TWO}#2a")
     strange = NodeId("staging:8001")
     other = Party(strange, (strange, later), index=0x2A, commit=99, cluster_id="cluster-staging")
-    assert kind_of(two.judge(other.hello(later))) == RefusalKind.OTHER_CLUSTER
+    assert kind_of(two.check(other.hello(later))) == RejectionKind.OTHER_CLUSTER
     two.own_node.has_waited_s = 61
-    assert kind_of(two.judge(other.hello(later))) == RefusalKind.RENAMED
+    assert kind_of(two.check(other.hello(later))) == RejectionKind.RENAMED
 
 
 def test_one_that_founded_its_cluster_alone_joins_at_once() -> None:
@@ -242,7 +242,7 @@ def test_one_that_founded_its_cluster_alone_joins_at_once() -> None:
     two, later = fresh(TWO, founders=(TWO,)), NodeId(f"{TWO}#2a")
     four = Party(NodeId(f"{FOUR}#18"), (NodeId(f"{FOUR}#18"), later), index=0x2A, commit=99)
     hello = four.hello(later, cluster_id="cluster-recovered")
-    assert kind_of(two.judge(hello)) == RefusalKind.RENAMED
+    assert kind_of(two.check(hello)) == RejectionKind.RENAMED
 
 
 def test_one_that_another_cluster_looks_for_says_so() -> None:
@@ -251,7 +251,7 @@ def test_one_that_another_cluster_looks_for_says_so() -> None:
     one = member_one(
         members=(ONE, lost), index=0x2A, cluster_id="cluster-b", uids={lost: "uid-4"}, voters=[lost]
     )
-    assert kind_of(four.judge(one.hello(lost))) == RefusalKind.OTHER_CLUSTER
+    assert kind_of(four.check(one.hello(lost))) == RejectionKind.OTHER_CLUSTER
     (told,) = four.own_node.refused
     assert f"looks for its member {lost} here" in told
     assert f"let OTHER_NODES name members of that cluster ({ONE}, {FOUR})" in told
@@ -272,11 +272,11 @@ def test_no_other_call_renames_a_newcomer(what: str, changes: dict[str, object])
     later = NodeId(f"{FOUR}#2a")
     one = member_one(members=(*FIRST, later), index=0x2A)
     hello = one.hello(later, **changes)
-    refusal = fresh(FOUR_17, members=()).judge(hello)
+    refusal = fresh(FOUR_17, members=()).check(hello)
     assert refusal is not None
-    assert refusal.kind in {RefusalKind.WRONG_RECEIVER, RefusalKind.OTHER_CLUSTER}, what
+    assert refusal.kind in {RejectionKind.WRONG_RECEIVER, RejectionKind.OTHER_CLUSTER}, what
     old = Party(FOUR_17, members=())
-    assert kind_of(old.judge(one.hello(later))) == RefusalKind.WRONG_RECEIVER
+    assert kind_of(old.check(one.hello(later))) == RejectionKind.WRONG_RECEIVER
 
 
 @pytest.mark.parametrize(
@@ -293,15 +293,15 @@ def test_nobody_takes_an_id_that_is_not_vacant_because_it_is_called_so(
     later = NodeId(f"{FOUR}#2a")
     one = member_one(members=(*FIRST, later), index=0x2A, **state)
     four = fresh(FOUR_17, members=())
-    refusal = four.judge(one.hello(later))
+    refusal = four.check(one.hello(later))
     assert refusal is not None
-    assert refusal.kind == RefusalKind.WRONG_RECEIVER, what
+    assert refusal.kind == RejectionKind.WRONG_RECEIVER, what
 
 
 def test_a_newcomer_listens_to_whoever_leads_it() -> None:
     """It knows nobody; those who call it know the entry that added it."""
     four = fresh(FOUR_17, members=())
-    assert four.judge(member_one(members=FIVE, index=0x17).hello(FOUR_17)) is None
+    assert four.check(member_one(members=FIVE, index=0x17).hello(FOUR_17)) is None
 
 
 def test_a_newcomer_that_has_yet_to_take_its_id_is_no_refusal_to_worry_about() -> None:
@@ -309,11 +309,11 @@ def test_a_newcomer_that_has_yet_to_take_its_id_is_no_refusal_to_worry_about() -
     four = fresh(FOUR, cluster_id="cluster-b")
     reply = four.answer(one.hello(FOUR_17))
     assert not reply.accepted
-    refusal = one.handshake.conclude(FOUR_17, reply)
+    refusal = one.handshake.check_reply(FOUR_17, reply)
     assert refusal is not None
-    assert refusal.kind == RefusalKind.RENAMED
+    assert refusal.kind == RejectionKind.RENAMED
     settled = Party(FOUR, cluster_id="cluster-b")
-    assert kind_of(dial(one, settled)) == RefusalKind.OTHER_CLUSTER
+    assert kind_of(dial(one, settled)) == RejectionKind.OTHER_CLUSTER
 
 
 def test_nor_is_a_member_that_was_replaced() -> None:
@@ -321,13 +321,13 @@ def test_nor_is_a_member_that_was_replaced() -> None:
     one = member_one(members=(*FIRST, TWO_1E), index=0x1E)
     successor = Party(TWO_1E, members=(*FIRST, TWO_1E), index=0x1E)
     reply = successor.answer(one.hello(TWO))
-    assert reply.refusal == RefusalKind.WRONG_RECEIVER
+    assert reply.refusal == RejectionKind.WRONG_RECEIVER
     assert "yet to hear" in reply.reason
-    refusal = one.handshake.conclude(TWO, reply)
+    refusal = one.handshake.check_reply(TWO, reply)
     assert refusal is not None
-    assert (refusal.kind, refusal.text) == (RefusalKind.RENAMED, f"{TWO_1E} has replaced it")
+    assert (refusal.kind, refusal.text) == (RejectionKind.RENAMED, f"{TWO_1E} has replaced it")
     elsewhere = msgspec.structs.replace(reply, cluster_id="cluster-b")
-    assert kind_of(one.handshake.conclude(TWO, elsewhere)) == RefusalKind.WRONG_RECEIVER
+    assert kind_of(one.handshake.check_reply(TWO, elsewhere)) == RejectionKind.WRONG_RECEIVER
 
 
 def test_who_is_looked_for_in_vain_says_what_to_do() -> None:
@@ -344,7 +344,7 @@ def test_a_lost_disk_is_told_by_whoever_dials_its_place() -> None:
     one, two = member_one(), fresh(TWO)
     refusal = dial(one, two)
     assert refusal is not None
-    assert refusal.kind == RefusalKind.LOST_DISK
+    assert refusal.kind == RejectionKind.LOST_DISK
     assert one.own_node.lost == [TWO]
     assert "If no majority of the voters has its data," in refusal.text
     assert "`kvorum recover`" in refusal.text
@@ -353,7 +353,7 @@ def test_a_lost_disk_is_told_by_whoever_dials_its_place() -> None:
 def test_what_a_caller_says_of_itself_costs_no_member_its_place() -> None:
     """Somebody's SELF_ADDRESS may be wrong: only what answers at the address counts."""
     one = member_one()
-    assert kind_of(one.judge(fresh(TWO).hello(ONE))) == RefusalKind.LOST_DISK
+    assert kind_of(one.check(fresh(TWO).hello(ONE))) == RejectionKind.LOST_DISK
     assert not one.own_node.lost
 
 
@@ -400,13 +400,13 @@ def test_a_replaced_member_is_not_lost_again() -> None:
 def test_who_lost_its_disk_takes_no_part_until_it_is_replaced() -> None:
     """Others, who do not know it yet, might believe its votes (§3.8)."""
     one, two = member_one(), fresh(TWO)
-    assert two.judge(Party(THREE).hello(TWO)) is None
+    assert two.check(Party(THREE).hello(TWO)) is None
     dial(two, one)
     assert TWO in two.known.exclusion
-    assert kind_of(two.judge(Party(THREE).hello(TWO))) == RefusalKind.DISOWNED
-    assert kind_of(two.handshake.judge_again(Party(THREE).hello(TWO))) == RefusalKind.DISOWNED
+    assert kind_of(two.check(Party(THREE).hello(TWO))) == RejectionKind.DISOWNED
+    assert kind_of(two.handshake.recheck(Party(THREE).hello(TWO))) == RejectionKind.DISOWNED
     replaced = member_one(members=(*FIRST, TWO_1E), index=0x1E)
-    assert kind_of(two.judge(replaced.hello(TWO_1E))) == RefusalKind.RENAMED
+    assert kind_of(two.check(replaced.hello(TWO_1E))) == RejectionKind.RENAMED
 
 
 def test_that_somebody_takes_no_part_says_nothing_of_its_callers() -> None:
@@ -414,17 +414,17 @@ def test_that_somebody_takes_no_part_says_nothing_of_its_callers() -> None:
     two, three = fresh(TWO), fresh(THREE, uid="uid-3")
     dial(two, member_one())
     assert two.known.exclusion
-    assert kind_of(dial(three, two)) == RefusalKind.DISOWNED
+    assert kind_of(dial(three, two)) == RejectionKind.DISOWNED
     assert not three.known.exclusion
 
 
 def test_a_disk_with_a_past_under_the_wrong_id() -> None:
     one, two = member_one(), Party(TWO, uid="uid-9")
-    refusal = one.judge(two.hello(ONE))
+    refusal = one.check(two.hello(ONE))
     assert refusal is not None
-    assert refusal.kind == RefusalKind.OTHER_DATA
+    assert refusal.kind == RejectionKind.OTHER_DATA
     assert "two processes" in refusal.text
-    assert kind_of(dial(one, two)) == RefusalKind.OTHER_DATA
+    assert kind_of(dial(one, two)) == RejectionKind.OTHER_DATA
 
 
 # --- known members ----------------------------------------------------------------------
@@ -475,7 +475,7 @@ ONE_A = NodeId(f"{ONE}#a")
             "removed",
             member_one(members=(ONE, THREE), index=0x20),
             Party(TWO, index=0x10),
-            RefusalKind.REMOVED,
+            RejectionKind.REMOVED,
         ),
         (
             "removed, though it knows later entries: it will be told by those who do, too",
@@ -508,14 +508,14 @@ ONE_A = NodeId(f"{ONE}#a")
             None,
         ),
         ("we know nobody, and it is behind, too", Party(ONE, members=()), Party(TWO), None),
-        ("never a member", member_one(), Party(FOUR), RefusalKind.STRANGER),
+        ("never a member", member_one(), Party(FOUR), RejectionKind.STRANGER),
     ],
     ids=lambda value: value.replace(" ", "-") if isinstance(value, str) else "",
 )
 def test_a_caller_that_is_no_member(
     what: str, receiver: Party, caller: Party, kind: str | None
 ) -> None:
-    assert kind_of(receiver.judge(caller.hello(ONE))) == kind, what
+    assert kind_of(receiver.check(caller.hello(ONE))) == kind, what
 
 
 def test_a_removed_node_is_told() -> None:
@@ -523,7 +523,7 @@ def test_a_removed_node_is_told() -> None:
     two = Party(TWO, index=0x10)
     refusal = dial(two, one)
     assert refusal is not None
-    assert refusal.kind == RefusalKind.REMOVED
+    assert refusal.kind == RejectionKind.REMOVED
     (why,) = two.own_node.removed
     assert f"member {TWO} is not among {ONE}, {THREE}, the members since entry 32" in why
     assert f"`kvorum member add {TWO}`" in why
@@ -535,8 +535,8 @@ READDED = (ONE, THREE, TWO_1E)
 def test_a_removed_node_hears_that_its_place_is_taken() -> None:
     """To add its address again would be refused."""
     two = Party(TWO, commit=0x0F)
-    judge = member_one(members=READDED, index=0x1E, uids=KNOWN | {TWO_1E: "uid-other"})
-    refusal = dial(two, judge)
+    check = member_one(members=READDED, index=0x1E, uids=KNOWN | {TWO_1E: "uid-other"})
+    refusal = dial(two, check)
     assert refusal is not None
     assert f"Another data directory has taken its place, as member {TWO_1E}" in refusal.text
     assert "kvorum member add" not in refusal.text
@@ -546,7 +546,7 @@ def test_a_removed_node_whose_address_was_added_again_begins_anew() -> None:
     two = Party(TWO, commit=0x0F)
     refusal = dial(two, member_one(members=READDED, index=0x1E))
     assert refusal is not None
-    assert refusal.kind == RefusalKind.REMOVED
+    assert refusal.kind == RejectionKind.REMOVED
     assert f"added anew, as member {TWO_1E}" in refusal.text
     assert two.own_node.assigned == [Assignment(TWO_1E, "cluster-a", begins_anew=True)]
     assert not two.own_node.removed
@@ -572,10 +572,10 @@ def test_a_removed_node_whose_address_was_added_again_begins_anew() -> None:
 )
 def test_no_other_removed_node_does(what: str, one: dict[str, object]) -> None:
     undecided, caught_up = one.pop("undecided", {}), one.pop("caught_up", True)
-    judge, two = member_one(**one), Party(TWO, commit=0x0F)
-    judge.own_node.undecided.update(undecided)  # type: ignore[call-overload]  # as written above
-    judge.own_node.caught_up = bool(caught_up)
-    dial(two, judge)
+    check, two = member_one(**one), Party(TWO, commit=0x0F)
+    check.own_node.undecided.update(undecided)  # type: ignore[call-overload]  # as written above
+    check.own_node.caught_up = bool(caught_up)
+    dial(two, check)
     assert two.own_node.assigned == [], what
 
 
@@ -584,7 +584,7 @@ def test_only_a_later_id_at_its_own_address_makes_a_node_begin_anew(assigned: st
     """Whatever a peer says; without one it has only been removed."""
     two = Party(NodeId(f"{TWO}#10"), members=(ONE, THREE), index=0x17, commit=0x17)
     reply = member_one(members=READDED, index=0x1E).answer(two.hello(ONE))
-    two.handshake.conclude(ONE, msgspec.structs.replace(reply, assigned=assigned))
+    two.handshake.check_reply(ONE, msgspec.structs.replace(reply, assigned=assigned))
     assert two.own_node.assigned == []
     assert two.own_node.removed
 
@@ -592,7 +592,7 @@ def test_only_a_later_id_at_its_own_address_makes_a_node_begin_anew(assigned: st
 def test_who_knows_itself_for_a_member_behind_that_entry_does_not() -> None:
     two = Party(TWO, members=FIRST, index=0x1F, commit=0x1F)
     reply = member_one(members=READDED, index=0x1E).answer(Party(TWO).hello(ONE))
-    two.handshake.conclude(ONE, reply)
+    two.handshake.check_reply(ONE, reply)
     assert (two.own_node.assigned, two.own_node.removed) == ([], [])
 
 
@@ -601,34 +601,34 @@ def test_a_removed_first_member_with_an_empty_directory_founds_nothing_again() -
     one = member_one(members=(ONE,), index=0x0A, commit=0x0A)
     two, three = fresh(TWO), fresh(THREE)
     assert dial(two, three) is None, "nobody told them yet"
-    assert kind_of(dial(two, one)) == RefusalKind.REMOVED
+    assert kind_of(dial(two, one)) == RejectionKind.REMOVED
     assert f"exists, without this node. To let it join, run `kvorum member add {TWO}`" in (
         two.known.exclusion
     )
-    assert kind_of(two.judge(three.hello(TWO))) == RefusalKind.DISOWNED
+    assert kind_of(two.check(three.hello(TWO))) == RejectionKind.DISOWNED
     added = member_one(members=(ONE, TWO_1E), index=0x1E)
-    assert kind_of(dial(two, added)) == RefusalKind.ASSIGNED
+    assert kind_of(dial(two, added)) == RejectionKind.ASSIGNED
     assert two.own_node.assigned == [Assignment(TWO_1E, "cluster-a")]
 
 
 def test_nor_if_the_member_that_it_meets_has_taken_another_id_since() -> None:
     one = Party(ONE_A, members=(ONE_A,), index=0x20, commit=0x20, voters=(ONE_A,))
     two = fresh(TWO)
-    two.handshake.conclude(ONE, one.answer(two.hello(ONE)))
+    two.handshake.check_reply(ONE, one.answer(two.hello(ONE)))
     assert two.known.exclusion
 
 
 def test_a_removed_node_begins_anew_though_all_members_that_it_knows_have_other_ids() -> None:
     one = Party(ONE_A, members=(ONE_A, TWO_1E), index=0x1E, commit=0x20, voters=(ONE_A,))
     two = Party(TWO, commit=0x0F)
-    two.handshake.conclude(ONE, one.answer(two.hello(ONE)))
+    two.handshake.check_reply(ONE, one.answer(two.hello(ONE)))
     assert two.own_node.assigned == [Assignment(TWO_1E, "cluster-a", begins_anew=True)]
 
 
 def test_it_takes_part_if_its_removal_is_undone() -> None:
     """A peer that has just started knows no more of a removal than that its log has it."""
     one, two = member_one(members=(ONE, THREE), index=0x0A, commit=0x09), fresh(TWO, uid="uid-2")
-    assert kind_of(dial(two, one)) == RefusalKind.STRANGER
+    assert kind_of(dial(two, one)) == RejectionKind.STRANGER
     assert two.known.exclusion
     one.known.set(Index(0), FIRST)
     assert dial(two, one) is None
@@ -648,12 +648,12 @@ def test_a_peer_that_is_behind_lets_nobody_in_whose_removal_is_decided(
     behind = Party(THREE, commit=5)
     assert dial(two, behind) is None, "it has yet to hear of the removal"
     assert two.known.exclusion == why
-    assert kind_of(two.judge(behind.hello(TWO))) == RefusalKind.DISOWNED
+    assert kind_of(two.check(behind.hello(TWO))) == RejectionKind.DISOWNED
 
 
 def test_a_peer_with_an_empty_log_pauses_nobody() -> None:
     four = fresh(FOUR, cluster_id="cluster-a")
-    assert kind_of(dial(four, fresh(ONE))) == RefusalKind.STRANGER
+    assert kind_of(dial(four, fresh(ONE))) == RejectionKind.STRANGER
     assert four.known.exclusion == ""
 
 
@@ -687,8 +687,8 @@ def test_a_peer_that_has_yet_to_hear_of_this_node_is_news_if_that_lasts() -> Non
     four, one = Party(FOUR_17, FIVE, index=0x17, commit=0x18), member_one()
     for waited_s, told in ((1.0, 0), (11.0, 1)):
         four.own_node.has_waited_s = waited_s
-        refusal = one.handshake.judge_unproven(four.hello(ONE), streaming_as=None)
-        four.handshake.conclude(ONE, one.handshake.reply(refusal))
+        refusal = one.handshake.check_unverified_caller(four.hello(ONE), streaming_as=None)
+        four.handshake.check_reply(ONE, one.handshake.reply(refusal))
         assert len(four.own_node.refused) == told
     assert "name them in its OTHER_NODES and start it again" in four.own_node.refused[0]
 
@@ -697,16 +697,16 @@ def test_a_caller_whose_log_was_empty_once_is_removed_like_any_other() -> None:
     four = fresh(FOUR_17)
     one = member_one(members=FIVE, index=0x17)
     hello = four.hello(ONE)
-    assert one.judge(hello) is None
+    assert one.check(hello) is None
     one.known.set(Index(0x20), FIRST)
     one.known.release(now_s=1000.0)
     one.known.release(now_s=2000.0)
-    assert kind_of(one.handshake.judge_again(hello)) == RefusalKind.REMOVED
+    assert kind_of(one.handshake.recheck(hello)) == RejectionKind.REMOVED
 
 
 def test_another_cluster_removes_nobody() -> None:
     one = member_one(members=(ONE, THREE), index=0x20)
     two = Party(TWO, index=0x10)
     reply = one.answer(two.hello(ONE))
-    two.handshake.conclude(ONE, msgspec.structs.replace(reply, cluster_id="cluster-b"))
+    two.handshake.check_reply(ONE, msgspec.structs.replace(reply, cluster_id="cluster-b"))
     assert not two.own_node.removed

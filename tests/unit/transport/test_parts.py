@@ -64,8 +64,8 @@ def test_a_changed_text_is_news_unless_a_stranger_may_change_it(complainer: Comp
 
 def test_a_settled_problem_is_news_again(complainer: Complainer) -> None:
     complainer.warnings.warn("a", "trouble")
-    complainer.warnings.settle("a")
-    complainer.warnings.settle("never said")
+    complainer.warnings.clear("a")
+    complainer.warnings.clear("never said")
     complainer.warnings.warn("a", "trouble")
     assert complainer.said() == ["trouble"] * 2
 

@@ -412,11 +412,11 @@ class PeerMetrics(Topic):
     def dialled(self, peer: str) -> None:
         self._links[peer].dials += 1
 
-    def forgotten(self, peer: str) -> None:
+    def removed(self, peer: str) -> None:
         """Drop the series of a removed member. Member IDs are never reused."""
         self._links.pop(peer, None)
         for key in [key for key in self._dropped if key[0] == peer]:
             del self._dropped[key]
 
-    def refused(self, kind: str) -> None:
+    def rejected(self, kind: str) -> None:
         self._refused.inc(kind)

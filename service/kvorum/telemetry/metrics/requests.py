@@ -121,7 +121,7 @@ class GrpcMetrics(Topic):
     def _all_requests(self) -> Series:
         return (Counter(self._requests.values) + self._counted_elsewhere()).items()
 
-    def answered(self, method: str, code: str, seconds: float) -> None:
+    def completed(self, method: str, code: str, seconds: float) -> None:
         """Record a completed unary call."""
         self._requests.inc(method, code)
         self.durations[method].observe(seconds)
