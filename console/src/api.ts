@@ -1,17 +1,20 @@
-/** Requests to the node that served this page, relative to it: a proxy may add a path. */
+/**
+ * HTTP requests to the node that served this page. URLs are relative, because a proxy may add a
+ * path prefix.
+ */
 
 import { signal } from "@preact/signals";
 
-const PATIENCE_MS = 20_000;
-/** Between two tries of a read that was one too many. */
-const AGAIN_MS = 1000;
+const TIMEOUT_MS = 20_000;
+/** Delay before retrying a read that was rejected with 429. */
+const RETRY_MS = 1000;
 
-/** The node answered, and refused. */
-export class Refused extends Error {
+/** The node responded with an error status. */
+export class HttpError extends Error {
   readonly status: number;
   readonly title: string;
   readonly requestId: string | undefined;
-  /** The whole answer: some refusals say more. */
+  /** The full response body. Some errors have additional fields. */
   readonly body: Record<string, unknown>;
 
   constructor(status: number, body: Record<string, unknown>) {
@@ -22,35 +25,43 @@ export class Refused extends Error {
     this.body = body;
   }
 
-  /** As `docs/rest.md` has it; "" if somebody else said this, such as a proxy. */
+  /**
+   * The problem type without its URN prefix, or "" if the error is not from kvorum (for example,
+   * from a proxy).
+   */
   get kind(): string {
     const [, kind = ""] = String(this.body.type).split("urn:kvorum:problem:");
     return kind;
   }
 
-  /** Whether a change may have happened all the same. Only a node's own word counts for "not done": a
-   * proxy also says 503 when the connection behind it broke. */
-  get isUnsure(): boolean {
+  /**
+   * Whether the write may have been applied despite the error. Only an error from kvorum itself
+   * proves that it was not: a proxy also returns 503 when its upstream connection breaks.
+   */
+  get isUncertain(): boolean {
     return [500, 502, 504].includes(this.status) || ([408, 429, 503].includes(this.status) && !this.kind);
   }
 
-  /** Whether changes cannot be followed from there: they are forgotten, or have yet to come. */
-  get isOutOfReach(): boolean {
+  /**
+   * Whether a watch cannot start at the requested revision, because it is compacted or in the
+   * future.
+   */
+  get isRevisionUnavailable(): boolean {
     return this.status === 410 || this.kind === "future-revision";
   }
 }
 
-/** No answer: nobody knows what became of a change. */
-export class Unanswered extends Error {}
+/** No response arrived, so the outcome of a write is unknown. */
+export class NetworkError extends Error {}
 
 export interface Options {
   query?: Record<string, string | number | boolean | null | undefined>;
-  /** Sent as it is; JSON unless `type` says otherwise. */
+  /** Sent unchanged. The content type is JSON unless `type` is set. */
   body?: string;
   type?: string;
   headers?: Record<string, string>;
   signal?: AbortSignal | undefined;
-  patienceMs?: number;
+  timeoutMs?: number;
 }
 
 export function url(path: string, query: Options["query"] = {}): URL {
@@ -74,12 +85,12 @@ export async function open(method: string, path: string, options: Options = {}):
     });
   } catch (error) {
     if (options.signal?.aborted) throw error;
-    throw new Unanswered("the node does not answer");
+    throw new NetworkError("the node is not responding");
   }
 }
 
-/** Of any request: some refusals concern the whole page. */
-export const lastRefusal = signal<Refused | null>(null);
+/** The most recent error response to any request. A 401 or 403 affects the whole page. */
+export const lastError = signal<HttpError | null>(null);
 
 function bodyOf(text: string): Record<string, unknown> {
   try {
@@ -89,39 +100,44 @@ function bodyOf(text: string): Record<string, unknown> {
   }
 }
 
-async function refusal(answer: Response): Promise<Refused> {
-  return (lastRefusal.value = new Refused(answer.status, bodyOf(await answer.text())));
+export async function recordError(response: Response): Promise<HttpError> {
+  return (lastError.value = new HttpError(response.status, bodyOf(await response.text())));
 }
 
-/** The text of a good answer; raises {@link Refused} or {@link Unanswered}. A read that the node is too
- * busy for is tried again, so that a long reading does not end halfway. */
+/**
+ * Return the body of a successful response, or throw {@link HttpError} or {@link NetworkError}.
+ * Reads rejected with 429 are retried, so that a paginated read does not fail halfway.
+ */
 export async function text(method: string, path: string, options: Options = {}): Promise<string> {
-  const patience = AbortSignal.timeout(options.patienceMs ?? PATIENCE_MS);
-  const signal = options.signal ? AbortSignal.any([options.signal, patience]) : patience;
+  const timeout = AbortSignal.timeout(options.timeoutMs ?? TIMEOUT_MS);
+  const signal = options.signal ? AbortSignal.any([options.signal, timeout]) : timeout;
   try {
     for (;;) {
-      const answer = await open(method, path, { ...options, signal });
-      if (answer.ok) return await answer.text();
-      const refused = await refusal(answer);
-      if (method !== "GET" || refused.status !== 429) throw refused;
-      await new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
-      if (signal.aborted) throw refused;
+      const response = await open(method, path, { ...options, signal });
+      if (response.ok) return await response.text();
+      const rejected = await recordError(response);
+      if (method !== "GET" || rejected.status !== 429) throw rejected;
+      await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+      if (signal.aborted) throw rejected;
     }
   } catch (error) {
-    if (error instanceof Refused || options.signal?.aborted) throw error;
-    throw new Unanswered("the node does not answer");
+    if (error instanceof HttpError || options.signal?.aborted) throw error;
+    throw new NetworkError("the node is not responding");
   }
 }
 
-/** For what has no values in it: JavaScript would change long numbers. */
+/**
+ * Parse the response as JSON. Do not use this for stored values: JavaScript rounds large numbers.
+ */
 export async function json<T>(method: string, path: string, options: Options = {}): Promise<T> {
   return JSON.parse(await text(method, path, options)) as T;
 }
 
-/** An id under which a change happens once, however often it is sent. */
+/**
+ * Return a new idempotency key. A write with this key is applied at most once, even if it is
+ * retried.
+ */
 export function newId(): string {
   const random = crypto.getRandomValues(new Uint8Array(16));
   return `console-${[...random].map((byte) => byte.toString(16).padStart(2, "0")).join("")}`;
 }
-
-export { refusal };

@@ -1,4 +1,4 @@
-/** A question above the page. The browser keeps the focus in it, and gives it back. */
+/** A modal dialog. The browser traps the focus in it, and the focus is restored when it closes. */
 
 import type { ComponentChildren } from "preact";
 import { useEffect, useId, useRef } from "preact/hooks";
@@ -6,7 +6,7 @@ import { useEffect, useId, useRef } from "preact/hooks";
 interface Properties {
   title: ComponentChildren;
   onClose: () => void;
-  /** For long texts. */
+  /** Use a wider dialog, for long text. */
   isWide?: boolean;
   children: ComponentChildren;
 }
@@ -28,11 +28,12 @@ export function Dialog({ title, onClose, isWide = false, children }: Properties)
       class={isWide ? "wide" : undefined}
       aria-labelledby={name}
       onCancel={(event) => {
-        if (event.target !== element.current) return; // of a file that was not chosen
+        if (event.target !== element.current) return; // a cancelled file picker also fires this event
         event.preventDefault();
         onClose();
       }}
-      // Browsers close it without asking if Escape is pressed again; whether it ends is for the page to say.
+      // Browsers force the dialog closed on a second Escape. Reopen it: only `onClose` may close
+      // it.
       onClose={(event) => event.currentTarget.isConnected && event.currentTarget.showModal()}
       onClick={(event) => {
         if (event.target === element.current) onClose();

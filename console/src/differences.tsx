@@ -1,4 +1,4 @@
-/** What changed in a value, member by member: "burst 250 → 400". */
+/** Shows how a value changed, field by field: "burst 250 → 400". */
 
 import { visible, visibleValue } from "./format.ts";
 import { type Difference, differences, parseOrNull } from "./json_text.ts";
@@ -7,7 +7,9 @@ const LONG = 200;
 
 const cut = (text: string): string => visibleValue(text.length > LONG ? `${text.slice(0, LONG)}…` : text);
 
-/** Undefined where there was nothing; null where the whole text is not known. */
+/**
+ * The text of a value: undefined if the key did not exist, null if the full text is not available.
+ */
 export type Text = string | null | undefined;
 
 export function changesOf(before: Text, after: Text): Difference[] | null {
@@ -21,8 +23,8 @@ const SHOWN = 12;
 
 export function Differences({ before, after }: { before: Text; after: Text }) {
   const all = changesOf(before, after);
-  if (!all) return <span class="muted">the value changed; it is too long to compare here</span>;
-  if (!all.length) return <span class="muted">written again, the same</span>;
+  if (!all) return <span class="muted">value changed (too large to compare)</span>;
+  if (!all.length) return <span class="muted">value unchanged</span>;
   return (
     <ul class="differences">
       {all.slice(0, SHOWN).map((one) => (

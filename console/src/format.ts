@@ -1,13 +1,13 @@
-/** Figures, times and names as people read them. */
+/** Formats numbers, times and names for display. */
 
 const GROUPS = /\B(?=(\d{3})+(?!\d))/g;
 
-/** 100037 → "100 037", with narrow spaces that do not break. */
+/** Group digits with narrow no-break spaces: 100037 → "100 037". */
 export function count(value: number): string {
   return String(Math.round(value)).replace(GROUPS, "\u202f");
 }
 
-/** Decimal units, two digits at least: 1.7 kB, 33 MB. */
+/** Format a size in decimal units with at least two digits: 1.7 kB, 33 MB. */
 export function bytes(value: number): string {
   const units = ["bytes", "kB", "MB", "GB", "TB"];
   let unit = 0;
@@ -19,7 +19,7 @@ export function bytes(value: number): string {
   return `${digits}\u00a0${units[unit]}`;
 }
 
-/** The largest unit that fits: 9 s, 3 min, 2 h, 5 days. */
+/** Format a duration in the largest suitable unit: 9 s, 3 min, 2 h, 5 days. */
 export function duration(ms: number): string {
   const s = Math.max(0, Math.round(ms / 1000));
   if (s < 120) return `${s}\u00a0s`;
@@ -33,7 +33,7 @@ export function milliseconds(ms: number): string {
   return `${ms < 9.95 ? ms.toFixed(1) : count(ms)}\u00a0ms`;
 }
 
-/** Time of day on this computer's clock. */
+/** Format a timestamp as the local time of day. */
 export function clock(at: number): string {
   const date = new Date(at);
   return [date.getHours(), date.getMinutes(), date.getSeconds()]
@@ -45,31 +45,34 @@ export function plural(n: number, one: string, many: string): string {
   return `${count(n)} ${n === 1 ? one : many}`;
 }
 
-// Controls, marks that turn the direction of text, and spaces that nobody sees.
+// Control characters, bidirectional marks and zero-width characters.
 const HIDDEN = /[\u0000-\u001f\u007f-\u009f\u00ad\u061c\u200b-\u200f\u2028-\u202e\u2060-\u206f\ufeff\ufff9-\ufffb]/g;
 const HIDDEN_BUT_LINES = new RegExp(HIDDEN.source.replace("\\u0000-\\u001f", "\\u0000-\\u0008\\u000b-\\u001f"), "g");
 
-// A browser shows several spaces as one, and none at either end.
+// Browsers collapse repeated spaces and hide leading and trailing ones.
 const LOST = /^ +| +$| {2,}/g;
-// These look like a space, or like the sign that stands for one here.
+// Characters that look like a space, or like the ␣ that replaces one.
 const LIKE_SPACES = /[\u00a0\u1680\u2000-\u200a\u202f\u205f\u2423\u3000]/g;
 
 const named = (character: string): string =>
   `⟨${character.charCodeAt(0).toString(16).toUpperCase().padStart(4, "0")}⟩`;
 
-/** What cannot be seen, or would turn the line round, is shown as its code point. */
+/** Replace invisible and bidirectional characters with their code points. */
 export function visibleValue(text: string): string {
   return text.replace(HIDDEN, named);
 }
 
-/** The same for names, which nobody may mix up: spaces that get lost are shown as ␣. */
+/**
+ * Like {@link visibleValue}, for names, which must look distinct. Spaces that a browser would hide
+ * become ␣.
+ */
 export function visible(text: string): string {
   return visibleValue(text)
     .replace(LIKE_SPACES, named)
     .replace(LOST, (spaces) => "␣".repeat(spaces.length));
 }
 
-/** The same for a text of several lines. */
+/** Like {@link visibleValue}, but keep line breaks and tabs. */
 export function visibleLines(text: string): string {
   return text.replace(HIDDEN_BUT_LINES, named);
 }

@@ -1,4 +1,4 @@
-/** Drawn with the colour of the text beside them; they say nothing that no word says. */
+/** Decorative icons, drawn in the current text colour. */
 
 const PATHS = {
   cluster: "M12 8.5a2.5 2.5 0 1 0 0-5 2.5 2.5 0 0 0 0 5ZM5.5 20a2.5 2.5 0 1 0 0-5 2.5 2.5 0 0 0 0 5Zm13 0a2.5 2.5 0 1 0 0-5 2.5 2.5 0 0 0 0 5ZM10.9 8.2 6.7 15.3m6.4-7.1 4.2 7.1M8 17.5h8",

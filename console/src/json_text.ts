@@ -1,8 +1,10 @@
-/** JSON as the text that it is. Values pass through here without becoming JavaScript's numbers:
- * `12345678901234567890`, `2.50` and `"\u00e9"` stay as they were written. */
+/**
+ * A JSON parser that preserves the source text. Values are never converted to JavaScript numbers,
+ * so `12345678901234567890`, `2.50` and `"\u00e9"` stay exactly as written.
+ */
 
 interface Place {
-  /** Of the text that was parsed. */
+  /** Offsets in the source text. */
   start: number;
   end: number;
 }
@@ -19,7 +21,7 @@ export interface List extends Place {
 
 export interface Member {
   name: string;
-  /** With quotes and escapes, as written. */
+  /** The name as written, with quotes and escapes. */
   rawName: string;
   node: Node;
 }
@@ -84,7 +86,7 @@ class Reader {
   }
 }
 
-/** Raises `SyntaxError`, with the place, for what is no JSON. */
+/** Parse JSON. Throws `SyntaxError`, with the position, if the text is invalid. */
 export function parse(text: string): Node {
   JSON.parse(text);
   return new Reader(text).node();
@@ -102,7 +104,7 @@ export function child(node: Node | undefined, name: string): Node | undefined {
   return node?.kind === "object" ? node.members.find((member) => member.name === name)?.node : undefined;
 }
 
-/** Everything on one line; the separators are those of the layout. */
+/** Serialize on one line with the given separators. */
 export function joined(node: Node, comma = ",", colon = ":"): string {
   const join = (one: Node): string => joined(one, comma, colon);
   switch (node.kind) {
@@ -115,7 +117,7 @@ export function joined(node: Node, comma = ",", colon = ":"): string {
   }
 }
 
-/** One member or item a line. */
+/** Serialize with one member or item per line. */
 export function indented(node: Node, before = ""): string {
   const inner = `${before}  `;
   const block = (open: string, lines: string[], close: string): string =>
@@ -130,7 +132,10 @@ export function indented(node: Node, before = ""): string {
   }
 }
 
-/** How a stored text is laid out: one that fills a single line is edited on several, and saved as it was. */
+/**
+ * The formatting of a stored value. Single-line JSON is indented for editing and saved in its
+ * original format.
+ */
 export type Layout = "compact" | "spaced" | "own";
 
 export function layoutOf(text: string): Layout {
@@ -139,12 +144,12 @@ export function layoutOf(text: string): Layout {
   return node && text === joined(node, ", ", ": ") ? "spaced" : "own";
 }
 
-/** To look at and to edit. */
+/** Format a stored value for display and editing. */
 export function shown(text: string, layout: Layout): string {
   return layout === "own" ? text : indented(parse(text));
 }
 
-/** To save, after {@link shown}; raises `SyntaxError`. */
+/** Convert edited text back to the stored format, reversing {@link shown}. Throws `SyntaxError`. */
 export function stored(text: string, layout: Layout): string {
   const node = parse(text);
   if (layout === "own") return text;
@@ -152,7 +157,7 @@ export function stored(text: string, layout: Layout): string {
 }
 
 export interface Difference {
-  /** `requests.perSecond`; "" for the value as a whole. */
+  /** A path such as `requests.perSecond`, or "" for the whole value. */
   path: string;
   before: string | undefined;
   after: string | undefined;
@@ -161,7 +166,7 @@ export interface Difference {
 const same = (a: Node | undefined, b: Node | undefined): boolean =>
   a === b || (a !== undefined && b !== undefined && joined(a) === joined(b));
 
-/** Members can be told apart only if none is there twice. */
+/** Check for an object without duplicate member names. Only those can be compared by member. */
 function isDictionary(node: Node | undefined): node is Dictionary {
   return node?.kind === "object" && new Set(node.members.map((member) => member.name)).size === node.members.length;
 }
@@ -172,7 +177,7 @@ const names = (...nodes: Dictionary[]): string[] => [
 
 const below = (path: string, name: string): string => (path ? `${path}.${name}` : name);
 
-/** Member by member; an array is one member. */
+/** Compare two values member by member. An array is compared as a whole. */
 export function differences(before: Node | undefined, after: Node | undefined, path = ""): Difference[] {
   if (same(before, after)) return [];
   if (isDictionary(before) && isDictionary(after)) {
@@ -185,19 +190,21 @@ export function differences(before: Node | undefined, after: Node | undefined, p
 }
 
 export interface Merged {
-  /** Both changes in one text; undefined if they touch. */
+  /** The merged text, or undefined if the changes conflict. */
   text: string | undefined;
-  /** Members that both changed, each in another way. */
-  touched: string[];
+  /** Paths that both sides changed to different values. */
+  conflicts: string[];
 }
 
-/** Three texts of JSON: as it was read, as it was edited, as somebody else saved it meanwhile. What comes of
- * them has several lines if the edited one has. */
+/**
+ * Merge the user's edit (`mine`) and a concurrent write (`theirs`) against their common `base`. The
+ * result is indented if `mine` has several lines.
+ */
 export function merge(base: string, mine: string, theirs: string): Merged {
-  const touched: string[] = [];
-  const both = mergeNodes(parse(base), parse(mine), parse(theirs), "", touched);
+  const conflicts: string[] = [];
+  const both = mergeNodes(parse(base), parse(mine), parse(theirs), "", conflicts);
   const lay = mine.includes("\n") ? indented : joined;
-  return { text: touched.length || !both ? undefined : lay(both), touched };
+  return { text: conflicts.length || !both ? undefined : lay(both), conflicts };
 }
 
 function mergeNodes(
@@ -205,16 +212,16 @@ function mergeNodes(
   mine: Node | undefined,
   theirs: Node | undefined,
   path: string,
-  touched: string[],
+  conflicts: string[],
 ): Node | undefined {
   if (same(base, theirs) || same(mine, theirs)) return mine;
   if (same(base, mine)) return theirs;
   if (!isDictionary(base) || !isDictionary(mine) || !isDictionary(theirs)) {
-    touched.push(path);
+    conflicts.push(path);
     return mine;
   }
   const members = names(mine, theirs).flatMap((name): Member[] => {
-    const node = mergeNodes(child(base, name), child(mine, name), child(theirs, name), below(path, name), touched);
+    const node = mergeNodes(child(base, name), child(mine, name), child(theirs, name), below(path, name), conflicts);
     const written = [...mine.members, ...theirs.members].find((member) => member.name === name)!;
     return node ? [{ name, rawName: written.rawName, node }] : [];
   });

@@ -1,4 +1,4 @@
-/** The console: which page is shown. */
+/** The entry point of the console. Renders the page that the URL selects. */
 
 import { computed } from "@preact/signals";
 import { render } from "preact";
@@ -10,9 +10,9 @@ import { LocksPage } from "./locks/page.tsx";
 import { RaftPage } from "./raft/page.tsx";
 import { claimKeys } from "./locks/claims.ts";
 import { route } from "./route.ts";
-import { isAsked, isStranger } from "./session.ts";
+import { isUserLoaded, needsSignIn } from "./session.ts";
 import { type Page, Shell } from "./shell.tsx";
-import { cluster, startLooking } from "./status.ts";
+import { cluster, startPolling } from "./status.ts";
 
 const PAGES: (Page & { view: () => preact.JSX.Element })[] = [
   { name: "cluster", title: "Cluster", icon: "cluster", view: ClusterPage },
@@ -22,19 +22,22 @@ const PAGES: (Page & { view: () => preact.JSX.Element })[] = [
   { name: "raft", title: "Raft", icon: "raft", view: RaftPage },
 ];
 
-/** What a page asks for depends on whether there is a leader, and on who looks. */
-const isKnown = computed(() => cluster.value !== null && isAsked.value);
+/**
+ * Pages wait for the cluster status and the user's permissions, because their requests depend on
+ * both.
+ */
+const isKnown = computed(() => cluster.value !== null && isUserLoaded.value);
 const offered = computed(() => PAGES.filter((page) => page.name !== "locks" || claimKeys().length));
 
 function Console() {
   const page = offered.value.find((one) => one.name === route.value.page);
   return (
     <Shell pages={offered.value}>
-      {isKnown.value && !page && <p class="empty">There is no such page.</p>}
-      {isKnown.value ? page && <page.view key={page.name} /> : <p class="empty">{!isStranger.value && "Asking the cluster…"}</p>}
+      {isKnown.value && !page && <p class="empty">Page not found.</p>}
+      {isKnown.value ? page && <page.view key={page.name} /> : <p class="empty">{!needsSignIn.value && "Connecting to the cluster…"}</p>}
     </Shell>
   );
 }
 
-startLooking();
+startPolling();
 render(<Console />, document.body);

@@ -1,4 +1,6 @@
-/** The little of Markdown that the runbooks use, as elements: never as HTML text. */
+/**
+ * Renders the subset of Markdown that the runbooks use. It builds elements and never injects HTML.
+ */
 
 import type { ComponentChildren } from "preact";
 
@@ -17,9 +19,9 @@ export function blocks(source: string): Block[] {
   const lines = source.split("\n");
   let at = 0;
   const takeWhile = (fits: (line: string) => boolean): string[] => {
-    const began = at;
+    const start = at;
     while (at < lines.length && fits(lines[at]!)) at += 1;
-    return lines.slice(began, at);
+    return lines.slice(start, at);
   };
   while (at < lines.length) {
     const line = lines[at]!;
@@ -76,7 +78,9 @@ function Inline({ text, link }: { text: string; link: (target: string) => string
   );
 }
 
-/** `link` gives the address for a target, or null where there is none to go to. */
+/**
+ * Render Markdown. `link` maps a link target to a URL, or to null to show the label as plain text.
+ */
 export function Markdown({ source, link }: { source: string; link: (target: string) => string | null }) {
   const inline = (text: string) => <Inline text={text} link={link} />;
   return (

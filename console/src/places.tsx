@@ -1,4 +1,4 @@
-/** Where to begin for somebody who may not read everything here. */
+/** Links to the keys and prefixes that a user with limited permissions may read. */
 
 import { visible } from "./format.ts";
 import { Icon } from "./icons.tsx";
@@ -8,7 +8,7 @@ import { type Permission, readable } from "./session.ts";
 
 interface Place {
   name: string;
-  /** A single key, not all that begin like this. */
+  /** True for a single key, false for a prefix. */
   isKey: boolean;
 }
 
@@ -20,7 +20,7 @@ export function Places({ address }: { address: (place: Place) => string }) {
   const places = readable.value.map(placeOf);
   return (
     <>
-      <p class="found">{places.length ? "You may not read everything here, but this:" : "You may read no keys."}</p>
+      <p class="found">{places.length ? "You have read permission only for:" : "You do not have permission to read any keys."}</p>
       <ul class="hits">
         {places.map((place) => (
           <li key={place.name}>

@@ -1,4 +1,4 @@
-/** What went wrong with a request, where it was made. */
+/** An inline error message. */
 
 export function Problem({ text }: { text: string }) {
   return text ? (

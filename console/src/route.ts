@@ -1,10 +1,10 @@
-/** The address: page, path and query are in the fragment, so that reload and "back" keep them. */
+/** Routing. The page, path and query are in the URL fragment, so they survive reload and Back. */
 
 import { signal } from "@preact/signals";
 
 export interface Route {
   page: string;
-  /** Of `#/keys/config%2F`: "config/". */
+  /** The decoded path, such as "config/" for `#/keys/config%2F`. */
   path: string;
   query: Record<string, string>;
 }
@@ -13,7 +13,7 @@ function decoded(text: string): string {
   try {
     return decodeURIComponent(text);
   } catch {
-    return text; // typed by hand: "100%" is a name, too
+    return text; // a manually typed name such as "100%" is not valid percent-encoding
   }
 }
 
@@ -27,7 +27,7 @@ export function parse(fragment: string): Route {
   };
 }
 
-/** A link to a place; empty parts of the query are left out. */
+/** Build a link to a page. Empty query parameters are omitted. */
 export function to(page: string, path = "", query: Record<string, string | undefined> = {}): string {
   const given = Object.entries(query).filter(([, value]) => value !== undefined && value !== "");
   const search = new URLSearchParams(given as [string, string][]).toString();
@@ -36,7 +36,7 @@ export function to(page: string, path = "", query: Record<string, string | undef
 
 export const route = signal(parse(location.hash));
 
-/** Asked before the address changes; false keeps the page. */
+/** Called before navigation. Returning false cancels it. */
 let mayLeave: () => boolean = () => true;
 let shown = location.hash;
 

@@ -1,4 +1,4 @@
-/** What to do about a finding: the runbooks come with the node, so a closed network has them. */
+/** Shows runbooks. The node serves them, so they are available without internet access. */
 
 import { signal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
@@ -14,7 +14,7 @@ const problem = signal("");
 
 const nameOf = (path: string): string => path.replace(/^.*\//, "").replace(/\.md.*$/, "");
 
-/** Opens over the page that is shown. */
+/** Return a link that opens a runbook in a dialog over the current page. */
 export function runbookAddress(path: string): string {
   const { page, path: place, query } = route.value;
   return to(page, place, { ...query, runbook: nameOf(path) });
@@ -39,8 +39,8 @@ export function Runbook({ name }: { name: string }) {
   const [title = name, ...rest] = (books.value?.[name] ?? "").split("\n");
   const close = (): void => go(to(page, path, { ...query, runbook: undefined }));
   return (
-    <Dialog title={title.replace(/^# /, "") || "What to do"} onClose={close} isWide>
-      {books.value && !(name in books.value) && <p>There is no such page in this release.</p>}
+    <Dialog title={title.replace(/^# /, "") || "Runbook"} onClose={close} isWide>
+      {books.value && !(name in books.value) && <p>This release does not include that runbook.</p>}
       {books.value ? <Markdown source={rest.join("\n")} link={link} /> : <p>{problem.value || "Loading…"}</p>}
       <div class="buttons">
         <button type="button" onClick={close}>

@@ -1,11 +1,11 @@
-/** Who is signed in, and what they may do: what they may not is not offered. */
+/** The signed-in user and their permissions. Actions that they may not perform are hidden. */
 
 import { computed, effect, signal } from "@preact/signals";
 
-import { json, lastRefusal, Refused } from "./api.ts";
-import { heardAt, isLive } from "./status.ts";
+import { json, lastError, HttpError } from "./api.ts";
+import { receivedAt, isLive } from "./status.ts";
 
-/** Keys from `start` up to, and without, `end`; null: all that follow. */
+/** The key range from `start` (inclusive) to `end` (exclusive). A null `end` is unbounded. */
 export interface Keys {
   start: string;
   end: string | null;
@@ -28,18 +28,21 @@ interface Me {
 
 export type Access = Permission["access"];
 
-const PATIENCE_MS = 1500;
+const TIMEOUT_MS = 1500;
 
-/** Null: not known, as without a leader. Then everything is offered, and the node decides. */
+/**
+ * The current user, or null if unknown (as without a leader). If null, all actions are offered and
+ * the node decides.
+ */
 export const me = signal<Me | null>(null);
-/** Whether it was tried to find out. */
-export const isAsked = signal(false);
-/** The node serves nobody whom it does not know. */
-export const isStranger = signal(false);
-/** Somebody asks for the form although they are served without. */
+/** Whether the first request for the current user has finished. */
+export const isUserLoaded = signal(false);
+/** Whether the node requires the user to sign in. */
+export const needsSignIn = signal(false);
+/** Whether the user opened the sign-in form although authentication is optional. */
 export const isSigningIn = signal(false);
 
-// --- ranges of keys --------------------------------------------------------------------------
+// --- key ranges ------------------------------------------------------------------------------
 
 export const single = (key: string): Keys => ({ start: key, end: `${key}\0` });
 
@@ -61,7 +64,7 @@ function rangesFor(permissions: Permission[], access: Access): Keys[] {
   return found.sort((a, b) => (a.start < b.start ? -1 : 1));
 }
 
-/** The parts of these keys that permissions cover: neighbours are one part. */
+/** Return the parts of `keys` that the permissions cover. Adjacent parts are merged. */
 export function covered(permissions: Permission[], access: Access, keys: Keys): Keys[] {
   const found: Keys[] = [];
   for (const range of rangesFor(permissions, access)) {
@@ -77,81 +80,81 @@ export function covered(permissions: Permission[], access: Access, keys: Keys): 
   return found;
 }
 
-/** Whether permissions together cover all these keys. */
+/** Return whether the permissions together cover all of `keys`. */
 export function covers(permissions: Permission[], access: Access, keys: Keys): boolean {
   if (access === "both") return covers(permissions, "read", keys) && covers(permissions, "write", keys);
   const [first] = covered(permissions, access, keys);
   return first?.start === keys.start && first.end === keys.end;
 }
 
-// --- what is offered -------------------------------------------------------------------------
+// --- permissions -----------------------------------------------------------------------------
 
-const isFree = computed(() => !me.value || me.value.mode !== "on" || me.value.roles.includes("root"));
+const isUnrestricted = computed(() => !me.value || me.value.mode !== "on" || me.value.roles.includes("root"));
 
-export const isRoot = isFree;
+export const isRoot = isUnrestricted;
 
 export function may(access: Access, keys: Keys): boolean {
-  return isFree.value || covers(me.value!.permissions, access, keys);
+  return isUnrestricted.value || covers(me.value!.permissions, access, keys);
 }
 
-/** Whether there is a key below `prefix` that they may write. */
+/** Return whether the user may write at least one key under `prefix`. */
 export function mayWriteBelow(prefix: string): boolean {
-  return isFree.value || covered(me.value!.permissions, "write", below(prefix)).length > 0;
+  return isUnrestricted.value || covered(me.value!.permissions, "write", below(prefix)).length > 0;
 }
 
-/** The parts of these keys that they may read. */
-export const readableOf = (keys: Keys): Keys[] => (isFree.value ? [keys] : covered(me.value!.permissions, "read", keys));
+/** Return the parts of `keys` that the user may read. */
+export const readableOf = (keys: Keys): Keys[] => (isUnrestricted.value ? [keys] : covered(me.value!.permissions, "read", keys));
 
-export const mayOperate = computed(() => isFree.value || me.value!.roles.includes("kvorum:operator"));
-export const mayBackUp = computed(() => isFree.value || me.value!.roles.includes("kvorum:backup"));
+export const mayOperate = computed(() => isUnrestricted.value || me.value!.roles.includes("kvorum:operator"));
+export const mayBackUp = computed(() => isUnrestricted.value || me.value!.roles.includes("kvorum:backup"));
 
-/** Where somebody can begin who may not read everything. */
+/** The permissions that grant read access. */
 export const readable = computed(() => (me.value?.permissions ?? []).filter((one) => one.access !== "write"));
 
 // --- signing in and out ----------------------------------------------------------------------
 
-let isAsking = false;
+let isLoadingUser = false;
 
-async function askWho(): Promise<void> {
-  if (isAsking) return;
-  isAsking = true;
+async function loadUser(): Promise<void> {
+  if (isLoadingUser) return;
+  isLoadingUser = true;
   try {
-    me.value = await json<Me>("GET", "auth/me", { patienceMs: PATIENCE_MS });
+    me.value = await json<Me>("GET", "auth/me", { timeoutMs: TIMEOUT_MS });
   } catch {
-    // Without a leader nobody can tell: asked again when there is an answer from the cluster.
+    // This fails without a leader. It is retried when a status poll reports one.
   }
-  isAsked.value = true;
-  isAsking = false;
+  isUserLoaded.value = true;
+  isLoadingUser = false;
 }
 
 effect(() => {
-  const mayBeTold = isLive.value && heardAt.value > 0;
-  if (!isAsked.peek() || (mayBeTold && !me.peek())) void askWho();
+  const hasLeader = isLive.value && receivedAt.value > 0;
+  if (!isUserLoaded.peek() || (hasLeader && !me.peek())) void loadUser();
 });
 
 effect(() => {
-  if (heardAt.value) isStranger.value = false; // signed in here, or in another tab
+  if (receivedAt.value) needsSignIn.value = false; // signed in here, or in another tab
 });
 
 effect(() => {
-  const status = lastRefusal.value?.status;
-  if (status === 401) isStranger.value = true;
-  if (status === 403) void askWho(); // their rights have changed
+  const status = lastError.value?.status;
+  if (status === 401) needsSignIn.value = true;
+  if (status === 403) void loadUser(); // the user's permissions may have changed
 });
 
-/** Raises what went wrong; a wrong password is {@link Refused} with status 401. */
+/** Sign in. A wrong password throws {@link HttpError} with status 401. */
 export async function signIn(user: string, password: string): Promise<void> {
   await json("POST", "auth/login", { body: JSON.stringify({ user, password, name: "console", cookie: true }) });
   isSigningIn.value = false;
-  await askWho();
+  await loadUser();
 }
 
-/** Raises what went wrong: then the login may go on. */
+/** Sign out and reload the page. If this throws, the session may still be valid. */
 export async function signOut(): Promise<void> {
   try {
     await json("POST", "auth/logout");
   } catch (error) {
-    const hasEnded = error instanceof Refused && [401, 409].includes(error.status);
+    const hasEnded = error instanceof HttpError && [401, 409].includes(error.status);
     if (!hasEnded) throw error;
   }
   location.reload();

@@ -1,4 +1,4 @@
-/** What somebody chose for this browser; works without storage, too. */
+/** Preferences of this browser. They also work when local storage is disabled. */
 
 import { effect, signal } from "@preact/signals";
 
@@ -8,7 +8,7 @@ function kept(name: string): string {
   try {
     return localStorage.getItem(`kvorum-${name}`) ?? "";
   } catch {
-    return ""; // storage is switched off
+    return ""; // local storage is disabled
   }
 }
 
@@ -16,7 +16,7 @@ function keep(name: string, value: string): void {
   try {
     localStorage.setItem(`kvorum-${name}`, value);
   } catch {
-    // it holds until the page is left
+    // Without local storage, the setting lasts until the page is closed.
   }
 }
 

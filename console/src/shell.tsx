@@ -1,4 +1,4 @@
-/** What is around every page: the menu, who answers and how fresh that is, and help. */
+/** The frame around every page: menu, connection status and help. */
 
 import { useSignal, useSignalEffect } from "@preact/signals";
 import type { ComponentChildren } from "preact";
@@ -8,11 +8,11 @@ import { Dialog } from "./dialog.tsx";
 import { Icon, type IconName } from "./icons.tsx";
 import { route, to } from "./route.ts";
 import { Runbook } from "./runbook.tsx";
-import { isSigningIn, isStranger } from "./session.ts";
+import { isSigningIn, needsSignIn } from "./session.ts";
 import { hasShortcuts, type Theme, theme } from "./settings.ts";
 import { Account, SignIn } from "./sign_in.tsx";
-import { cluster, heardAt, isOld, left, mode, nameOf, own, ownName, silentMs } from "./status.ts";
-import { freshness, leaderlessNote, oldNote } from "./texts.ts";
+import { cluster, receivedAt, isStale, left, mode, nameOf, own, ownName, silentMs } from "./status.ts";
+import { freshness, leaderlessNote, staleNote } from "./texts.ts";
 
 export interface Page {
   name: string;
@@ -45,7 +45,7 @@ function Menu({ pages }: { pages: Page[] }) {
           {own.value?.release && (
             <>
               <br />
-              release {own.value.release}
+              version {own.value.release}
             </>
           )}
         </p>
@@ -55,14 +55,14 @@ function Menu({ pages }: { pages: Page[] }) {
 }
 
 const THEMES: [Theme, IconName, string][] = [
-  ["", "screen", "Colours of the system"],
+  ["", "screen", "System theme"],
   ["light", "sun", "Light"],
   ["dark", "moon", "Dark"],
 ];
 
 function ThemeSwitch() {
   return (
-    <div class="switch" role="group" aria-label="Colours">
+    <div class="switch" role="group" aria-label="Theme">
       {THEMES.map(([value, icon, label]) => (
         <button
           key={value}
@@ -90,11 +90,14 @@ function Freshness() {
   );
 }
 
-/** Changes of state are told to screen readers; numbers that run are not. */
+/**
+ * Announce connection state changes to screen readers, without the counters that change every
+ * second.
+ */
 function Announcer() {
   const text = useSignal("");
   useSignalEffect(() => {
-    const said = { live: "live", starting: "", silent: "no answer", leaderless: "no leader", left: "left" };
+    const said = { live: "live", starting: "", silent: "not responding", leaderless: "no leader", left: "not serving" };
     text.value = said[mode.value] && `${ownName.peek() || "The node"}: ${said[mode.value]}`;
   });
   return (
@@ -104,19 +107,19 @@ function Announcer() {
   );
 }
 
-/** Above the page while what it shows may be old. */
-function OldNote() {
+/** A warning above the page while its data may be stale. */
+function StaleNote() {
   const status = cluster.value;
   const node = ownName.value || "The node";
   const isSaid = route.value.page === "cluster" && !!status?.findings.length;
   if (mode.value === "leaderless" && status && !isSaid) {
     return <p class="note warning">{leaderlessNote(status, node)}</p>;
   }
-  if (!isOld.value) return null;
+  if (!isStale.value) return null;
   const others = status?.members.filter((member) => member.url && member !== own.value) ?? [];
   return (
     <p class="note warning">
-      {mode.value === "left" ? `${node} no longer serves: ${left.value}` : oldNote(heardAt.value, node)}
+      {mode.value === "left" ? `${node} is not serving requests: ${left.value}` : staleNote(receivedAt.value, node)}
       {others.length > 0 && " Other members: "}
       {others.map((member) => (
         <a key={member.id} class="other" href={new URL("console/", member.url!).href}>
@@ -132,14 +135,14 @@ const KEYS: [string, string][] = [
   ["?", "this help"],
   ["↑ ↓ Page Home End", "move in a list"],
   ["Enter", "open"],
-  ["Backspace", "one folder up"],
+  ["Backspace", "go to the parent folder"],
   ["Ctrl + Enter", "save"],
   ["Esc", "close"],
 ];
 
 function Help({ onClose }: { onClose: () => void }) {
   return (
-    <Dialog title="Keyboard" onClose={onClose}>
+    <Dialog title="Keyboard shortcuts" onClose={onClose}>
       <dl class="keys-help">
         {KEYS.map(([key, does]) => (
           <div key={key}>
@@ -157,11 +160,11 @@ function Help({ onClose }: { onClose: () => void }) {
           onChange={(event) => (hasShortcuts.value = event.currentTarget.checked)}
         />
         <span>
-          <kbd>/</kbd> and <kbd>?</kbd> work
+          Enable the <kbd>/</kbd> and <kbd>?</kbd> shortcuts
         </span>
       </label>
       <p class="muted">
-        Every request that this page makes is described in <a href="../swagger/index.html">the REST API</a>.
+        The console uses only the public <a href="../swagger/index.html">REST API</a>.
       </p>
       <Account />
       <ThemeSwitch />
@@ -199,16 +202,16 @@ export function Shell({ pages, children }: { pages: Page[]; children: ComponentC
         <button type="button" class="plain" aria-label="Help" title="Help (?)" onClick={() => (isHelping.value = true)}>
           <Icon name="help" />
         </button>
-        {!isStranger.value && <Freshness />}
+        {!needsSignIn.value && <Freshness />}
       </header>
-      <main ref={main} class={isOld.value ? `old ${route.value.page}` : route.value.page}>
-        {!isStranger.value && <OldNote />}
+      <main ref={main} class={isStale.value ? `old ${route.value.page}` : route.value.page}>
+        {!needsSignIn.value && <StaleNote />}
         {children}
       </main>
       <Announcer />
       {route.value.query.runbook && <Runbook name={route.value.query.runbook} />}
       {isHelping.value && <Help onClose={() => (isHelping.value = false)} />}
-      {(isStranger.value || isSigningIn.value) && <SignIn />}
+      {(needsSignIn.value || isSigningIn.value) && <SignIn />}
     </>
   );
 }

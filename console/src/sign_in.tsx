@@ -1,16 +1,16 @@
-/** Who uses the console: signing in and out. */
+/** The sign-in dialog and the sign-out button. */
 
 import { useSignal } from "@preact/signals";
 
-import { Refused } from "./api.ts";
+import { HttpError } from "./api.ts";
 import { Dialog } from "./dialog.tsx";
 import { visible } from "./format.ts";
 import { Problem } from "./problem.tsx";
 import { isSigningIn, me, signIn, signOut } from "./session.ts";
-import { isLive, lookNow, whyOff } from "./status.ts";
+import { isLive, pollNow, disabledReason } from "./status.ts";
 import { failure } from "./texts.ts";
 
-/** Over the page, which stays as it is: so nobody loses a text when a login ends. */
+/** The dialog opens over the current page, so unsaved edits survive an expired session. */
 export function SignIn() {
   const user = useSignal("");
   const password = useSignal("");
@@ -22,10 +22,10 @@ export function SignIn() {
     problem.value = "";
     try {
       await signIn(user.value, password.value);
-      void lookNow();
+      void pollNow();
     } catch (error) {
-      const isWrong = error instanceof Refused && error.status === 401;
-      problem.value = isWrong ? "There is no such user with this password." : failure(error);
+      const isWrong = error instanceof HttpError && error.status === 401;
+      problem.value = isWrong ? "Incorrect user name or password." : failure(error);
     }
     password.value = "";
     isBusy.value = false;
@@ -66,7 +66,7 @@ export function SignIn() {
   );
 }
 
-/** Nothing where users do not count. */
+/** The current user and a button to sign in or out. Hidden while authentication is disabled. */
 export function Account() {
   const problem = useSignal("");
   const who = me.value;
@@ -88,7 +88,7 @@ export function Account() {
     <>
       <p class="account">
         <bdi>{visible(who.user)}</bdi>{" "}
-        <button type="button" class="link" disabled={!isLive.value} title={whyOff()} onClick={leave}>
+        <button type="button" class="link" disabled={!isLive.value} title={disabledReason()} onClick={leave}>
           Sign out
         </button>
       </p>

@@ -1,4 +1,4 @@
-/** Server-sent events, as text arrives. */
+/** An incremental parser for server-sent events. */
 
 export interface Message {
   event: string;
@@ -6,7 +6,10 @@ export interface Message {
   data: string;
 }
 
-/** Parts of a stream of server-sent events. Comments are signs of life, with an id. */
+/**
+ * Return a function that consumes chunks of the stream. A heartbeat comment yields a message with
+ * only an id.
+ */
 export function messages(onMessage: (message: Message) => void): (chunk: string) => void {
   let rest = "";
   return (chunk) => {

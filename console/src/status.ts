@@ -1,8 +1,8 @@
-/** The cluster as this node sees it, and how fresh that is. Nothing here guesses. */
+/** Polls this node's view of the cluster and tracks how fresh it is. */
 
 import { computed, signal } from "@preact/signals";
 
-import { json, Refused } from "./api.ts";
+import { json, HttpError } from "./api.ts";
 
 export type State = "leader" | "follower" | "pre-candidate" | "candidate" | "unknown";
 
@@ -21,7 +21,7 @@ export interface MemberStatus {
   state: State;
   answers: boolean | null;
   ageMs: number | null;
-  /** Why it stopped serving. */
+  /** Why the member stopped serving requests. */
   refusal: string | null;
   isDiskStalled: boolean | null;
   term: number | null;
@@ -37,7 +37,7 @@ export interface MemberStatus {
   recent: RoleChange[];
 }
 
-export interface Finding {
+export interface HealthIssue {
   kind: string;
   severity: string;
   text: string;
@@ -58,122 +58,128 @@ export interface Store {
 }
 
 export interface ClusterStatus {
-  /** Name of the node that answered. */
+  /** Name of the node that responded. */
   nodeId: string;
-  /** Name of the leader; empty without one. */
+  /** Name of the leader, or "" if there is none. */
   leaderId: string;
   term: number;
   lastContactMs: number | null;
   isJoint: boolean;
   store: Store;
   members: MemberStatus[];
-  findings: Finding[];
+  findings: HealthIssue[];
 }
 
 const PERIOD_MS = 1000;
-const REFUSED_MS = 5000;
+const UNAUTHORIZED_PERIOD_MS = 5000;
 const FRESH_MS = 3500;
 const SAMPLES = 60;
 
-/** The last answer, however old. */
+/** The last status received, however old. */
 export const cluster = signal<ClusterStatus | null>(null);
-/** When it came, by this computer's clock. */
-export const heardAt = signal(0);
+/** When the last status arrived, by the browser's clock. */
+export const receivedAt = signal(0);
 export const now = signal(Date.now());
-/** The node said that it no longer serves, and why. */
+/** The node's reason for not serving requests, or null while it serves them. */
 export const left = signal<string | null>(null);
-/** Revisions of the last minute, for the rate of writes. */
+/** The revisions of the last minute, used to compute the write rate. */
 export const samples = signal<{ at: number; revision: number }[]>([]);
 
-/** When somebody began to look: a page that was hidden has old data for a moment. */
-const lookedAt = signal(Date.now());
+/** When the page last became visible. Until the next poll, its data is stale. */
+const visibleSince = signal(Date.now());
 
 export type Mode = "starting" | "live" | "silent" | "leaderless" | "left";
 
 export const mode = computed<Mode>(() => {
   if (left.value !== null) return "left";
-  const since = Math.max(heardAt.value, lookedAt.value);
+  const since = Math.max(receivedAt.value, visibleSince.value);
   if (now.value - since > FRESH_MS) return "silent";
-  if (heardAt.value < lookedAt.value) return "starting";
+  if (receivedAt.value < visibleSince.value) return "starting";
   return cluster.value?.leaderId ? "live" : "leaderless";
 });
 
-export const silentMs = computed(() => now.value - (heardAt.value || lookedAt.value));
-/** Changes are possible only then. */
+export const silentMs = computed(() => now.value - (receivedAt.value || visibleSince.value));
+/** Whether the node responds and has a leader. Writes are enabled only then. */
 export const isLive = computed(() => mode.value === "live");
-/** Then reads are of this node alone. */
+/** Whether the node has no leader. Reads are then served from its local state. */
 export const isLeaderless = computed(() => mode.value === "leaderless");
-/** Changes need a leader; the reason is there for who asks why the button is off. */
-export const whyOff = (): string | undefined =>
-  isLive.value ? undefined : mode.value === "leaderless" ? "There is no leader now." : "The node does not answer.";
-/** A past state is told in the past. */
-export const isOld = computed(() => mode.value === "silent" || mode.value === "left");
+/**
+ * Return the tooltip that explains why write buttons are disabled, or undefined if they are
+ * enabled.
+ */
+export const disabledReason = (): string | undefined =>
+  isLive.value ? undefined : mode.value === "leaderless" ? "The cluster has no leader." : "The node is not responding.";
+/** Whether the status is out of date, and so is described in the past tense. */
+export const isStale = computed(() => mode.value === "silent" || mode.value === "left");
 
-/** What people call a member: some have not said their name yet. */
+/** Return a member's name, or its address if it has not reported a name yet. */
 export const nameOf = (member: MemberStatus): string => member.name || member.address;
 
-/** The node that answers this page. */
+/** The member that serves this page. */
 export const own = computed(() => cluster.value?.members.find((member) => member.name === cluster.value?.nodeId));
 export const ownName = computed(() => cluster.value?.nodeId ?? "");
 
-/** Parameters of a read: without a leader, what this node has is shown, and marked. */
+/** Return the query parameters for a read. Without a leader, stale reads are used. */
 export function consistency(): { consistency?: string } {
   return isLeaderless.value ? { consistency: "stale" } : {};
 }
 
-/** Nobody sends a removed node anything: all that it can tell is old. */
+/** A removed node receives no messages, so its view of the cluster is out of date. */
 const isRemoved = ({ members, nodeId }: ClusterStatus): boolean =>
   members.length > 0 && members.every((member) => member.name && member.name !== nodeId);
 
-function take(answer: ClusterStatus): void {
+function take(response: ClusterStatus): void {
   const at = Date.now();
   now.value = at;
-  left.value = isRemoved(answer) ? "it is not a member of the cluster any more." : null;
-  if (left.value && cluster.value) return; // what it told as a member says more
-  cluster.value = answer;
-  heardAt.value = at;
+  left.value = isRemoved(response) ? "it is no longer a member of the cluster." : null;
+  if (left.value && cluster.value) return; // keep the last status from when it was a member
+  cluster.value = response;
+  receivedAt.value = at;
   const last = samples.value.at(-1);
-  const kept = last && last.revision > answer.store.revision ? [] : samples.value;
-  samples.value = [...kept, { at, revision: answer.store.revision }].slice(-SAMPLES);
+  const kept = last && last.revision > response.store.revision ? [] : samples.value;
+  samples.value = [...kept, { at, revision: response.store.revision }].slice(-SAMPLES);
 }
 
-async function look(): Promise<void> {
-  isRefused = false;
+async function fetchStatus(): Promise<void> {
+  isUnauthorized = false;
   try {
-    take(await json<ClusterStatus>("GET", "cluster/status", { patienceMs: FRESH_MS }));
+    take(await json<ClusterStatus>("GET", "cluster/status", { timeoutMs: FRESH_MS }));
   } catch (error) {
-    if (error instanceof Refused && error.status === 503) left.value = error.message;
-    isRefused = error instanceof Refused && error.status === 401;
+    if (error instanceof HttpError && error.status === 503) left.value = error.message;
+    isUnauthorized = error instanceof HttpError && error.status === 401;
     now.value = Date.now();
   }
 }
 
 let timer = 0;
-/** Until somebody signs in, perhaps in another tab. */
-let isRefused = false;
-let isLooking = false;
+/**
+ * Whether the last poll got a 401. Polling is slower until the user signs in, possibly in another
+ * tab.
+ */
+let isUnauthorized = false;
+let isPolling = false;
 
-async function turn(): Promise<void> {
+async function poll(): Promise<void> {
   clearTimeout(timer);
-  if (document.hidden || isLooking) return;
-  isLooking = true;
-  const began = Date.now();
-  await look();
-  isLooking = false;
-  timer = window.setTimeout(turn, Math.max(100, (isRefused ? REFUSED_MS : PERIOD_MS) - (Date.now() - began)));
+  if (document.hidden || isPolling) return;
+  isPolling = true;
+  const startedAt = Date.now();
+  await fetchStatus();
+  isPolling = false;
+  timer = window.setTimeout(poll, Math.max(100, (isUnauthorized ? UNAUTHORIZED_PERIOD_MS : PERIOD_MS) - (Date.now() - startedAt)));
 }
 
-/** Look at once, not at the next second. */
-export const lookNow = turn;
+/** Poll immediately instead of waiting for the next interval. */
+export const pollNow = poll;
 
-export function startLooking(): void {
+export function startPolling(): void {
   setInterval(() => {
     if (!document.hidden) now.value = Date.now();
   }, 500);
   document.addEventListener("visibilitychange", () => {
     if (document.hidden) return;
-    lookedAt.value = now.value = Date.now();
-    void turn();
+    visibleSince.value = now.value = Date.now();
+    void poll();
   });
-  void turn();
+  void poll();
 }

@@ -1,9 +1,11 @@
-/** Changes as they happen. A browser has six connections to a node for all its tabs: so only the
- * tab that was used last has a stream, and the others read anew now and then. */
+/**
+ * Watches keys for changes. A browser allows six connections per node across all tabs, so only the
+ * most recently used tab opens a watch stream. Other visible tabs poll.
+ */
 
 import { signal } from "@preact/signals";
 
-import { open, type Options, refusal, Refused } from "./api.ts";
+import { open, type Options, recordError, HttpError } from "./api.ts";
 import { type Message, messages } from "./sse.ts";
 
 export interface Shown {
@@ -24,49 +26,54 @@ export interface Change extends Shown {
 }
 
 export interface Listener {
-  /** Some four times a second at most. Those up to revision `began` were made before the connection. */
-  changed(changes: Change[], began: number): void;
-  /** Changes were missed, or are not followed now: read anew. */
+  /**
+   * Called about four times per second at most. Changes up to `startRevision` predate the
+   * connection.
+   */
+  changed(changes: Change[], startRevision: number): void;
+  /**
+   * Called when changes were missed or are not being watched. The listener must reload its data.
+   */
   missed(): void;
 }
 
-const SILENCE_MS = 12_000;
+const IDLE_TIMEOUT_MS = 12_000;
 const DRAW_MS = 250;
 const WAITING_MAX = 10_000;
 const RETRY_MS = 1000;
-const OTHERWISE_MS = 5000;
+const POLL_MS = 5000;
 
 const channel = new BroadcastChannel("kvorum-stream");
-/** Of all tabs this one was used last. */
-export const isLast = signal(false);
+/** Whether this is the most recently used tab. */
+export const isActiveTab = signal(false);
 
 channel.onmessage = () => {
-  isLast.value = false;
+  isActiveTab.value = false;
 };
 
 function claim(): void {
-  if (document.hidden || isLast.value) return;
-  isLast.value = true;
+  if (document.hidden || isActiveTab.value) return;
+  isActiveTab.value = true;
   channel.postMessage("mine");
 }
 
-claim(); // not if it opened in the background
+claim(); // does nothing if the tab opened in the background
 for (const event of ["focus", "pointerdown", "keydown"]) addEventListener(event, claim, { passive: true });
 document.addEventListener("visibilitychange", claim);
 
-/** Follow what `query` selects until the answer is called. */
+/** Watch the keys that `query` selects. Return a function that stops the watch. */
 export function follow(query: NonNullable<Options["query"]>, listener: Listener): () => void {
-  const follower = new Follower(query, listener);
-  return () => follower.stop();
+  const watcher = new Watcher(query, listener);
+  return () => watcher.stop();
 }
 
-class Follower {
+class Watcher {
   private readonly query: NonNullable<Options["query"]>;
   private readonly listener: Listener;
   private readonly life = new AbortController();
   private connection: AbortController | null = null;
   private lastId = "";
-  private began = 0;
+  private startRevision = 0;
   private waiting: Change[] = [];
   private readonly timers: number[];
   private readonly unsubscribe: () => void;
@@ -77,10 +84,10 @@ class Follower {
     this.timers = [
       window.setInterval(() => this.draw(), DRAW_MS),
       window.setInterval(() => {
-        if (!isLast.value && !document.hidden) listener.missed();
-      }, OTHERWISE_MS),
+        if (!isActiveTab.value && !document.hidden) listener.missed();
+      }, POLL_MS),
     ];
-    this.unsubscribe = isLast.subscribe(() => this.check());
+    this.unsubscribe = isActiveTab.subscribe(() => this.check());
     document.addEventListener("visibilitychange", this.check);
   }
 
@@ -93,7 +100,7 @@ class Follower {
   }
 
   private readonly check = (): void => {
-    const isWanted = isLast.value && !document.hidden && !this.life.signal.aborted;
+    const isWanted = isActiveTab.value && !document.hidden && !this.life.signal.aborted;
     if (isWanted && !this.connection) void this.connect();
     else if (!isWanted) this.connection?.abort();
   };
@@ -104,8 +111,8 @@ class Follower {
     try {
       await this.read(connection);
     } catch (error) {
-      if (error instanceof Refused && error.isOutOfReach) this.begin();
-      else if (error instanceof Refused && error.status < 500) pause = 5 * RETRY_MS;
+      if (error instanceof HttpError && error.isRevisionUnavailable) this.restart();
+      else if (error instanceof HttpError && error.status < 500) pause = 5 * RETRY_MS;
     }
     window.setTimeout(
       () => {
@@ -116,8 +123,8 @@ class Follower {
     );
   }
 
-  /** From the present on: what was before is read anew. */
-  private begin(): void {
+  /** Restart the watch at the current revision, and make the listener reload. */
+  private restart(): void {
     this.lastId = "";
     delete this.query.fromRevision;
     this.waiting = [];
@@ -126,13 +133,13 @@ class Follower {
 
   private async read(connection: AbortController): Promise<void> {
     const headers: Record<string, string> = this.lastId ? { "Last-Event-ID": this.lastId } : {};
-    const answer = await open("GET", "watch", { query: this.query, headers, signal: connection.signal });
-    if (!answer.ok || !answer.body) throw await refusal(answer);
-    if (!this.lastId) this.listener.missed(); // between the last reading and now
+    const response = await open("GET", "watch", { query: this.query, headers, signal: connection.signal });
+    if (!response.ok || !response.body) throw await recordError(response);
+    if (!this.lastId) this.listener.missed(); // keys may have changed since the last read
     const take = messages((message) => this.take(message));
-    const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
+    const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
     for (;;) {
-      const silence = window.setTimeout(() => connection.abort(), SILENCE_MS);
+      const silence = window.setTimeout(() => connection.abort(), IDLE_TIMEOUT_MS);
       const { done, value } = await reader.read().finally(() => clearTimeout(silence));
       if (done) return;
       take(value);
@@ -143,11 +150,11 @@ class Follower {
     if (id) this.lastId = id;
     if (event === "cancelled") {
       const { reason } = JSON.parse(data) as { reason: string };
-      if (reason === "compacted") this.begin();
+      if (reason === "compacted") this.restart();
     }
     if (event === "opened") {
-      this.draw(); // what the last connection brought
-      this.began = (JSON.parse(data) as { revision: number }).revision;
+      this.draw(); // flush the changes from the previous connection
+      this.startRevision = (JSON.parse(data) as { revision: number }).revision;
     }
     if (event !== "change") return;
     const { revision, events } = JSON.parse(data) as { revision: number; events: Change[] };
@@ -162,6 +169,6 @@ class Follower {
     if (!this.waiting.length) return;
     const changes = this.waiting;
     this.waiting = [];
-    this.listener.changed(changes, this.began);
+    this.listener.changed(changes, this.startRevision);
   }
 }

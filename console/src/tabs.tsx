@@ -1,4 +1,4 @@
-/** Parts of a page of which one is shown; the address tells which. */
+/** Tabs within a page. The selected tab is stored in the URL. */
 
 import type { ComponentChildren } from "preact";
 
@@ -6,9 +6,9 @@ import { go, route, to } from "./route.ts";
 
 interface Properties {
   label: string;
-  /** Name and title; the first one has no name. */
+  /** Pairs of name and title. The first tab has an empty name. */
   tabs: readonly (readonly [string, string])[];
-  /** Of what is shown. */
+  /** The CSS class of the panel. */
   panel: string;
   onChoose?: () => void;
   children: ComponentChildren;

@@ -1,97 +1,100 @@
-/** Sentences that depend on the state of things. Labels stand where they are used. */
+/** Messages that depend on the cluster state. Static labels are in their components. */
 
-import { Refused } from "./api.ts";
+import { HttpError } from "./api.ts";
 import { bytes, clock, count, duration, plural } from "./format.ts";
 import type { ClusterStatus, MemberStatus, Mode } from "./status.ts";
 
-/** Of the top line. */
+/** Return the connection status for the top bar. */
 export function freshness(mode: Mode, silentMs: number, leftBecause: string | null): string {
   switch (mode) {
     case "live":
       return "live";
     case "starting":
-      return "asking…";
+      return "connecting…";
     case "silent":
-      return `no answer for ${duration(silentMs)}`;
+      return `no response for ${duration(silentMs)}`;
     case "leaderless":
       return "no leader";
     case "left":
-      return leftBecause ? "has left" : "stopping";
+      return leftBecause ? "not serving" : "stopping";
   }
 }
 
-export function oldNote(heardAt: number, node: string): string {
-  return heardAt
-    ? `${node} does not answer. What you see is from ${clock(heardAt)}; the page tries again each second.`
-    : "This node does not answer yet. The page tries again each second.";
+export function staleNote(receivedAt: number, node: string): string {
+  return receivedAt
+    ? `${node} is not responding. The data shown is from ${clock(receivedAt)}. Retrying every second.`
+    : "This node has not responded yet. Retrying every second.";
 }
 
 export function leaderlessNote(status: ClusterStatus, node: string): string {
   const since =
     status.lastContactMs === null ? "" : ` ${node} last heard from a leader ${duration(status.lastContactMs)} ago.`;
-  return `There is no leader, so nothing can be changed now.${since} What is shown may be old.`;
+  return `The cluster has no leader, so writes are unavailable.${since} The data shown may be stale.`;
 }
 
-/** How many voters must answer for a change. */
+/** Return the quorum size for a number of voters. */
 export const majority = (voters: number): number => Math.floor(voters / 2) + 1;
 
 export const isVoter = (member: MemberStatus): boolean => member.role !== "learner";
 
-/** Whether it can store an entry, which a majority must do for each change. */
+/** Return whether a member can persist log entries, and so counts towards the quorum. */
 export const canStore = (member: MemberStatus): boolean => member.answers !== false && !member.isDiskStalled;
 
-const isWell = (member: MemberStatus): boolean => canStore(member) && !member.refusal;
+const isHealthy = (member: MemberStatus): boolean => canStore(member) && !member.refusal;
 
 export interface Headline {
   title: string;
   detail: string;
 }
 
-/** What was so when the node was last heard: nobody knows whether it still is. */
-function pastHeadline(status: ClusterStatus, heardAt: number): Headline {
-  const well = status.members.filter(isWell).length;
+/** Describe the last known status in the past tense, because it may have changed. */
+function pastHeadline(status: ClusterStatus, receivedAt: number): Headline {
+  const healthy = status.members.filter(isHealthy).length;
   return {
-    title: `${well} of ${plural(status.members.length, "member was", "members were")} well at ${clock(heardAt)}`,
-    detail: status.leaderId ? `${status.leaderId} led in term ${count(status.term)}.` : "There was no leader.",
+    title: `${healthy} of ${plural(status.members.length, "member was", "members were")} healthy at ${clock(receivedAt)}`,
+    detail: status.leaderId ? `${status.leaderId} was the leader in term ${count(status.term)}.` : "There was no leader.",
   };
 }
 
-/** `oldSince`: when the status came, if it is no longer the present one. */
-export function headline(status: ClusterStatus, oldSince = 0): Headline {
-  if (oldSince) return pastHeadline(status, oldSince);
+/**
+ * Summarize the cluster's health. If the status is out of date, `staleSince` is the time when it
+ * arrived.
+ */
+export function headline(status: ClusterStatus, staleSince = 0): Headline {
+  if (staleSince) return pastHeadline(status, staleSince);
   const voters = status.members.filter(isVoter);
-  const well = voters.filter(isWell).length;
-  const spare = well - majority(voters.length);
-  const areWell = `${well} of ${plural(voters.length, "voter is well", "voters are well")}`;
+  const healthy = voters.filter(isHealthy).length;
+  const spare = healthy - majority(voters.length);
+  const healthyVoters = `${healthy} of ${plural(voters.length, "voter is healthy", "voters are healthy")}`;
   if (!status.leaderId) {
     return {
       title: "No leader",
-      detail: `${areWell}, ${majority(voters.length)} are needed to elect one.`,
+      detail: `${healthyVoters}; ${majority(voters.length)} are needed to elect a leader.`,
     };
   }
-  const leads = `${status.leaderId} leads in term ${count(status.term)}`;
+  const leads = `${status.leaderId} is the leader in term ${count(status.term)}`;
   const mayFail =
     spare > 0
-      ? `${spare === 1 ? "One of them" : `${spare} of them`} may fail and writes go on.`
+      ? `The cluster can tolerate ${plural(spare, "failure", "failures")}.`
       : voters.filter(canStore).length < majority(voters.length)
-        ? "No write can be committed."
-        : "None of them may fail.";
-  if (!status.members.every(isWell)) return { title: leads, detail: `${areWell}. ${mayFail}` };
-  const title = status.members.length === 1 ? "The only member is well" : `All ${status.members.length} members are well`;
-  return { title, detail: `${leads}. ${voters.length === 1 ? "It is alone: without it nothing can be read." : mayFail}` };
+        ? "Writes cannot be committed."
+        : "The cluster cannot tolerate a failure.";
+  if (!status.members.every(isHealthy)) return { title: leads, detail: `${healthyVoters}. ${mayFail}` };
+  const title = status.members.length === 1 ? "The only member is healthy" : `All ${status.members.length} members are healthy`;
+  return { title, detail: `${leads}. ${voters.length === 1 ? "With a single voter, there is no fault tolerance." : mayFail}` };
 }
 
-/** What a request that failed means for whoever made it. */
+/** Return the message to show for a failed request. */
 export function failure(error: unknown): string {
-  if (!(error instanceof Refused)) return "The node does not answer.";
+  if (!(error instanceof HttpError)) return "The node is not responding.";
   switch (error.status) {
     case 410:
-      return "This is older than what is kept.";
+      return "This revision has been compacted.";
     case 429:
     case 503:
-      return `Not done: ${error.message}`;
+      return `Request rejected: ${error.message}`;
     case 507:
-      return `The store is full. Deleting still works. ${error.message}`;
+      return `The store is full. You can still delete keys. ${error.message}`;
     default:
       return `${error.title}: ${error.message}${error.requestId ? ` (request ${error.requestId})` : ""}`;
   }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { claimed } from "../src/locks/claims.ts";
 
-test("the oldest claim holds, the others wait in turn", () => {
+test("the oldest key holds the lock, and the others wait in order", () => {
   const item = (key: string, createRevision: number) => ({ key, createRevision, preview: `"${createRevision}"`, lease: key.split("/")[2]! });
   const all = claimed([
     item("_elections/chief/x", 9),
@@ -22,7 +22,7 @@ test("the oldest claim holds, the others wait in turn", () => {
   );
 });
 
-test("keys that are no claims hold nothing", () => {
+test("other keys under the lock prefix are ignored", () => {
   const others = ["_locks/50%/x", "_locks/%FF/x", "_locks/a/b/x", "_locks/a b/x"].map((key) => ({ key, createRevision: 1, lease: "x" }));
   const notes = [
     { key: "_locks/job/note", createRevision: 2 },

@@ -15,14 +15,14 @@ const base: Item = {
   version: 1,
 };
 
-/** Bodies of the changes that are sent from now on; all succeed. */
+/** Mock `fetch` so that all writes succeed, and return the list that collects their bodies. */
 function changes(): string[] {
   const sent: string[] = [];
-  const answer = (_: URL, { body }: { body: string }): Promise<Response> => {
+  const mockFetch = (_: URL, { body }: { body: string }): Promise<Response> => {
     sent.push(body);
     return Promise.resolve(new Response('{"succeeded":true,"revision":9}'));
   };
-  Object.assign(globalThis, { document: { baseURI: "http://node/console/" }, fetch: answer });
+  Object.assign(globalThis, { document: { baseURI: "http://node/console/" }, fetch: mockFetch });
   return sent;
 }
 
@@ -33,7 +33,7 @@ const textItem = (text: string): Item => ({
   contentType: "text/plain",
 });
 
-test("a text is saved in the lease of what it replaces", async () => {
+test("a value is saved with the lease of the value that it replaces", async () => {
   const sent = changes();
   const draft = new Draft(base, () => undefined);
   draft.text.value = "2";
@@ -45,7 +45,7 @@ test("a text is saved in the lease of what it replaces", async () => {
   deepEqual(sent.map((body) => JSON.parse(body).then[0].put.lease), ["mine", "theirs", undefined]);
 });
 
-test("a former value is restored as it was, whatever the key is now", async () => {
+test("an earlier value is restored exactly, whatever the current type is", async () => {
   const sent = changes();
   const restored = async (now: Item, past: Item): Promise<string> => {
     const draft = new Draft({ ...now, modRevision: 7 }, () => undefined, { ...past, lease: "ended" });
@@ -63,7 +63,7 @@ test("a former value is restored as it was, whatever the key is now", async () =
   }
 });
 
-test("lines end as they did, although text fields know only one way", async () => {
+test("line endings are preserved, although text areas normalize them", async () => {
   const sent = changes();
   const saved = async (item: Item, from: string, to: string): Promise<string> => {
     const draft = new Draft(item, () => undefined);
@@ -85,7 +85,7 @@ test("lines end as they did, although text fields know only one way", async () =
   for (const mixed of ["a\r\nb\n", "a\rb", "a\r\r\n"]) equal(isEditable(textItem(mixed)), false);
 });
 
-test("a discarded text is not sent again, and its late answer ends no other edit", async () => {
+test("a discarded edit is not retried, and its late response is ignored", async () => {
   const saved: number[] = [];
   const draft = new Draft(base, (revision) => saved.push(revision));
   const sent = changes();

@@ -12,7 +12,7 @@ const FOLDERS: SubFolder[] = [
   { prefix: "b/", offset: 1020, keys: 2 },
 ];
 
-test("keys of a level are asked for where they are, small folders read along", () => {
+test("direct keys are read by offset, including small subfolders between them", () => {
   deepEqual(runs([], 200, 400), [{ offset: 200, limit: 200 }]);
   deepEqual(runs(FOLDERS, 0, 10), [{ offset: 0, limit: 10 }]);
   deepEqual(runs(FOLDERS, 5, 25), [
@@ -22,31 +22,31 @@ test("keys of a level are asked for where they are, small folders read along", (
   deepEqual(runs(FOLDERS, 20, 30), [{ offset: 1022, limit: 10 }]);
 });
 
-test("the rank of a key tells its place on its level", () => {
+test("a key's rank converts to its index among the direct keys", () => {
   equal(levelIndex(FOLDERS, 3), 3);
   equal(levelIndex(FOLDERS, 1015), 15);
   equal(levelIndex(FOLDERS, 1022), 20);
 });
 
-test("keys between many small folders are asked for in parts", () => {
+test("keys between many small folders are read in bounded ranges", () => {
   const folders = Array.from({ length: 300 }, (_, at) => ({ prefix: `${at}/`, offset: 1 + at * 61, keys: 60 }));
   const found = runs(folders, 0, 200);
-  const isAsked = (rank: number): boolean => found.some((run) => run.offset <= rank && rank < run.offset + run.limit);
+  const isRequested = (rank: number): boolean => found.some((run) => run.offset <= rank && rank < run.offset + run.limit);
   equal(found.every((run) => run.limit <= 1000), true);
-  equal(Array.from({ length: 200 }, (_, at) => at * 61).every(isAsked), true);
+  equal(Array.from({ length: 200 }, (_, at) => at * 61).every(isRequested), true);
 });
 
-test("the more requests a level takes, the longer it is left alone", async () => {
+test("the pause between listings grows with the number of requests", async () => {
   const pauses: number[] = [];
   let left = 0;
-  const answer = (): Promise<Response> => {
+  const mockFetch = (): Promise<Response> => {
     const part = { items: [], folders: [], count: 0, more: left > 1, ...(left > 1 && { cursor: "c" }) };
     left -= 1;
     return Promise.resolve(new Response(JSON.stringify(part)));
   };
   Object.assign(globalThis, {
     document: { baseURI: "http://node/console/" },
-    fetch: answer,
+    fetch: mockFetch,
     window: { setTimeout: (_: () => void, pause: number) => pauses.push(pause) },
   });
   for (const requests of [1, 100]) {
@@ -56,9 +56,9 @@ test("the more requests a level takes, the longer it is left alone", async () =>
   deepEqual(pauses, [1000, 30_000]);
 });
 
-/** A node whose answers have five rows at most. */
+/** Mock a node that returns at most five rows per response. */
 function serve(keys: string[], folders: SubFolder[]): void {
-  const answer = ({ searchParams }: URL): Promise<Response> => {
+  const mockFetch = ({ searchParams }: URL): Promise<Response> => {
     const offset = Number(searchParams.get("offset"));
     const items = keys.slice(offset, offset + Math.min(5, Number(searchParams.get("limit")))).map((key) => ({ key }));
     const more = offset + items.length < keys.length;
@@ -67,12 +67,12 @@ function serve(keys: string[], folders: SubFolder[]): void {
   };
   Object.assign(globalThis, {
     document: { baseURI: "http://node/console/" },
-    fetch: answer,
+    fetch: mockFetch,
     window: { setTimeout: () => 0 },
   });
 }
 
-test("an answer that ends early is followed by the next one", async () => {
+test("a truncated response is continued by another request", async () => {
   const keys = Array.from({ length: 12 }, (_, at) => `a/${at + 10}`);
   serve(["a", ...keys, "b"], [{ prefix: "a/", offset: 1, keys: keys.length }]);
   const folder = new Folder("");
@@ -90,12 +90,12 @@ const names = (n: number): string[] => Array.from({ length: n }, (_, at) => `k${
 const until = (isSo: () => boolean): Promise<void> =>
   new Promise((resolve) => void effect(() => void (isSo() && resolve())));
 
-/** A node that has read the rows that it is asked for, and answers when it is told to. */
+/** A mock node that reads rows immediately but holds the response until `respond` is called. */
 class SlowNode {
   items: Row[];
   levels = 0;
   private readonly waiting: (() => void)[] = [];
-  private told: () => void = () => undefined;
+  private onRequest: () => void = () => undefined;
 
   constructor(items: Row[]) {
     this.items = items;
@@ -104,57 +104,60 @@ class SlowNode {
       const found = this.items.slice(offset, offset + Number(searchParams.get("limit")));
       const isLevel = searchParams.has("countOnly");
       const part = isLevel ? { folders: [], count: this.items.length, revision: 1 } : { items: found, more: false };
-      const answer = new Response(JSON.stringify(part));
+      const response = new Response(JSON.stringify(part));
       if (isLevel) {
         this.levels += 1;
-        return Promise.resolve(answer);
+        return Promise.resolve(response);
       }
       return new Promise((resolve) => {
-        this.waiting.push(() => resolve(answer));
-        this.told();
+        this.waiting.push(() => resolve(response));
+        this.onRequest();
       });
     };
     const document = { baseURI: "http://node/console/" };
     Object.assign(globalThis, { document, fetch, window: { setTimeout: queueMicrotask } });
   }
 
-  /** Answers the oldest request for rows, also one that has yet to come, and waits until it is drawn. */
-  async answer(folder: Folder): Promise<void> {
-    if (!this.waiting.length) await new Promise<void>((resolve) => (this.told = resolve));
+  /**
+   * Respond to the oldest request for rows, waiting for one if needed, and wait until it is
+   * rendered.
+   */
+  async respond(folder: Folder): Promise<void> {
+    if (!this.waiting.length) await new Promise<void>((resolve) => (this.onRequest = resolve));
     const before = folder.drawn.peek();
     this.waiting.shift()!();
     await until(() => folder.drawn.value > before);
   }
 }
 
-test("rows that were read before a change do not hide it", async () => {
+test("a late response does not overwrite a newer change", async () => {
   const node = new SlowNode([item("a", 5), item("b", 6)]);
   const folder = new Folder("");
   await folder.refresh();
   folder.apply([put("a", 7)]);
-  await node.answer(folder);
+  await node.respond(folder);
   deepEqual([folder.row(0)?.modRevision, folder.row(1)?.modRevision], [7, 6]);
   node.items = [item("a", 9), item("b", 6)];
   await folder.refresh();
   folder.apply([put("a", 8), put("b", 10)]);
-  await node.answer(folder);
+  await node.respond(folder);
   deepEqual([folder.row(0)?.modRevision, folder.row(1)?.modRevision], [9, 10]);
-  equal(node.levels, 2, "changed values make nobody read the level again");
+  equal(node.levels, 2, "updates do not list the folder again");
 });
 
-test("rows that were read before a key went are read again", async () => {
+test("rows that were read before a deletion are reloaded", async () => {
   const node = new SlowNode([item("a", 5), item("b", 6)]);
   const folder = new Folder("");
   await folder.refresh();
   node.items = [item("b", 6)];
   folder.apply([{ type: "delete", key: "a", revision: 7 }]);
   await until(() => folder.keys.value === 1);
-  await node.answer(folder);
-  await node.answer(folder);
+  await node.respond(folder);
+  await node.respond(folder);
   equal(folder.row(0)?.key, "b");
 });
 
-test("more changes than are kept make the rows be read again", async () => {
+test("too many changes trigger a reload", async () => {
   const node = new SlowNode(names(100).map((key) => item(key, 5)));
   const folder = new Folder("");
   await folder.refresh();
@@ -162,18 +165,18 @@ test("more changes than are kept make the rows be read again", async () => {
   equal(node.levels, 2);
 });
 
-test("a key that moved to another page changes where it is now", async () => {
+test("a key that moved to another page is updated there", async () => {
   const keys = names(401);
   const node = new SlowNode(keys.map((key) => item(key, 5)));
   const folder = new Folder("");
   await folder.refresh();
   folder.need(200, 401);
-  for (let page = 0; page < 3; page += 1) await node.answer(folder);
+  for (let page = 0; page < 3; page += 1) await node.respond(folder);
   folder.need(0, 1);
   node.items = node.items.slice(1);
   folder.apply([{ type: "delete", key: keys[0]!, revision: 6 }]);
   await until(() => folder.keys.value === 400);
-  for (let page = 0; page < 2; page += 1) await node.answer(folder);
+  for (let page = 0; page < 2; page += 1) await node.respond(folder);
   folder.apply([put(keys[400]!, 7)]);
   equal(folder.row(399)?.modRevision, 7);
 });

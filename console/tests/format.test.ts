@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { bytes, count, duration, visible, visibleLines, visibleValue } from "../src/format.ts";
 
-test("figures have groups and units", () => {
+test("numbers are grouped and have units", () => {
   equal(count(100037), "100\u202f037");
   equal(count(999), "999");
   equal(bytes(0), "0\u00a0bytes");
@@ -15,7 +15,7 @@ test("figures have groups and units", () => {
   equal(duration(3 * 86_400_000), "3\u00a0days");
 });
 
-test("nobody can hide or turn round a part of a name", () => {
+test("invisible and bidirectional characters are shown as code points", () => {
   equal(visible("a\u202egnp.exe"), "a⟨202E⟩gnp.exe");
   equal(visible("a\nb\u200b"), "a⟨000A⟩b⟨200B⟩");
   equal(visibleLines("a\n\tb\u0007"), "a\n\tb⟨0007⟩");

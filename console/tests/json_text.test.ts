@@ -5,50 +5,50 @@ import { differences, indented, layoutOf, merge, parse, shown, stored } from "..
 
 const EXACT = '{"id":12345678901234567890,"price":2.50,"name":"\\u00e9\\"}","none":[],"deep":{"a":[1,{"b":-0e1}]}}';
 
-test("looking and saving change nothing", () => {
+test("displaying and saving a value preserves it", () => {
   for (const text of [EXACT, '{"a": 1, "b": [1, 2]}', '{\n "a" :1}', "12345678901234567890", '""', "[]", "{}", " 1 "]) {
     const layout = layoutOf(text);
     equal(stored(shown(text, layout), layout), text);
   }
 });
 
-test("every token survives in several lines", () => {
+test("indenting preserves every token", () => {
   equal(indented(parse('{"a":[1,2.50],"b":{}}')), '{\n  "a": [\n    1,\n    2.50\n  ],\n  "b": {}\n}');
 });
 
-test("differences are told by member", () => {
-  const told = (a: string, b: string): unknown[] =>
+test("differences are reported by member", () => {
+  const diff = (a: string, b: string): unknown[] =>
     differences(parse(a), parse(b)).map(({ path, before, after }) => [path, before, after]);
-  deepEqual(told('{"a":{"b":1,"c":2},"d":[1]}', '{"d":[1,2],"a":{"b":1,"c":3},"e":null}'), [
+  deepEqual(diff('{"a":{"b":1,"c":2},"d":[1]}', '{"d":[1,2],"a":{"b":1,"c":3},"e":null}'), [
     ["a.c", "2", "3"],
     ["d", "[1]", "[1,2]"],
     ["e", undefined, "null"],
   ]);
-  deepEqual(told('{"n":12345678901234567890}', '{"n":12345678901234567891}'), [
+  deepEqual(diff('{"n":12345678901234567890}', '{"n":12345678901234567891}'), [
     ["n", "12345678901234567890", "12345678901234567891"],
   ]);
-  deepEqual(told("1", "[2]"), [["", "1", "[2]"]]);
-  deepEqual(told('{"a":1,"b":2}', '{"b":2,"a":1}'), [["", '{"a":1,"b":2}', '{"b":2,"a":1}']]);
+  deepEqual(diff("1", "[2]"), [["", "1", "[2]"]]);
+  deepEqual(diff('{"a":1,"b":2}', '{"b":2,"a":1}'), [["", '{"a":1,"b":2}', '{"b":2,"a":1}']]);
 });
 
-test("two changes that do not touch are both kept", () => {
+test("changes to different members are merged", () => {
   const base = '{"rate":100,"burst":250,"old":1,"deep":{"x":1,"y":1}}';
   const mine = '{"rate":100,"burst":400,"old":1,"deep":{"x":2,"y":1},"mine":true}';
   const theirs = '{"rate":124,"burst":250,"deep":{"x":1,"y":3},"theirs":1.0}';
   deepEqual(merge(base, mine, theirs), {
     text: '{"rate":124,"burst":400,"deep":{"x":2,"y":3},"mine":true,"theirs":1.0}',
-    touched: [],
+    conflicts: [],
   });
 });
 
-test("two changes of a text in several lines make one in several lines", () => {
+test("merging indented values keeps the indentation", () => {
   const text = (rate: number, burst: number): string => `{\n  "rate": ${rate},\n  "burst": ${burst}\n}`;
   equal(merge(text(1, 2), text(1, 3), text(4, 2)).text, text(4, 3));
 });
 
-test("two changes that touch are named, not merged", () => {
-  deepEqual(merge('{"a":1,"b":[1]}', '{"a":2,"b":[1,2]}', '{"a":3,"b":[0,1]}'), { text: undefined, touched: ["a", "b"] });
-  deepEqual(merge('{"a":1}', '{"a":2}', "{}").touched, ["a"]);
-  deepEqual(merge('{"a":1}', '{"a":2}', '{"a":2}'), { text: '{"a":2}', touched: [] });
-  deepEqual(merge('{"a":1,"a":2}', '{"a":1,"a":3}', '{"a":9,"a":2}').touched, [""], "a member that is there twice");
+test("conflicting changes are reported and not merged", () => {
+  deepEqual(merge('{"a":1,"b":[1]}', '{"a":2,"b":[1,2]}', '{"a":3,"b":[0,1]}'), { text: undefined, conflicts: ["a", "b"] });
+  deepEqual(merge('{"a":1}', '{"a":2}', "{}").conflicts, ["a"]);
+  deepEqual(merge('{"a":1}', '{"a":2}', '{"a":2}'), { text: '{"a":2}', conflicts: [] });
+  deepEqual(merge('{"a":1,"a":2}', '{"a":1,"a":3}', '{"a":9,"a":2}').conflicts, [""], "a duplicate member");
 });

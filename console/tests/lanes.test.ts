@@ -9,7 +9,7 @@ function lane(recent: RoleChange[], silentMs?: number): [string, number, number]
   return bands(member, 100_000).map((band: Band) => [band.kind, band.from, band.to]);
 }
 
-test("a lane has what a member was, the oldest first, cut at its edge", () => {
+test("a lane lists a member's roles, oldest first, clipped to the window", () => {
   const recent: RoleChange[] = [
     { state: "leader", term: 2, ageMs: 13_000 },
     { state: "candidate", term: 2, ageMs: 13_200 },
@@ -22,7 +22,7 @@ test("a lane has what a member was, the oldest first, cut at its edge", () => {
   ]);
 });
 
-test("silence hides what the member may have been since", () => {
+test("an unresponsive member has no role since its last response", () => {
   deepEqual(lane([{ state: "leader", term: 1, ageMs: 50_000 }], 20_000), [
     ["leader", 50_000, 20_000],
     ["silent", 20_000, 0],

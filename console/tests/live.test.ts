@@ -12,22 +12,22 @@ test("few changes are listed, the newest first", () => {
   deepEqual(entries.map((entry) => "change" in entry && entry.change.revision), [3, 2, 1]);
 });
 
-test("more than fifty a second are counted by key, and none is lost", () => {
+test("more than fifty changes per second are counted by key, and none is lost", () => {
   let entries: Entry[] = gather([], changes(1, 2), 0);
   for (let at = 0; at < 8; at += 1) entries = gather(entries, changes(10 + 30 * at, 30), 2000 + 250 * at);
   equal(sizeOf(entries), 242);
   const [top] = entries;
   equal(top && !("change" in top) && top.keys.get("k0"), 70);
-  equal(entries.length, 33, "one sum, the thirty before it, and the first two");
+  equal(entries.length, 33, "one summary, the thirty before it, and the first two");
 });
 
-test("two thousand are kept", () => {
+test("at most two thousand entries are kept", () => {
   let entries: Entry[] = [];
   for (let at = 0; at < 60; at += 1) entries = gather(entries, changes(40 * at, 40), 2000 * at);
   equal(entries.length, 2000);
 });
 
-test("earlier changes are listed however many come, and do not count as fast", () => {
+test("past changes are always listed and do not count towards the rate", () => {
   const listed = gather(gather([], changes(1, 2), 5000), changes(3, 60), 0);
   equal(listed.length, 62);
   equal(listed[0]!.at, 0);

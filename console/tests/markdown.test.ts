@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { blocks } from "../src/markdown.tsx";
 
-test("the runbooks' Markdown falls into its blocks", () => {
+test("Markdown is split into blocks", () => {
   const source = "# A\n\nOne\ntwo.\n\n1. x\n   y\n2. z\n\n```sh\n# no heading\n```\n\n| a | b |\n|---|---|\n| 1 | 2 |\n";
   deepEqual(blocks(source), [
     { kind: "heading", level: 1, text: "A" },

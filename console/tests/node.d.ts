@@ -1,4 +1,4 @@
-/** What the tests use of Node.js: its types would be a package of their own. */
+/** The Node.js types that the tests use, declared here to avoid a dependency. */
 
 declare module "node:test" {
   export function test(name: string, body: () => void | Promise<void>): void;

@@ -1,21 +1,21 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
 
-import { Unanswered } from "../src/api.ts";
+import { NetworkError } from "../src/api.ts";
 import { Once } from "../src/keys/once.ts";
 
-test("a change is sent until its outcome is known", async () => {
-  const answers = [() => Promise.reject(new Unanswered()), () => Promise.resolve("done")];
+test("a write is retried until its outcome is known", async () => {
+  const responses = [() => Promise.reject(new NetworkError()), () => Promise.resolve("done")];
   Object.assign(globalThis, { setTimeout: (next: () => void) => next() });
-  equal(await new Once().until(() => answers.shift()!()), "done");
+  equal(await new Once().until(() => responses.shift()!()), "done");
 });
 
-test("nothing is sent once nobody waits for it", async () => {
+test("nothing is sent after cancellation", async () => {
   const once = new Once();
   let sent = 0;
   const request = (): Promise<never> => {
     sent += 1;
-    return Promise.reject(new Unanswered());
+    return Promise.reject(new NetworkError());
   };
   const end = (next: () => void): void => {
     once.end();
@@ -26,7 +26,7 @@ test("nothing is sent once nobody waits for it", async () => {
   deepEqual([await once.until(request), sent], [null, 1]);
 });
 
-test("an answer that comes after the end does not count", async () => {
+test("a response after cancellation is ignored", async () => {
   const once = new Once();
   const late = (): Promise<string> => {
     once.end();

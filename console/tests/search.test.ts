@@ -9,16 +9,16 @@ Object.assign(globalThis, {
 const { place } = await import("../src/keys/search.tsx");
 const { me } = await import("../src/session.ts");
 
-test("a name leads to its key or folder, and only what may be read is asked for", async () => {
+test("a name resolves to its key or folder, and only readable keys are requested", async () => {
   const asked: string[] = [];
   const keys = ["app/one", "motd"];
-  const answer = ({ searchParams }: URL): Promise<Response> => {
+  const mockFetch = ({ searchParams }: URL): Promise<Response> => {
     const [key, prefix] = [searchParams.get("key"), searchParams.get("prefix")];
     asked.push(key ?? `${prefix}…`);
     const items = keys.filter((each) => (key === null ? each.startsWith(prefix!) : each === key));
     return Promise.resolve(new Response(JSON.stringify({ items })));
   };
-  Object.assign(globalThis, { fetch: answer });
+  Object.assign(globalThis, { fetch: mockFetch });
   const permissions = [
     { access: "read" as const, prefix: "app/" },
     { access: "read" as const, key: "motd" },

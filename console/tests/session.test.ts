@@ -10,25 +10,25 @@ const permissions: Permission[] = [
   { access: "read", start: "app0", end: "b" },
 ];
 
-test("rights count for a range only if they cover all of it", () => {
+test("permissions apply to a range only if they cover all of it", () => {
   equal(covers(permissions, "read", below("app/x/")), true);
   equal(covers(permissions, "read", below("ap")), false);
   equal(covers(permissions, "read", below("")), false);
-  equal(covers(permissions, "read", { start: "app/", end: "b" }), true, "neighbours count together");
-  equal(covers(permissions, "both", single("app/x")), true, "rights to read and to write, from two permissions");
+  equal(covers(permissions, "read", { start: "app/", end: "b" }), true, "adjacent ranges combine");
+  equal(covers(permissions, "both", single("app/x")), true, "read and write access from two permissions");
   equal(covers(permissions, "both", single("motd")), true);
   equal(covers(permissions, "write", single("motd/x")), false);
   equal(covers([{ access: "both", prefix: "" }], "both", below("")), true);
 });
 
-test("of a range, the parts that rights cover are told once", () => {
+test("the covered parts of a range do not overlap", () => {
   deepEqual(covered(permissions, "read", { start: "app/x", end: "m" }), [{ start: "app/x", end: "b" }]);
   deepEqual(covered(permissions, "read", below("")), [{ start: "app/", end: "b" }, single("motd")]);
   deepEqual(covered(permissions, "write", below("b")), []);
   deepEqual(covered([{ access: "read", prefix: "" }, ...permissions], "read", below("m")), [below("m")]);
 });
 
-test("the page begins anew only if nobody is signed in any more", async () => {
+test("signing out reloads the page only if the session is gone", async () => {
   const seen: string[] = [];
   Object.assign(globalThis, {
     document: { baseURI: "http://node/console/" },

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { type Message, messages } from "../src/sse.ts";
 
-test("events are the same however the text is cut", () => {
+test("events do not depend on chunk boundaries", () => {
   const text = 'retry: 1000\nid: 2\nevent: opened\ndata: {"revision":4}\n\n: heartbeat\nid: 3\n\nid: 4\nevent: change\ndata: {": ":1}\n\n';
   for (const length of [1, 7, 1000]) {
     const found: Message[] = [];

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { lastElection, sinceFirst } from "../src/raft/story.ts";
 import type { MemberStatus } from "../src/status.ts";
 
-test("a leader counts the silence of the one before from its election on, but that came first", () => {
+test("the old leader's failure is listed first, although it is measured from the election", () => {
   const members = (ageMs: number) =>
     [
       { name: "a", answers: false, ageMs, recent: [] },
@@ -17,12 +17,12 @@ test("a leader counts the silence of the one before from its election on, but th
         ],
       },
     ] as unknown as MemberStatus[];
-  const told = (ageMs: number) => lastElection(members(ageMs)).map((step) => step.member);
-  deepEqual(told(59_990), ["a", "b", "b"]);
-  deepEqual(told(30_000), ["b", "b"], "it was well when the election was over");
+  const order = (ageMs: number) => lastElection(members(ageMs)).map((step) => step.member);
+  deepEqual(order(59_990), ["a", "b", "b"]);
+  deepEqual(order(30_000), ["b", "b"], "it was healthy when the election finished");
 });
 
-test("who led for a moment falls silent after that", () => {
+test("a short-lived leader stops responding after it was elected", () => {
   const members = [
     { name: "a", answers: false, ageMs: 4000, recent: [{ state: "leader", term: 2, ageMs: 8000 }] },
     {
@@ -37,11 +37,11 @@ test("who led for a moment falls silent after that", () => {
   ] as unknown as MemberStatus[];
   deepEqual(
     lastElection(members).map((step) => `${step.member} ${step.text.split(" ")[0]}`),
-    ["a has", "b follows,", "a does", "b stands", "b has"],
+    ["a won", "b became", "a stopped", "b started", "b won"],
   );
 });
 
-test("an election is told from the leader's silence to the last follower", () => {
+test("an election runs from the leader's failure to the last follower", () => {
   const members = [
     { name: "a", answers: false, ageMs: 6000, recent: [{ state: "leader", term: 1, ageMs: 600_000 }] },
     {

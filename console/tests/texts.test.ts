@@ -11,17 +11,17 @@ const cluster = (...members: Partial<MemberStatus>[]): ClusterStatus =>
     members: members.map((member) => ({ role: "voter", answers: true, ...member })),
   }) as ClusterStatus;
 
-test("only members that are well count for what may fail", () => {
-  equal(headline(cluster({}, {}, {})).title, "All 3 members are well");
-  equal(headline(cluster({}, {}, {})).detail, "Node-1 leads in term 3. One of them may fail and writes go on.");
+test("only healthy members count towards fault tolerance", () => {
+  equal(headline(cluster({}, {}, {})).title, "All 3 members are healthy");
+  equal(headline(cluster({}, {}, {})).detail, "Node-1 is the leader in term 3. The cluster can tolerate 1 failure.");
   for (const ill of [{ answers: false }, { isDiskStalled: true }, { refusal: "its state differs" }]) {
     const { title, detail } = headline(cluster({}, {}, ill));
-    equal(title, "Node-1 leads in term 3");
-    equal(detail, "2 of 3 voters are well. None of them may fail.");
+    equal(title, "Node-1 is the leader in term 3");
+    equal(detail, "2 of 3 voters are healthy. The cluster cannot tolerate a failure.");
   }
   const stalled = { isDiskStalled: true };
-  equal(headline(cluster({}, stalled, stalled)).detail, "1 of 3 voters are well. No write can be committed.");
-  // Who refuses to serve still stores.
-  const refusing = { refusal: "its state differs" };
-  equal(headline(cluster({}, refusing, stalled)).detail, "1 of 3 voters are well. None of them may fail.");
+  equal(headline(cluster({}, stalled, stalled)).detail, "1 of 3 voters are healthy. Writes cannot be committed.");
+  // A member that rejects client requests still stores log entries.
+  const rejecting = { refusal: "its state differs" };
+  equal(headline(cluster({}, rejecting, stalled)).detail, "1 of 3 voters are healthy. The cluster cannot tolerate a failure.");
 });

@@ -1,4 +1,4 @@
-/** What can be done with a member, and with the cluster as a whole. */
+/** Dialogs for membership changes, leadership transfer and compaction. */
 
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
@@ -11,7 +11,7 @@ import { mayOperate } from "../session.ts";
 import { cluster, isLive, type MemberStatus, nameOf } from "../status.ts";
 import { failure } from "../texts.ts";
 import { Attempt } from "./attempt.ts";
-import { type Outcome, promotion, removal, whyUnfit } from "./outcome.ts";
+import { type Outcome, promotion, removal, unhealthyReason } from "./outcome.ts";
 
 const find = (id: string): MemberStatus | undefined => cluster.value?.members.find((member) => member.id === id);
 const pathOf = (member: MemberStatus): string => `cluster/members/${encodeURIComponent(member.id)}`;
@@ -28,16 +28,16 @@ interface ActionProperties {
 function Action({ title, outcome, name, isDanger = false, attempt, onDo }: ActionProperties) {
   const typed = useSignal("");
   if (!mayOperate.value) return null;
-  const off = outcome.off ?? (isLive.value ? undefined : "There is no leader that could do it.");
+  const off = outcome.off ?? (isLive.value ? undefined : "The cluster has no leader.");
   const mustType = outcome.isRisky && !off;
   return (
     <section class="action">
       <p>
-        {outcome.says} {off && <strong>{off}</strong>}
+        {outcome.summary} {off && <strong>{off}</strong>}
       </p>
       {mustType && (
         <label class="field">
-          One more failure would then stop writes. Type {name} to go on.
+          After this change, one more failure would stop writes. Type {name} to confirm.
           <input
             autocomplete="off"
             autocapitalize="off"
@@ -61,8 +61,8 @@ function Action({ title, outcome, name, isDanger = false, attempt, onDo }: Actio
 function Facts({ member }: { member: MemberStatus }) {
   const facts: [string, string | null][] = [
     ["address", member.address],
-    ["release", member.release],
-    ["running for", member.upMs === null ? null : duration(member.upMs)],
+    ["version", member.release],
+    ["uptime", member.upMs === null ? null : duration(member.upMs)],
     ["term", member.term === null ? null : count(member.term)],
     ["committed, applied", member.commitIndex === null ? null : `${count(member.commitIndex)}, ${count(member.lastApplied ?? 0)}`],
     ["disk free", member.diskFreeBytes === null ? null : bytes(member.diskFreeBytes)],
@@ -88,7 +88,7 @@ export function MemberDialog({ id, onClose }: { id: string; onClose: () => void 
   };
   if (!member) {
     return (
-      <Dialog title="It has left" onClose={onClose}>
+      <Dialog title="Member removed" onClose={onClose}>
         <p>This member is no longer part of the cluster.</p>
         <button type="button" onClick={onClose}>
           Close
@@ -98,9 +98,9 @@ export function MemberDialog({ id, onClose }: { id: string; onClose: () => void 
   }
   const name = nameOf(member);
   const lead: Outcome = {
-    says: `${name} becomes the leader. Writes pause for a moment.`,
+    summary: `${name} becomes the leader. Writes pause briefly.`,
     isRisky: false,
-    off: whyUnfit(member),
+    off: unhealthyReason(member),
   };
   return (
     <Dialog title={name} onClose={onClose}>
@@ -108,7 +108,7 @@ export function MemberDialog({ id, onClose }: { id: string; onClose: () => void 
       <Problem text={attempt.problem.value} />
       {member.role === "voter" && member.state !== "leader" && (
         <Action
-          title="Make it the leader"
+          title="Transfer leadership"
           outcome={lead}
           name={name}
           attempt={attempt}
@@ -117,7 +117,7 @@ export function MemberDialog({ id, onClose }: { id: string; onClose: () => void 
       )}
       {member.role === "learner" && (
         <Action
-          title="Give it a vote"
+          title="Promote to voter"
           outcome={promotion(members, member)}
           name={name}
           attempt={attempt}
@@ -187,14 +187,14 @@ export function AddMember({ onClose }: { onClose: () => void }) {
   return (
     <FormDialog
       title="Add a member"
-      button="Add it"
+      button="Add"
       isBusy={attempt.isBusy.value}
       problem={attempt.problem.value}
       onClose={onClose}
       onSubmit={() => void add()}
     >
       <label class="field">
-        Its SELF_ADDRESS
+        Peer address (SELF_ADDRESS of the new node)
         <input
           class="mono"
           required
@@ -206,8 +206,8 @@ export function AddMember({ onClose }: { onClose: () => void }) {
         />
       </label>
       <p>
-        It joins without a vote and copies the data. Start its node with the addresses of the members in OTHER_NODES; when
-        it has caught up, open it in the list and give it a vote.
+        The member joins as a learner, which copies the data but does not vote. Start the node with the addresses of the
+        existing members in OTHER_NODES. When it has caught up, open it in the list and promote it to voter.
       </p>
     </FormDialog>
   );
@@ -229,8 +229,8 @@ export function Compact({ onClose }: { onClose: () => void }) {
   };
   return (
     <FormDialog
-      title="Delete old history"
-      button="Delete it"
+      title="Compact history"
+      button="Compact"
       isBusy={isBusy.value}
       problem={problem.value}
       onClose={onClose}
@@ -246,7 +246,7 @@ export function Compact({ onClose }: { onClose: () => void }) {
           onInput={(event) => (keep.value = event.currentTarget.value)}
         />
       </label>
-      <p>Keys and their values stay. What they were before can no longer be seen, on any node.</p>
+      <p>Current keys and values are kept. Older revisions are permanently deleted on all nodes.</p>
     </FormDialog>
   );
 }

@@ -1,36 +1,41 @@
-/** Changes of members have no request id: one is sent once, and after silence the page looks what
- * became of it instead of repeating it. */
+/**
+ * Membership changes have no idempotency key, so they are sent only once. If the outcome is
+ * unknown, the page checks the member list instead of retrying.
+ */
 
 import { signal } from "@preact/signals";
 
 import { json } from "../api.ts";
 import { isUnknown } from "../keys/item.ts";
-import { cluster, lookNow } from "../status.ts";
+import { cluster, pollNow } from "../status.ts";
 import { failure } from "../texts.ts";
 
-const PATIENCE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 
 export class Attempt {
   readonly isBusy = signal(false);
   readonly problem = signal("");
 
-  /** Whether it is done. `isDone` looks at the members when there was no answer. */
+  /**
+   * Send the request and return whether it took effect. If the outcome is unknown, `isDone` checks
+   * the member list.
+   */
   async do(method: string, path: string, body: object | null, isDone: () => boolean): Promise<boolean> {
     this.isBusy.value = true;
     this.problem.value = "";
     try {
-      await json(method, path, { patienceMs: PATIENCE_MS, ...(body ? { body: JSON.stringify(body) } : {}) });
-      void lookNow();
+      await json(method, path, { timeoutMs: TIMEOUT_MS, ...(body ? { body: JSON.stringify(body) } : {}) });
+      void pollNow();
       return true;
     } catch (error) {
       if (!isUnknown(error)) {
         this.problem.value = failure(error);
         return false;
       }
-      await lookNow();
+      await pollNow();
       if (cluster.value && isDone()) return true;
       this.problem.value =
-        "There was no answer in time, and the members do not show the change yet. It may still come: look again before you repeat it.";
+        "No definite response arrived, and the member list does not show the change yet. It may still be applied: check the list before you retry.";
       return false;
     } finally {
       this.isBusy.value = false;

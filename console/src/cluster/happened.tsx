@@ -1,4 +1,4 @@
-/** What the members' own memories tell of the last changes, in one list. */
+/** A list of recent events, merged from the role changes that each member reports. */
 
 import { clock, count } from "../format.ts";
 import { type MemberStatus, nameOf } from "../status.ts";
@@ -11,50 +11,53 @@ interface Event {
   text: string;
 }
 
-/** Ages differ by some milliseconds from answer to answer: the first time that was told stays. */
-const firstTold = new Map<string, number>();
+/**
+ * Reported ages vary by a few milliseconds between polls. Keep the first timestamp, so that it does
+ * not flicker.
+ */
+const firstSeenAt = new Map<string, number>();
 
 function time(id: string, at: number): number {
-  const told = firstTold.get(id);
-  if (told !== undefined && Math.abs(told - at) < 3000) return told;
-  firstTold.set(id, at);
+  const first = firstSeenAt.get(id);
+  if (first !== undefined && Math.abs(first - at) < 3000) return first;
+  firstSeenAt.set(id, at);
   return at;
 }
 
 const hasWon = (member: MemberStatus, term: number): boolean =>
   member.recent.some((change) => change.state === "leader" && change.term === term);
 
-export function events(members: MemberStatus[], heardAt: number): Event[] {
+export function events(members: MemberStatus[], receivedAt: number): Event[] {
   const found: Event[] = [];
   const add = (id: string, ageMs: number, text: string): void => {
-    found.push({ id, at: time(id, heardAt - ageMs), text });
+    found.push({ id, at: time(id, receivedAt - ageMs), text });
   };
   for (const member of members) {
     if (member.answers === false && member.ageMs !== null) {
-      add(`${member.id} silent`, member.ageMs, `${nameOf(member)} does not answer`);
+      add(`${member.id} silent`, member.ageMs, `${nameOf(member)} is not responding`);
     }
     for (const change of member.recent) {
       const id = `${member.id} ${change.state} ${change.term}`;
       if (change.state === "leader") {
-        add(id, change.ageMs, `${nameOf(member)} leads, term ${count(change.term)}`);
+        add(id, change.ageMs, `${nameOf(member)} became leader, term ${count(change.term)}`);
       } else if (change.state === "candidate" && !hasWon(member, change.term)) {
-        add(id, change.ageMs, `${nameOf(member)} asks for votes, term ${count(change.term)}`);
+        add(id, change.ageMs, `${nameOf(member)} started an election, term ${count(change.term)}`);
       }
     }
-    const began = member.recent.at(-1);
-    if (began && member.upMs !== null && Math.abs(began.ageMs - member.upMs) < 2000) {
-      add(`${member.id} began`, member.upMs, `${nameOf(member)} started`);
+    const oldest = member.recent.at(-1);
+    if (oldest && member.upMs !== null && Math.abs(oldest.ageMs - member.upMs) < 2000) {
+      add(`${member.id} started`, member.upMs, `${nameOf(member)} started`);
     }
   }
   return found.sort((a, b) => b.at - a.at).slice(0, SHOWN);
 }
 
-export function Happened({ members, heardAt }: { members: MemberStatus[]; heardAt: number }) {
-  const all = events(members, heardAt);
+export function RecentEvents({ members, receivedAt }: { members: MemberStatus[]; receivedAt: number }) {
+  const all = events(members, receivedAt);
   return (
     <section class="card">
-      <h3>What happened</h3>
-      {all.length === 0 && <p class="muted">Nothing that the members remember.</p>}
+      <h3>Recent events</h3>
+      {all.length === 0 && <p class="muted">No recent events.</p>}
       <ol class="happened">
         {all.map((event) => (
           <li key={event.id}>

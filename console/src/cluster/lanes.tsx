@@ -1,5 +1,8 @@
-/** Three minutes of each member: who led, who was silent. A change of leader is seen as a band
- * that moves from lane to lane, also by who comes afterwards. */
+/**
+ * A timeline of each member's role over the last three minutes. A leader change appears as a band
+ * that moves to another lane. Members report their history, so it includes the time before the page
+ * was opened.
+ */
 
 import { count, duration } from "../format.ts";
 import { type MemberStatus, nameOf, type State } from "../status.ts";
@@ -9,12 +12,12 @@ export const WINDOW_MS = 180_000;
 export interface Band {
   kind: State | "silent";
   term: number;
-  /** Ages in ms: from the older to the younger end. */
+  /** Ages of the start (`from`) and the end (`to`) of the band, in milliseconds. */
   from: number;
   to: number;
 }
 
-/** What a lane shows, oldest first. Nothing is drawn where nothing is known. */
+/** Return the bands of a member's lane, oldest first. Periods without data have no band. */
 export function bands(member: MemberStatus, windowMs = WINDOW_MS): Band[] {
   const silentFor = member.answers === false ? (member.ageMs ?? windowMs) : 0;
   const found: Band[] = silentFor > 0 ? [{ kind: "silent", term: 0, from: Math.min(silentFor, windowMs), to: 0 }] : [];
@@ -29,15 +32,15 @@ export function bands(member: MemberStatus, windowMs = WINDOW_MS): Band[] {
 }
 
 const WORDS: Record<Band["kind"], string> = {
-  leader: "led",
-  follower: "followed",
-  candidate: "asked for votes",
-  "pre-candidate": "looked for a leader",
+  leader: "leader",
+  follower: "follower",
+  candidate: "candidate",
+  "pre-candidate": "pre-candidate",
   unknown: "unknown",
-  silent: "silent",
+  silent: "not responding",
 };
 
-function told(band: Band): string {
+function describe(band: Band): string {
   const term = band.kind === "leader" ? ` in term ${count(band.term)}` : "";
   const until = band.to < 1000 ? "until now" : `until ${duration(band.to)} ago`;
   return `${WORDS[band.kind]}${term} from ${duration(band.from)} ago ${until}`;
@@ -46,11 +49,11 @@ function told(band: Band): string {
 interface Properties {
   member: MemberStatus;
   windowMs?: number;
-  /** How long ago the lane ends. */
+  /** Age of the right edge of the lane, in milliseconds. */
   untilMs?: number;
 }
 
-/** The part of a lane that is younger than `windowMs` before its end, with ages from there. */
+/** Make the ages of a band relative to the right edge of the lane. */
 function cut(band: Band, untilMs: number): Band {
   return { ...band, from: band.from - untilMs, to: Math.max(0, band.to - untilMs) };
 }
@@ -59,14 +62,14 @@ export function Lane({ member, windowMs = WINDOW_MS, untilMs = 0 }: Properties) 
   const all = bands(member, windowMs + untilMs)
     .map((band) => cut(band, untilMs))
     .filter((band) => band.from > 0);
-  const spoken = all.filter((band) => band.kind === "leader" || band.kind === "silent").map(told);
+  const spoken = all.filter((band) => band.kind === "leader" || band.kind === "silent").map(describe);
   return (
-    <div class="lane" role="img" aria-label={`${nameOf(member)}: ${spoken.join("; ") || "followed"}`}>
+    <div class="lane" role="img" aria-label={`${nameOf(member)}: ${spoken.join("; ") || "follower"}`}>
       {all.map((band, index) => (
         <span
           key={index}
           class={`band ${band.kind}`}
-          title={told(band)}
+          title={describe(band)}
           style={{
             left: `${(100 * (windowMs - band.from)) / windowMs}%`,
             width: `${(100 * (band.from - band.to)) / windowMs}%`,

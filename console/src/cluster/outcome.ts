@@ -1,58 +1,63 @@
-/** What a change of members will lead to, said before it is made; one that would cost the majority
- * is off. Both majorities decide such a change: that of the voters before, and that of those after. */
+/**
+ * Previews the effect of a membership change, and disables a change that would lose quorum. Joint
+ * consensus needs a majority of both the old and the new voters.
+ */
 
+import { plural } from "../format.ts";
 import { type MemberStatus, nameOf } from "../status.ts";
 import { canStore, isVoter, majority } from "../texts.ts";
 
 export interface Outcome {
-  /** Why it cannot be done now. */
+  /** Why the change is not possible now. */
   off?: string | undefined;
-  says: string;
-  /** It leaves nothing to spare: one types the member's name. */
+  summary: string;
+  /**
+   * The cluster could not tolerate a failure afterwards, so the user must type the member's name.
+   */
   isRisky: boolean;
 }
 
-const answering = (members: MemberStatus[]): number => members.filter(canStore).length;
+const countHealthy = (members: MemberStatus[]): number => members.filter(canStore).length;
 
-/** Why a member cannot take more upon itself. */
-export function whyUnfit(member: MemberStatus): string | undefined {
+/** Return why a member cannot become a voter or the leader, or undefined if it can. */
+export function unhealthyReason(member: MemberStatus): string | undefined {
   if (canStore(member)) return undefined;
-  return member.isDiskStalled ? "Its disk does not answer." : "It does not answer.";
+  return member.isDiskStalled ? "The member's disk is stalled." : "The member is not responding.";
 }
 
 function tolerance(voters: number): string {
   const spare = voters - majority(voters);
-  if (voters === 1) return "Then there is 1 voter, and without it nothing works.";
-  const mayFail = spare === 0 ? "none of them may fail" : `${spare} of them may fail`;
-  return `Then there are ${voters} voters, and ${mayFail}.`;
+  if (voters === 1) return "The cluster will have 1 voter and tolerate no failures.";
+  const failures = spare === 0 ? "no failures" : plural(spare, "failure", "failures");
+  return `The cluster will have ${voters} voters and tolerate ${failures}.`;
 }
 
-function judged(says: string, before: MemberStatus[], after: MemberStatus[]): Outcome {
-  const now = answering(after);
+function assess(summary: string, before: MemberStatus[], after: MemberStatus[]): Outcome {
+  const now = countHealthy(after);
   const needed = majority(after.length);
-  if (answering(before) < majority(before.length)) {
-    return { says, isRisky: true, off: "Too few voters are well now: no change can be decided." };
+  if (countHealthy(before) < majority(before.length)) {
+    return { summary, isRisky: true, off: "Too few voters are healthy to commit a change." };
   }
   if (now < needed) {
-    return { says, isRisky: true, off: `Only ${now} of the ${after.length} voters would be well; ${needed} are needed.` };
+    return { summary, isRisky: true, off: `Only ${now} of the ${after.length} voters would be healthy; ${needed} are needed.` };
   }
-  return { says, isRisky: now === needed && after.length > 1 };
+  return { summary, isRisky: now === needed && after.length > 1 };
 }
 
 export function removal(members: MemberStatus[], member: MemberStatus): Outcome {
   const name = nameOf(member);
   const voters = members.filter(isVoter);
-  if (!isVoter(member)) return { says: `${name} leaves. It had no vote, so nothing else changes.`, isRisky: false };
-  if (voters.length === 1) return { says: "", isRisky: true, off: "It is the last voter: without it there is no cluster." };
+  if (!isVoter(member)) return { summary: `${name} will be removed. It is a learner, so the quorum does not change.`, isRisky: false };
+  if (voters.length === 1) return { summary: "", isRisky: true, off: "The last voter cannot be removed." };
   const after = voters.filter((one) => one !== member);
-  const leads = member.state === "leader" ? " Another one becomes leader first." : "";
-  return judged(`${name} leaves.${leads} ${tolerance(after.length)}`, voters, after);
+  const leads = member.state === "leader" ? " Leadership is transferred first." : "";
+  return assess(`${name} will be removed.${leads} ${tolerance(after.length)}`, voters, after);
 }
 
 export function promotion(members: MemberStatus[], member: MemberStatus): Outcome {
   const voters = members.filter(isVoter);
   const after = [...voters, member];
-  const says = `${nameOf(member)} gets a vote. ${tolerance(after.length)}`;
-  const off = whyUnfit(member);
-  return off ? { says, isRisky: true, off } : judged(says, voters, after);
+  const summary = `${nameOf(member)} will become a voter. ${tolerance(after.length)}`;
+  const off = unhealthyReason(member);
+  return off ? { summary, isRisky: true, off } : assess(summary, voters, after);
 }

@@ -1,4 +1,4 @@
-/** Is the cluster well? */
+/** The Cluster page: health issues, key figures, members and the store. */
 
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
@@ -11,10 +11,10 @@ import { mayBackUp, mayOperate } from "../session.ts";
 import {
   cluster,
   consistency,
-  type Finding,
-  heardAt,
+  type HealthIssue,
+  receivedAt,
   isLive,
-  isOld,
+  isStale,
   type MemberStatus,
   nameOf,
   samples,
@@ -22,25 +22,25 @@ import {
 } from "../status.ts";
 import { headline } from "../texts.ts";
 import { AddMember, Compact, MemberDialog } from "./actions.tsx";
-import { Happened } from "./happened.tsx";
+import { RecentEvents } from "./happened.tsx";
 import { Lane } from "./lanes.tsx";
 
 const RATE_OVER_MS = 5000;
 
-function FindingNote({ finding }: { finding: Finding }) {
-  const text = `${finding.text.charAt(0).toUpperCase()}${finding.text.slice(1)}.`;
+function HealthIssueNote({ issue }: { issue: HealthIssue }) {
+  const text = `${issue.text.charAt(0).toUpperCase()}${issue.text.slice(1)}.`;
   const [, first = text, rest = ""] = /^(.+?[:.])\s+(.*)$/s.exec(text) ?? [];
   return (
-    <div class={`note ${finding.severity === "critical" ? "failed" : "warning"}`}>
+    <div class={`note ${issue.severity === "critical" ? "failed" : "warning"}`}>
       <Icon name="warning" />
       <p>
-        <strong>{first}</strong> {rest} <a href={runbookAddress(finding.runbook)}>What to do</a>
+        <strong>{first}</strong> {rest} <a href={runbookAddress(issue.runbook)}>Runbook</a>
       </p>
     </div>
   );
 }
 
-/** Writes a second, between each two answers. */
+/** Return the writes per second between consecutive status polls. */
 function rates(): number[] {
   const all = samples.value;
   return all.slice(1).map((sample, index) => {
@@ -82,12 +82,12 @@ function Figures({ store }: { store: Store }) {
   const share = store.quotaBytes ? store.sizeBytes / store.quotaBytes : 0;
   return (
     <dl class="figures">
-      <Figure label="Writes a second" value={rate === null ? "…" : count(rate)}>
+      <Figure label="Writes per second" value={rate === null ? "…" : count(rate)}>
         <Sparkline values={rates()} />
       </Figure>
       <Figure label="Revision" value={count(store.revision)} />
       <Figure label="Keys" value={count(store.keys)} />
-      <Figure label={`Store, of ${bytes(store.quotaBytes)}`} value={bytes(store.sizeBytes)}>
+      <Figure label={`Store size (quota ${bytes(store.quotaBytes)})`} value={bytes(store.sizeBytes)}>
         <span class={share > 0.9 ? "meter high" : "meter"} aria-hidden="true">
           <span style={{ width: `${Math.max(0.8, 100 * share)}%` }} />
         </span>
@@ -103,7 +103,7 @@ function badge(member: MemberStatus): IconName {
 
 function standing(member: MemberStatus): string {
   if (member.answers === false) {
-    return member.ageMs === null ? "never heard" : `silent for ${duration(member.ageMs)}`;
+    return member.ageMs === null ? "never reached" : `not responding for ${duration(member.ageMs)}`;
   }
   const role = member.role === "learner" ? "learner" : member.state === "unknown" ? member.role : member.state;
   return `${role} · ${member.address}`;
@@ -129,8 +129,8 @@ function MemberRow({ member, onOpen }: { member: MemberStatus; onOpen: () => voi
       <td class="history">
         <Lane member={member} />
       </td>
-      <td data-label="log">{orDash(known(member.lastIndex), count)}</td>
-      <td data-label="behind">{orDash(known(member.lag), count)}</td>
+      <td data-label="index">{orDash(known(member.lastIndex), count)}</td>
+      <td data-label="lag">{orDash(known(member.lag), count)}</td>
       <td class="extra">{orDash(known(member.syncMs), milliseconds)}</td>
       <td class="extra">{orDash(known(member.memoryBytes), bytes)}</td>
       <td class="menu-cell">
@@ -160,11 +160,11 @@ function MemberTable({ members, onOpen }: { members: MemberStatus[]; onOpen: (id
           <th scope="col">Member</th>
           <th scope="col" class="history">
             <span>3 min ago</span>
-            <span>who led</span>
-            <span>{isOld.value ? clock(heardAt.value) : "now"}</span>
+            <span>leadership</span>
+            <span>{isStale.value ? clock(receivedAt.value) : "now"}</span>
           </th>
-          <th scope="col">Log entry</th>
-          <th scope="col">Behind</th>
+          <th scope="col">Last index</th>
+          <th scope="col">Lag</th>
           <th scope="col" class="extra">
             Disk sync
           </th>
@@ -190,8 +190,8 @@ function StoreCard({ store }: { store: Store }) {
       <h3>Store</h3>
       <p>
         {store.historyRevisions === 0
-          ? "No past revision is kept yet."
-          : `${plural(store.historyRevisions, "past revision is", "past revisions are")} kept, in ${bytes(store.historyBytes)}.`}
+          ? "No past revisions are stored."
+          : `${plural(store.historyRevisions, "past revision is", "past revisions are")} stored (${bytes(store.historyBytes)}).`}
       </p>
       <p class="muted">
         {plural(store.leases, "lease", "leases")}. {plural(store.watchers, "watch", "watches")} on this node.
@@ -204,7 +204,7 @@ function StoreCard({ store }: { store: Store }) {
         )}
         {mayOperate.value && (
           <button type="button" disabled={!isLive.value} onClick={() => (isCompacting.value = true)}>
-            Delete old history…
+            Compact history…
           </button>
         )}
       </div>
@@ -216,11 +216,11 @@ function StoreCard({ store }: { store: Store }) {
 export function ClusterPage() {
   const isAdding = useSignal(false);
   const status = cluster.value!;
-  const { title, detail } = headline(status, isOld.value ? heardAt.value : 0);
+  const { title, detail } = headline(status, isStale.value ? receivedAt.value : 0);
   return (
     <>
-      {status.findings.map((finding) => (
-        <FindingNote key={finding.text} finding={finding} />
+      {status.findings.map((issue) => (
+        <HealthIssueNote key={issue.text} issue={issue} />
       ))}
       <div class="headline">
         <div>
@@ -237,7 +237,7 @@ export function ClusterPage() {
       <Figures store={status.store} />
       <Members members={status.members} />
       <div class="pair">
-        <Happened members={status.members} heardAt={heardAt.value} />
+        <RecentEvents members={status.members} receivedAt={receivedAt.value} />
         <StoreCard store={status.store} />
       </div>
     </>

@@ -1,4 +1,4 @@
-/** A new key, empty or like another one. It never replaces one that is there. */
+/** The dialog that creates or copies a key. It never overwrites an existing key. */
 
 import { useSignal } from "@preact/signals";
 
@@ -26,14 +26,14 @@ export function CreateKey({ prefix, like, title, onClose }: Properties) {
   const kind = useSignal(like?.bytes ? "text" : "json");
   const once = useOnce();
   const isFixed = like !== undefined && !isEditable(like);
-  /** A copy is saved as the original is, although it is edited on several lines. */
+  /** A copy keeps the formatting of the original, although it is indented for editing. */
   const layout = like?.text !== undefined && !like.bytes ? layoutOf(like.text) : "own";
 
   const value = (): NewValue | string => {
     if (isFixed) return like.bytes ? { bytes: like.bytes, contentType: like.contentType } : { json: like.text! };
     const given = text.value.replaceAll("\n", lineEnd(like?.text ?? "")!);
     if (kind.value === "json") {
-      return parseOrNull(given) ? { json: stored(given, layout) } : 'This is not JSON. A word needs quotes: "green".';
+      return parseOrNull(given) ? { json: stored(given, layout) } : 'Invalid JSON. Strings need quotes, as in "green".';
     }
     return { bytes: new TextEncoder().encode(given), contentType: like?.contentType ?? "text/plain; charset=utf-8" };
   };
@@ -42,14 +42,14 @@ export function CreateKey({ prefix, like, title, onClose }: Properties) {
     event.preventDefault();
     const key = name.value;
     const given = value();
-    if (!key) once.note.value = "A key has a name.";
+    if (!key) once.note.value = "Enter a key name.";
     else if (typeof given === "string") once.note.value = given;
     else {
       const outcome = await once.do(prepare(key, given, 0));
       if (outcome?.isDone) {
         onClose();
         go(to("keys", folderOf(key), { key }));
-      } else if (outcome) once.note.value = "There is a key of this name. Open it to edit it.";
+      } else if (outcome) once.note.value = "This key already exists. Open it to edit its value.";
     }
   };
 
@@ -73,10 +73,10 @@ export function CreateKey({ prefix, like, title, onClose }: Properties) {
           />
         </label>
         {isFixed ? (
-          <p class="muted">Its value is copied as it is.</p>
+          <p class="muted">The value is copied unchanged.</p>
         ) : (
           <>
-            <div class="buttons" role="radiogroup" aria-label="Kind of value">
+            <div class="buttons" role="radiogroup" aria-label="Value type">
               {[
                 ["json", "JSON"],
                 ["text", "Text"],

@@ -1,4 +1,4 @@
-/** Deleting: one key if it is still what was seen, or all below a prefix. */
+/** Dialogs that delete one key, if it is unchanged, or all keys under a prefix. */
 
 import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
@@ -12,7 +12,7 @@ import { failure } from "../texts.ts";
 import { countBelow, type Item, prepare } from "./item.ts";
 import { useOnce } from "./once.ts";
 
-const AT_ONCE = 10_000;
+const BATCH_SIZE = 10_000;
 
 interface KeyProperties {
   item: Item;
@@ -25,7 +25,7 @@ export function DeleteKey({ item, onClose, onDeleted }: KeyProperties) {
   const remove = async (): Promise<void> => {
     const outcome = await once.do(prepare(item.key, null, item.modRevision));
     if (outcome && !outcome.isDone && outcome.theirs) {
-      once.note.value = "Not deleted: somebody changed it just now. Close this and look at it.";
+      once.note.value = "Not deleted: another client has just changed this key. Close this dialog and review the new value.";
     } else if (outcome) {
       onClose();
       onDeleted();
@@ -34,8 +34,8 @@ export function DeleteKey({ item, onClose, onDeleted }: KeyProperties) {
   return (
     <Dialog title="Delete this key?" onClose={onClose}>
       <p>
-        <bdi class="mono">{visible(item.key)}</bdi> goes, if it is still version {count(item.version)}. Its history stays
-        for a while.
+        <bdi class="mono">{visible(item.key)}</bdi> will be deleted if it is still at version {count(item.version)}. Its
+        history is kept until it is compacted.
       </p>
       <Problem text={once.note.value} />
       <div class="buttons">
@@ -57,7 +57,7 @@ export function DeleteBelow({ prefix, onClose }: { prefix: string; onClose: () =
   const deleted = useSignal(0);
   const stage = useSignal<Stage>("counting");
   const problem = useSignal("");
-  const mayGoOn = useSignal(true);
+  const shouldContinue = useSignal(true);
   useEffect(() => {
     countBelow(prefix).then(
       (found) => {
@@ -66,34 +66,34 @@ export function DeleteBelow({ prefix, onClose }: { prefix: string; onClose: () =
       },
       (error: unknown) => (problem.value = failure(error)),
     );
-    return () => (mayGoOn.value = false);
+    return () => (shouldContinue.value = false);
   }, []);
 
   const remove = async (): Promise<void> => {
     stage.value = "deleting";
     try {
-      for (let more = true; more && mayGoOn.value; ) {
-        // Without a request id: what is deleted already is not met again.
-        const answer = await json<{ deleted: number; more: boolean }>("DELETE", "keys", {
-          query: { prefix, limit: AT_ONCE },
+      for (let more = true; more && shouldContinue.value; ) {
+        // No idempotency key is needed: each request only finds keys that still exist.
+        const response = await json<{ deleted: number; more: boolean }>("DELETE", "keys", {
+          query: { prefix, limit: BATCH_SIZE },
         });
-        deleted.value += answer.deleted;
-        more = answer.more;
+        deleted.value += response.deleted;
+        more = response.more;
       }
     } catch (error) {
-      problem.value = `${failure(error)} Look at the folder to see what is left.`;
+      problem.value = `${failure(error)} Check the folder for remaining keys.`;
     }
     stage.value = "over";
   };
 
   return (
-    <Dialog title="Delete everything below this?" onClose={onClose}>
+    <Dialog title="Delete all keys under this prefix?" onClose={onClose}>
       <p>
         <bdi class="mono">{visible(prefix)}</bdi>
       </p>
       {stage.value === "counting" && !problem.value && <p>Counting…</p>}
       {stage.value === "asking" && (
-        <p>{total.value ? `${plural(total.value, "key goes", "keys go")}, in all folders below it.` : "There is nothing."}</p>
+        <p>{total.value ? `${plural(total.value, "key", "keys")} will be deleted, including subfolders.` : "No keys found."}</p>
       )}
       {(stage.value === "deleting" || stage.value === "over") && (
         <>
@@ -111,7 +111,7 @@ export function DeleteBelow({ prefix, onClose }: { prefix: string; onClose: () =
           </button>
         )}
         {stage.value === "deleting" ? (
-          <button type="button" onClick={() => (mayGoOn.value = false)}>
+          <button type="button" onClick={() => (shouldContinue.value = false)}>
             Stop
           </button>
         ) : (

@@ -1,4 +1,4 @@
-/** One key: its value, what it was, and what can be done with it. */
+/** The detail pane of a key: its value, history and actions. */
 
 import { useSignal } from "@preact/signals";
 
@@ -7,7 +7,7 @@ import { Icon } from "../icons.tsx";
 import { Problem } from "../problem.tsx";
 import { route, to } from "../route.ts";
 import { may, mayWriteBelow, single } from "../session.ts";
-import { isLive, whyOff } from "../status.ts";
+import { isLive, disabledReason } from "../status.ts";
 import { Tabs } from "../tabs.tsx";
 import { CreateKey } from "./create.tsx";
 import { DeleteKey } from "./delete.tsx";
@@ -31,14 +31,14 @@ function Facts({ opened }: { opened: Opened }) {
         version <b>{count(item.version)}</b>
       </span>
       <span>
-        changed at revision <b>{count(item.modRevision)}</b>
+        modified at revision <b>{count(item.modRevision)}</b>
       </span>
       <span>
-        created at <b>{count(item.createRevision)}</b>
+        created at revision <b>{count(item.createRevision)}</b>
       </span>
       {item.lease && (
         <span>
-          ends with lease <b>{visible(item.lease)}</b>
+          lease <b>{visible(item.lease)}</b>
         </span>
       )}
     </p>
@@ -46,7 +46,10 @@ function Facts({ opened }: { opened: Opened }) {
 }
 
 function Actions({ opened }: { opened: Opened }) {
-  /** What was seen when the button was pressed: no change of the key ends a dialog, or alters what it does. */
+  /**
+   * The item as it was when the button was pressed. Later changes to the key must not affect an
+   * open dialog.
+   */
   const copied = useSignal<Item | null>(null);
   const deleted = useSignal<Item | null>(null);
   const item = opened.item.value;
@@ -57,11 +60,11 @@ function Actions({ opened }: { opened: Opened }) {
       {item && mayWriteBelow("") && (
         <div class="buttons actions">
           {mayChange && isEditable(item) && (
-            <button type="button" class="main" disabled={!isLive.value} title={whyOff()} onClick={() => opened.edit()}>
+            <button type="button" class="main" disabled={!isLive.value} title={disabledReason()} onClick={() => opened.edit()}>
               Edit
             </button>
           )}
-          <button type="button" disabled={!isLive.value} title={whyOff()} onClick={() => (copied.value = past ?? item)}>
+          <button type="button" disabled={!isLive.value} title={disabledReason()} onClick={() => (copied.value = past ?? item)}>
             Copy to…
           </button>
           {mayChange && (
@@ -69,7 +72,7 @@ function Actions({ opened }: { opened: Opened }) {
               type="button"
               class="danger"
               disabled={!isLive.value}
-              title={whyOff()}
+              title={disabledReason()}
               onClick={() => (deleted.value = item)}
             >
               Delete…
@@ -104,13 +107,13 @@ function Past({ opened }: { opened: Opened }) {
   return (
     <>
       <p class="was">
-        What it was at revision {count(past.modRevision)}.{" "}
+        Value at revision {count(past.modRevision)}.{" "}
         <button type="button" class="link" onClick={() => (opened.past.value = null)}>
           Back
         </button>{" "}
         {mayChange && opened.item.value === null && (
           <button type="button" class="link" onClick={() => (isCreating.value = true)}>
-            Create it again…
+            Recreate…
           </button>
         )}
         {canEdit && (
@@ -122,13 +125,13 @@ function Past({ opened }: { opened: Opened }) {
               opened.past.value = null;
             }}
           >
-            Edit from here
+            Edit this version
           </button>
         )}
       </p>
       <Value item={past} />
       {isCreating.value && (
-        <CreateKey prefix={route.value.path} like={past} title="Create it again" onClose={close} />
+        <CreateKey prefix={route.value.path} like={past} title="Recreate key" onClose={close} />
       )}
     </>
   );
@@ -146,8 +149,8 @@ function Panel({ opened }: { opened: Opened }) {
       />
     );
   }
-  if (item === undefined) return <p class="empty">Reading…</p>;
-  if (item === null) return <p class="empty">There is no such key. Its history may tell what it was.</p>;
+  if (item === undefined) return <p class="empty">Loading…</p>;
+  if (item === null) return <p class="empty">Key not found. The History tab may show earlier values.</p>;
   return <Value item={item} />;
 }
 
@@ -170,7 +173,7 @@ export function Detail({ opened }: { opened: Opened }) {
       ) : (
         <>
           <Problem text={opened.problem.value} />
-          <Tabs label="What is shown of the key" tabs={TABS} panel="panel" onChoose={() => (opened.past.value = null)}>
+          <Tabs label="Key views" tabs={TABS} panel="panel" onChoose={() => (opened.past.value = null)}>
             <Panel opened={opened} />
           </Tabs>
           <Actions opened={opened} />

@@ -1,13 +1,16 @@
-/** An edit that loses nobody's words: neither those of who edits, nor those of who was faster. */
+/**
+ * An edit in progress. It is saved with compare-and-swap, so neither it nor a concurrent write is
+ * lost.
+ */
 
 import { computed, signal } from "@preact/signals";
 
-import { Refused } from "../api.ts";
+import { HttpError } from "../api.ts";
 import { layoutOf, merge, type Merged, shown, stored } from "../json_text.ts";
 import { failure } from "../texts.ts";
-import { isPassing, isUnknown, type Item, lineEnd, type NewValue, prepare, read, type Write, write } from "./item.ts";
+import { isRetryable, isUnknown, type Item, lineEnd, type NewValue, prepare, read, type Write, write } from "./item.ts";
 
-const AGAIN_MS = 1000;
+const RETRY_MS = 1000;
 
 export type Phase = "editing" | "saving" | "unknown";
 
@@ -15,70 +18,78 @@ export class Draft {
   readonly phase = signal<Phase>("editing");
   readonly problem = signal("");
   readonly text = signal("");
-  /** What somebody else made of the key meanwhile; null: it was deleted; undefined: nothing. */
+  /**
+   * The key after a concurrent write: null if it was deleted, undefined if there was no such write.
+   */
   readonly theirs = signal<Item | null | undefined>(undefined);
-  /** What is stored where the edit begins. */
+  /** The stored item when editing started. */
   readonly base: Item;
-  /** Whose text is edited, and whose type is saved: another one than `base` if that is a former value. */
+  /**
+   * The item whose text and content type are edited. It differs from `base` when restoring an
+   * earlier value.
+   */
   private readonly origin: Item;
   private readonly layout: ReturnType<typeof layoutOf>;
-  private readonly begun: string;
+  private readonly initialText: string;
   private readonly onSaved: (revision: number) => void;
-  private isEnded = false;
+  private isCancelled = false;
 
-  /** `past`: what it was once, to be restored. */
+  /** Pass `past` to restore an earlier value. */
   constructor(base: Item, onSaved: (revision: number) => void, past?: Item) {
     this.base = base;
     this.origin = past ?? base;
     this.onSaved = onSaved;
     const text = this.origin.text!;
     this.layout = this.isJson ? layoutOf(text) : "own";
-    this.begun = shown(text, this.layout).replaceAll("\r\n", "\n");
-    this.text.value = this.begun;
+    this.initialText = shown(text, this.layout).replaceAll("\r\n", "\n");
+    this.text.value = this.initialText;
   }
 
   get isJson(): boolean {
     return this.origin.bytes === undefined;
   }
 
-  readonly isDirty = computed(() => this.origin !== this.base || this.text.value !== this.begun);
+  readonly isDirty = computed(() => this.origin !== this.base || this.text.value !== this.initialText);
 
-  /** What comes of both edits, if they do not touch. */
+  /** The result of merging the edit with the concurrent write, if both are JSON. */
   readonly merged = computed<Merged | null>(() => {
     const theirs = this.theirs.value;
     if (!theirs || !this.isJson || this.base.bytes || theirs.bytes) return null;
     try {
       return merge(this.base.text!, this.text.value, theirs.text!);
     } catch {
-      return null; // the text is no JSON yet
+      return null; // the edited text is not valid JSON yet
     }
   });
 
-  /** Nothing is sent any more, and a late answer does not count. */
+  /** Stop retrying, and ignore any late response. */
   end(): void {
-    this.isEnded = true;
+    this.isCancelled = true;
   }
 
-  /** Somebody wrote the key: told at once, not only when saving. */
+  /** Handle a write to the key, so that a conflict is shown before the user saves. */
   async notice(revision: number): Promise<void> {
     const known = this.theirs.peek()?.modRevision ?? this.base.modRevision;
     if (revision <= known || this.phase.peek() !== "editing") return;
-    const now = await read(this.base.key).catch(() => undefined); // saving will meet it, too
+    const now = await read(this.base.key).catch(() => undefined); // saving detects the conflict too
     if (now === undefined) return;
     if (this.phase.peek() === "editing" && now?.modRevision !== this.base.modRevision) this.theirs.value = now;
   }
 
-  /** Only if the key is still what the edit began with. */
+  /** Save, if the key has not changed since editing started. */
   save(): Promise<void> {
     return this.put(this.text.peek(), this.base.modRevision);
   }
 
-  /** In the place of what somebody else wrote, if that is still what was shown. */
+  /** Overwrite the concurrent write that was shown, unless the key has changed again. */
   saveOver(text = this.text.peek()): Promise<void> {
     return this.put(text, this.theirs.peek()?.modRevision ?? 0);
   }
 
-  /** In the lease of what is there now: that of the beginning may have ended, and taken the key along. */
+  /**
+   * Build the value to save. It takes the key's current lease, because the original lease may have
+   * expired.
+   */
   private value(edited: string): NewValue {
     const { contentType } = this.origin;
     const text = edited.replaceAll("\n", lineEnd(this.origin.text!)!);
@@ -94,7 +105,7 @@ export class Draft {
     try {
       change = prepare(this.base.key, this.value(text), seen);
     } catch (error) {
-      this.problem.value = `This is not JSON: ${(error as Error).message}`;
+      this.problem.value = `Invalid JSON: ${(error as Error).message}`;
       return;
     }
     this.problem.value = "";
@@ -103,22 +114,22 @@ export class Draft {
   }
 
   private async send(change: Write): Promise<void> {
-    if (this.isEnded) return;
+    if (this.isCancelled) return;
     try {
       const outcome = await write(change);
-      if (this.isEnded) return;
+      if (this.isCancelled) return;
       if (outcome.isDone) this.onSaved(outcome.revision);
       else this.theirs.value = outcome.theirs;
       this.phase.value = "editing";
     } catch (error) {
       const wasUnknown = this.phase.peek() === "unknown";
-      if (isUnknown(error) || (wasUnknown && isPassing(error))) {
+      if (isUnknown(error) || (wasUnknown && isRetryable(error))) {
         this.phase.value = "unknown";
-        window.setTimeout(() => void this.send(change), AGAIN_MS);
+        window.setTimeout(() => void this.send(change), RETRY_MS);
         return;
       }
       this.phase.value = "editing";
-      this.problem.value = error instanceof Refused ? failure(error) : String(error);
+      this.problem.value = error instanceof HttpError ? failure(error) : String(error);
     }
   }
 }

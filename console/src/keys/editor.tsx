@@ -1,4 +1,6 @@
-/** Editing a value. Whoever was faster is shown, and nobody is overwritten unseen. */
+/**
+ * The value editor. It shows concurrent writes, and overwrites them only when the user chooses to.
+ */
 
 import { useEffect, useRef } from "preact/hooks";
 
@@ -6,14 +8,14 @@ import { Differences } from "../differences.tsx";
 import { count } from "../format.ts";
 import { Problem } from "../problem.tsx";
 import { guard } from "../route.ts";
-import { isLive, whyOff } from "../status.ts";
+import { isLive, disabledReason } from "../status.ts";
 import type { Draft } from "./draft.ts";
 
-const ASK = "Your text is not saved. Discard it?";
+const ASK = "You have unsaved changes. Discard them?";
 const UNKNOWN =
-  "Not known whether it was saved. The same request goes again each second until there is an answer; it cannot be done twice.";
+  "The outcome of the save is unknown. Retrying every second; the write is applied at most once.";
 
-/** Whoever leaves the page discards the text, too. */
+/** Ask for confirmation before leaving the page with unsaved changes. */
 function useGuard(draft: Draft): void {
   useEffect(() => {
     const isDone = (): boolean => !draft.isDirty.peek();
@@ -37,28 +39,28 @@ function Conflict({ draft, onDiscard }: { draft: Draft; onDiscard: () => void })
   const isBusy = draft.phase.value !== "editing" || !isLive.value;
   const both = merged?.text;
   return (
-    <div class="conflict" role="group" aria-label="Somebody else changed this key">
+    <div class="conflict" role="group" aria-label="Edit conflict">
       <p>
-        <strong>{theirs ? "Somebody changed this key while you were editing." : "Somebody deleted this key."}</strong>{" "}
-        Nothing of yours is lost or written yet.{theirs && " Their change:"}
+        <strong>{theirs ? "Another client changed this key while you were editing." : "Another client deleted this key."}</strong>{" "}
+        Your edit is still here and has not been saved.{theirs && " Their change:"}
       </p>
       {theirs && <Differences before={draft.base.text ?? null} after={theirs.text ?? null} />}
       {merged && (
         <p>
           {both !== undefined
-            ? "It does not touch what you changed."
-            : `You both changed ${merged.touched.map((path) => path || "the value").join(", ")}. Your change:`}
+            ? "It does not conflict with your edit."
+            : `You both changed ${merged.conflicts.map((path) => path || "the value").join(", ")}. Your change:`}
         </p>
       )}
       {merged && both === undefined && <Differences before={draft.base.text} after={draft.text.value} />}
       <div class="buttons">
         {both !== undefined && (
           <button type="button" class="main" disabled={isBusy} onClick={() => void draft.saveOver(both)}>
-            Save both
+            Merge and save
           </button>
         )}
         <button type="button" disabled={isBusy} onClick={() => void draft.saveOver()}>
-          {theirs ? "Put mine over theirs" : "Create it again with my text"}
+          {theirs ? "Overwrite with mine" : "Recreate with my value"}
         </button>
         <button type="button" disabled={draft.phase.value !== "editing"} onClick={onDiscard}>
           {theirs ? "Keep theirs" : "Leave it deleted"}
@@ -97,7 +99,7 @@ export function Editor({ draft, onDiscard }: { draft: Draft; onDiscard: () => vo
             type="button"
             class="main"
             disabled={!canSave}
-            title={whyOff() ?? (draft.isDirty.value ? "Ctrl + Enter" : "Nothing is changed yet.")}
+            title={disabledReason() ?? (draft.isDirty.value ? "Ctrl + Enter" : "No changes to save.")}
             onClick={() => void draft.save()}
           >
             {isBusy ? "Saving…" : "Save"}

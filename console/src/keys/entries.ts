@@ -1,10 +1,10 @@
-/** Keys and values in files, as `kvorum export` and `kvorum import` have them. */
+/** Reads and writes the file format of `kvorum export` and `kvorum import`. */
 
 import { child, type Dictionary, joined, type Node, parse, parseOrNull } from "../json_text.ts";
 
 const VALUES = ["value", "valueBase64", "contentType"];
 
-/** Fields of a `put`, each as the text that it was. */
+/** Return the fields of a `put` operation, preserving their source text. */
 function fieldsOf(node: Node, source: string): string {
   const found = ["key", ...VALUES].flatMap((name) => {
     const one = child(node, name);
@@ -13,31 +13,40 @@ function fieldsOf(node: Node, source: string): string {
   return `{${found.join()}}`;
 }
 
-/** Locks, elections, and what commands note for themselves. */
-const OF_A_CLUSTER = /^\{"key":\s*"(_locks|_elections|_backups|_moves)\//;
+/** Matches internal keys: locks, elections, and the records of backups and migrations. */
+const INTERNAL_KEY = /^\{"key":\s*"(_locks|_elections|_backups|_moves)\//;
 
-/** Whether a file may have it: with a lease it would never end after an import. */
-const isFree = (put: string | null): put is string => put !== null && !OF_A_CLUSTER.test(put);
+/**
+ * Check that an entry may be exported or imported. Null stands for an entry that was already
+ * skipped.
+ */
+const isPortable = (put: string | null): put is string => put !== null && !INTERNAL_KEY.test(put);
 
-/** Its key is not UTF-8: `key` only shows the bytes, and would be the name of another key. */
-const isNameless = (item: Node): boolean => child(item, "keyBase64") !== undefined;
+/**
+ * Check for a key that is not UTF-8. Its `key` field is an escaped form that could name a different
+ * key.
+ */
+const hasBinaryKey = (item: Node): boolean => child(item, "keyBase64") !== undefined;
 
 export interface Exported {
-  /** One of a file for each key. */
+  /** One line of the file per key. */
   lines: string[];
-  /** Keys that are left out because they are not UTF-8. */
-  nameless: number;
+  /** The number of keys skipped because they are not UTF-8. */
+  binaryKeys: number;
 }
 
-/** What a file has of an answer. */
-export function exported(answer: Node, source: string): Exported {
-  const items = child(answer, "items");
+/**
+ * Convert a list response to lines of an export file. Keys with a lease are skipped: they would
+ * never expire after an import.
+ */
+export function exported(response: Node, source: string): Exported {
+  const items = child(response, "items");
   const lasting = items?.kind === "array" ? items.items.filter((item) => !child(item, "lease")) : [];
-  const puts = (some: Node[]): string[] => some.map((item) => fieldsOf(item, source)).filter(isFree);
+  const puts = (some: Node[]): string[] => some.map((item) => fieldsOf(item, source)).filter(isPortable);
   return {
-    // Only between tokens does JSON have line breaks: there they mean as much as blanks.
-    lines: puts(lasting.filter((item) => !isNameless(item))).map((put) => `${put.replace(/[\r\n]/g, " ")}\n`),
-    nameless: puts(lasting.filter(isNameless)).length,
+    // JSON allows line breaks only between tokens, where a space is equivalent.
+    lines: puts(lasting.filter((item) => !hasBinaryKey(item))).map((put) => `${put.replace(/[\r\n]/g, " ")}\n`),
+    binaryKeys: puts(lasting.filter(hasBinaryKey)).length,
   };
 }
 
@@ -47,7 +56,10 @@ const isEntry = (node: Node): boolean =>
 const ONLY_PRINTED = ["createRevision", "valueBase64", "keyBase64", "mod_revision"];
 const PRINTED = [...ONLY_PRINTED, "key", "value", "contentType", "modRevision", "version", "lease", "create_revision"];
 
-/** Whether an object is one entry, and not keys that are called so; `kvorum import` has the same rule. */
+/**
+ * Return whether an object is a single entry rather than a map of keys. `kvorum import` uses the
+ * same rule.
+ */
 function isPrinted(node: Dictionary): boolean {
   const names = new Set(node.members.map((member) => member.name));
   const key = child(node, "key");
@@ -62,51 +74,59 @@ function isPrinted(node: Dictionary): boolean {
 
 const isGiven = (node: Node | undefined): boolean => node !== undefined && joined(node) !== "null";
 
-/** Only `kvorum import` reads what etcd and Consul print, with values in Base64, or says what to do with keys
- * that expire. */
-function refuseForeign(node: Node): void {
+/**
+ * Reject etcd and Consul exports, whose values are in Base64, and keys with a TTL. Only `kvorum
+ * import` handles them.
+ */
+function rejectUnsupported(node: Node): void {
   const isOfEtcd = ["cluster_id", "revision"].every((name) => isGiven(child(child(node, "header"), name)));
   const others = ["mod_revision", "flags", "ttl", "ttlSeconds"];
   if (isOfEtcd || (isEntry(node) && others.some((name) => isGiven(child(node, name))))) {
-    throw new Error('This file needs "kvorum import".');
+    throw new Error('The console cannot import this format. Use "kvorum import".');
   }
 }
 
 export interface Imported {
-  /** Each as the text of a `put`; one for each key. */
+  /** One `put` operation per key, as JSON text. */
   puts: string[];
-  /** Keys that end with a lease, of which a file has only the name, those of the cluster that made it, and
-   * those that are not UTF-8. */
+  /**
+   * The number of skipped keys: those with a lease, internal keys, and those that are not UTF-8.
+   */
   leftOut: number;
 }
 
-/** Of a file: UTF-8, or UTF-16 as Windows saves it. Raises `Error` for anything else. */
+/**
+ * Decode a file as UTF-8, or as the UTF-16 that Windows writes. Throws `Error` for other encodings.
+ */
 export function decoded(raw: Uint8Array): string {
   const encoding = raw[0] === 0xff && raw[1] === 0xfe ? "utf-16le" : "utf-8";
   try {
     return new TextDecoder(encoding, { fatal: true }).decode(raw);
   } catch {
-    throw new Error("This file is not UTF-8: save it as UTF-8.");
+    throw new Error("This file is not valid UTF-8. Save it as UTF-8 and try again.");
   }
 }
 
-/** Raises `Error` for what is no such file. */
+/** Parse an import file. Throws `Error` if the format is invalid. */
 export function imported(text: string): Imported {
   const source = text.replace(/^\ufeff/, "").trim();
   const whole = parseOrNull(source);
   if (whole?.kind === "object" && !isPrinted(whole)) {
     if (child(whole, "isLeader") && child(whole, "leaderId")) {
-      throw new Error("This is an answer of a node. Files to import come from Export, or from kvorum export.");
+      throw new Error("This file is an API response, not an export. Create a file with Export or kvorum export.");
     }
-    refuseForeign(whole);
+    rejectUnsupported(whole);
     return sorted(whole.members.map((one) => `{"key":${one.rawName},"value":${joined(one.node)}}`));
   }
   return sorted(whole?.kind === "array" ? ofArray(whole.items, source) : ofLines(source));
 }
 
-/** If a key occurs twice, the last value counts: a batch cannot have both. */
+/**
+ * Drop skipped entries and duplicates. The last value of a key wins, because a batch cannot write a
+ * key twice.
+ */
 function sorted(found: (string | null)[]): Imported {
-  const free = found.filter(isFree);
+  const free = found.filter(isPortable);
   const puts = new Map(free.map((put) => [(JSON.parse(put) as { key: unknown }).key, put]));
   return { puts: [...puts.values()], leftOut: found.length - free.length };
 }
@@ -120,27 +140,27 @@ const ofLines = (source: string): (string | null)[] =>
     try {
       return [entry(parse(line), line, `line ${at + 1}`)];
     } catch (error) {
-      throw error instanceof SyntaxError ? new Error(`Line ${at + 1} is not JSON.`) : error;
+      throw error instanceof SyntaxError ? new Error(`Line ${at + 1} is not valid JSON.`) : error;
     }
   });
 
-/** Null: it has a lease, or its key is not UTF-8. */
+/** Convert an entry to a `put`. Return null if it has a lease or its key is not UTF-8. */
 function entry(node: Node, source: string, place: string): string | null {
-  refuseForeign(node);
-  if (!isEntry(node)) throw new Error(`There is no key with a value in ${place}.`);
-  return child(node, "lease") || isNameless(node) ? null : fieldsOf(node, source);
+  rejectUnsupported(node);
+  if (!isEntry(node)) throw new Error(`Expected a key and a value in ${place}.`);
+  return child(node, "lease") || hasBinaryKey(node) ? null : fieldsOf(node, source);
 }
 
-const AT_ONCE = 500;
-const CHARACTERS_AT_ONCE = 1_000_000;
+const BATCH_SIZE = 500;
+const BATCH_CHARACTERS = 1_000_000;
 
-/** Bodies of `POST /batch`: at most 500 keys and about a megabyte each. */
+/** Split operations into `POST /batch` bodies of at most 500 keys and about 1 MB each. */
 export function batches(puts: string[]): { body: string; keys: number }[] {
   const found: string[][] = [[]];
   let size = 0;
   for (const put of puts) {
     const last = found.at(-1)!;
-    if (last.length && (last.length === AT_ONCE || size + put.length > CHARACTERS_AT_ONCE)) {
+    if (last.length && (last.length === BATCH_SIZE || size + put.length > BATCH_CHARACTERS)) {
       found.push([put]);
       size = put.length;
     } else {

@@ -1,5 +1,7 @@
-/** What is in a folder: its folders, and its keys by number. A hundred thousand siblings are never
- * held, only the pages around what is seen. */
+/**
+ * The contents of a folder: its subfolders and its direct keys, addressed by index. Only the pages
+ * near the visible rows are kept in memory, so a folder can have 100,000 keys.
+ */
 
 import { batch, signal } from "@preact/signals";
 
@@ -11,20 +13,20 @@ import { failure } from "../texts.ts";
 export interface SubFolder {
   prefix: string;
   keys: number;
-  /** Of its first key among all keys below the folder that is looked at. */
+  /** The position of its first key among all keys under the parent folder. */
   offset: number;
 }
 
 export interface Row {
   key: string;
-  /** Of a key that is not UTF-8: `key` only shows it, and may be the name of another one. */
+  /** Set if the key is not UTF-8. `key` is then an escaped form that could name a different key. */
   keyBase64?: string;
   preview?: string;
   sizeBytes: number;
   contentType?: string;
   modRevision: number;
   version: number;
-  /** Just now, while somebody looked. */
+  /** Whether the key changed while the folder was open. */
   isChanged?: boolean;
 }
 
@@ -40,14 +42,16 @@ interface Listing {
 const PAGE = 200;
 const PAGES_KEPT = 40;
 const PREVIEW = 160;
-/** Keys of a folder in between are rather read along than jumped over with a request more. */
+/**
+ * Reading through a subfolder of up to this many keys is cheaper than another request to skip it.
+ */
 const GAP = 100;
-/** Keys that one request reads at most; nodes refuse more than 10,000. */
+/** The most keys to read per request. Nodes reject limits above 10,000. */
 const RUN = 1000;
-/** Changed rows that are kept while others are on their way; with more, all are read again. */
+/** The most changed rows to remember while pages are loading. Above this, all rows are reloaded. */
 const NEWER = 10_000;
 const REFRESH_MS = 1000;
-/** Between two readings of a level, for each request that the last one took. */
+/** The pause between two listings of a folder, per request that the last listing needed. */
 const PAUSE_MS = 300;
 
 export interface Run {
@@ -55,10 +59,10 @@ export interface Run {
   limit: number;
 }
 
-/** Where the keys `from` up to `to` of this level are among all keys below it. */
+/** Map the direct keys with indexes `from` to `to` to ranges among all keys under the folder. */
 export function runs(folders: SubFolder[], from: number, to: number): Run[] {
   const found: Run[] = [];
-  let level = 0; // keys of this level before `rank`
+  let level = 0; // the number of direct keys before `rank`
   let rank = 0;
   const add = (offset: number, end: number): void => {
     const last = found.at(-1);
@@ -78,7 +82,7 @@ export function runs(folders: SubFolder[], from: number, to: number): Run[] {
   return found;
 }
 
-/** The number on this level of the key that has `rank` keys before it, of all below the folder. */
+/** Convert a position among all keys under the folder to an index among its direct keys. */
 export function levelIndex(folders: SubFolder[], rank: number): number {
   const before = folders.filter((folder) => folder.offset < rank);
   return rank - before.reduce((sum, folder) => sum + folder.keys, 0);
@@ -87,21 +91,21 @@ export function levelIndex(folders: SubFolder[], rank: number): number {
 export class Folder {
   readonly prefix: string;
   readonly folders = signal<SubFolder[]>([]);
-  /** Keys of this level; null until it is known. */
+  /** The number of direct keys, or null until it is known. */
   readonly keys = signal<number | null>(null);
   readonly revision = signal(0);
   readonly problem = signal("");
-  /** Grows when rows arrive. */
+  /** Incremented when rows arrive, to trigger a render. */
   readonly drawn = signal(0);
 
   private pages = new Map<number, (Row | undefined)[]>();
   private stale = new Set<number>();
-  private readonly asked = new Set<number>();
-  /** By key, what changed while pages were on their way: those may have been read before. */
+  private readonly loading = new Set<number>();
+  /** Rows that changed while pages were loading, by key. Those pages may contain older versions. */
   private readonly newer = new Map<string, Row>();
   private refreshing: Promise<void> | null = null;
   private isAgain = false;
-  /** Of the last reading of the level. */
+  /** The number of requests that the last listing needed. */
   private requests = 0;
   private seen: [number, number] = [0, 1];
 
@@ -117,7 +121,7 @@ export class Folder {
     return this.pages.get(Math.floor(index / PAGE))?.[index % PAGE];
   }
 
-  /** Of those that were read. */
+  /** Return the index of a key, if its page is loaded. */
   indexOf(key: string): number | undefined {
     for (const [page, rows] of this.pages) {
       const at = rows.findIndex((row) => row?.key === key);
@@ -130,7 +134,9 @@ export class Folder {
     return json("GET", "keys", { query: { prefix: this.prefix, ...query, ...consistency() } });
   }
 
-  /** An answer that would be too long ends early. */
+  /**
+   * Read a range of rows. The node truncates large responses, so this may take several requests.
+   */
   private async read({ offset, limit }: Run): Promise<Row[]> {
     const { items, more } = await this.list({ offset, limit, preview: PREVIEW });
     const rest = limit - items.length;
@@ -138,13 +144,16 @@ export class Folder {
     return [...items, ...(await this.read({ offset: offset + items.length, limit: rest }))];
   }
 
-  /** Folders and counts anew, then the rows in sight; old ones stay until the new ones are there. */
+  /**
+   * Reload the subfolders and counts, then the visible rows. Old rows are shown until the new ones
+   * arrive.
+   */
   refresh(): Promise<void> {
     if (this.refreshing) {
       this.isAgain = true;
       return this.refreshing;
     }
-    this.refreshing = this.look().finally(() => {
+    this.refreshing = this.loadListing().finally(() => {
       window.setTimeout(() => {
         this.refreshing = null;
         if (this.isAgain) void this.refresh();
@@ -154,7 +163,7 @@ export class Folder {
     return this.refreshing;
   }
 
-  private async look(): Promise<void> {
+  private async loadListing(): Promise<void> {
     const found: SubFolder[] = [];
     let cursor: string | undefined;
     let count = 0;
@@ -180,12 +189,12 @@ export class Folder {
       this.folders.value = found;
       this.keys.value = count - found.reduce((sum, folder) => sum + folder.keys, 0);
       this.revision.value = revision;
-      this.stale = new Set([...this.pages.keys(), ...this.asked]);
+      this.stale = new Set([...this.pages.keys(), ...this.loading]);
     });
     this.need(...this.seen);
   }
 
-  /** Load what is seen, and a page on each side. */
+  /** Load the visible rows and one page on each side. */
   need(from: number, to: number): void {
     this.seen = [from, to];
     const count = this.keys.peek();
@@ -193,12 +202,12 @@ export class Folder {
     const last = Math.floor((count - 1) / PAGE);
     const first = Math.max(0, Math.floor(from / PAGE) - 1);
     for (let page = first; page <= Math.min(last, Math.floor(to / PAGE) + 1); page += 1) {
-      if ((!this.pages.has(page) || this.stale.has(page)) && !this.asked.has(page)) void this.load(page, count);
+      if ((!this.pages.has(page) || this.stale.has(page)) && !this.loading.has(page)) void this.load(page, count);
     }
   }
 
   private async load(page: number, count: number): Promise<void> {
-    this.asked.add(page);
+    this.loading.add(page);
     this.stale.delete(page);
     try {
       const wanted = runs(this.folders.peek(), page * PAGE, Math.min(count, (page + 1) * PAGE));
@@ -207,39 +216,42 @@ export class Folder {
         const newer = this.newer.get(row.key);
         return newer && newer.modRevision > row.modRevision ? newer : row;
       });
-      this.pages.delete(page); // the newest stand last
+      this.pages.delete(page); // reinsert, so that the map is ordered by load time
       this.pages.set(page, rows);
-      this.forget(page);
+      this.evict(page);
     } catch (error) {
       this.problem.value = failure(error);
     } finally {
-      this.asked.delete(page);
-      if (!this.asked.size) this.newer.clear();
+      this.loading.delete(page);
+      if (!this.loading.size) this.newer.clear();
       this.drawn.value += 1;
-      if (this.stale.has(page)) this.need(...this.seen); // the level was read meanwhile
+      if (this.stale.has(page)) this.need(...this.seen); // the folder was listed again meanwhile
     }
   }
 
-  private forget(near: number): void {
+  private evict(near: number): void {
     for (const page of this.pages.keys()) {
       if (this.pages.size <= PAGES_KEPT) return;
       if (Math.abs(page - near) > 2) this.pages.delete(page);
     }
   }
 
-  /** Rows in sight are changed in place; keys that come and go move the others. */
+  /**
+   * Apply watch events. Updates replace rows in place. Creations and deletions shift rows, so they
+   * trigger a reload.
+   */
   apply(changes: Change[]): void {
     let isMoved = false;
     for (const change of changes) {
-      const isUnsure = change.key.includes("\\x"); // changes do not tell which keys are not UTF-8
-      if (change.type === "delete" || change.version === 1 || isUnsure || this.newer.size >= NEWER) isMoved = true;
+      const isUncertain = change.key.includes("\\x"); // events do not mark keys that are not UTF-8
+      if (change.type === "delete" || change.version === 1 || isUncertain || this.newer.size >= NEWER) isMoved = true;
       else if (this.isHere(change.key)) {
         const row = { ...(change as Change & Row), isChanged: true };
-        for (const rows of this.pages.values()) { // a key that moved may be in two
+        for (const rows of this.pages.values()) { // a key that moved may be in two pages
           const at = rows.findIndex((old) => old?.key === change.key);
           if (at >= 0) rows[at] = row;
         }
-        if (this.asked.size) this.newer.set(change.key, row);
+        if (this.loading.size) this.newer.set(change.key, row);
       }
       this.revision.value = Math.max(this.revision.peek(), change.revision);
     }
@@ -247,7 +259,7 @@ export class Folder {
     if (isMoved) void this.refresh();
   }
 
-  /** The place of a key among those of this level, also of one that is not there. */
+  /** Return the index that a key has, or would have, among the direct keys. */
   async find(key: string): Promise<number> {
     const query = { start: this.prefix, end: key, countOnly: true, ...consistency() };
     if (key <= this.prefix) return 0;

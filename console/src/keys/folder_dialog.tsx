@@ -1,4 +1,4 @@
-/** What can be done with a folder as a whole: export, import, delete. */
+/** The dialog that exports, imports or deletes a folder. */
 
 import { useSignal } from "@preact/signals";
 
@@ -18,22 +18,22 @@ const PAGE = 1000;
 
 function Export({ prefix }: { prefix: string }) {
   const done = useSignal<number | null>(null);
-  const nameless = useSignal(0);
+  const binaryKeys = useSignal(0);
   const problem = useSignal("");
   const run = async (): Promise<void> => {
     const lines: string[] = [];
-    done.value = nameless.value = 0;
+    done.value = binaryKeys.value = 0;
     problem.value = "";
     try {
       for (let cursor: string | undefined = ""; cursor !== undefined; ) {
         const range = cursor ? { cursor } : { prefix };
         const source = await ask("GET", "keys", { query: { ...range, limit: PAGE, ...consistency() } });
-        const answer = parse(source);
-        const found = exported(answer, source);
+        const response = parse(source);
+        const found = exported(response, source);
         lines.push(...found.lines);
         done.value = lines.length;
-        nameless.value += found.nameless;
-        const next = child(answer, "cursor");
+        binaryKeys.value += found.binaryKeys;
+        const next = child(response, "cursor");
         cursor = next && (JSON.parse(joined(next)) as string);
       }
       save(lines, `${prefix.split("/").filter(Boolean).join("-") || "kvorum"}.jsonl`, "application/x-ndjson");
@@ -44,14 +44,14 @@ function Export({ prefix }: { prefix: string }) {
   };
   return (
     <section class="action">
-      <p>All keys, as of one revision, in a file that "kvorum import" and this page read. Keys with a lease, and those of the cluster itself, are left out.</p>
+      <p>Export all keys at a single revision, to a file that the console and "kvorum import" can read. Keys with a lease and internal keys are skipped.</p>
       <button type="button" onClick={() => void run()}>
         Export
       </button>
       {done.value !== null && (
         <p role="status">
-          {plural(done.value, "key", "keys")} read.
-          {nameless.value > 0 && ` ${plural(nameless.value, "key", "keys")} left out: not UTF-8.`}
+          {plural(done.value, "key", "keys")} exported.
+          {binaryKeys.value > 0 && ` ${plural(binaryKeys.value, "key", "keys")} skipped (not UTF-8).`}
         </p>
       )}
       <Problem text={problem.value} />
@@ -93,15 +93,15 @@ function Import() {
           onChange={(event) => {
             const [file] = event.currentTarget.files ?? [];
             if (file) void run(file);
-            event.currentTarget.value = ""; // the same file can be chosen again
+            event.currentTarget.value = ""; // allow the same file to be selected again
           }}
         />
       </label>
-      <p>Keys that are there already get the values of the file.</p>
+      <p>Existing keys are overwritten.</p>
       {written.value !== null && (
         <p role="status">
-          {count(written.value)} of {plural(total.value, "key", "keys")} written.
-          {leftOut.value > 0 && ` ${plural(leftOut.value, "key", "keys")} left out: with a lease, of the cluster itself, or not UTF-8.`}
+          {count(written.value)} of {plural(total.value, "key", "keys")} imported.
+          {leftOut.value > 0 && ` ${plural(leftOut.value, "key", "keys")} skipped (leased, internal or not UTF-8).`}
         </p>
       )}
       <Problem text={problem.value || once.note.value} />
@@ -122,7 +122,7 @@ export function FolderDialog({ prefix, onDelete, onClose }: Properties) {
       {mayWriteBelow("") && <Import />}
       {prefix && may("write", below(prefix)) && (
         <section class="action">
-          <p>Everything below this folder can be deleted. You are told how many keys that are, and asked again.</p>
+          <p>Delete all keys under this folder. The next step shows how many there are and asks for confirmation.</p>
           <button type="button" class="danger" disabled={!isLive.value} onClick={onDelete}>
             Delete this folder…
           </button>

@@ -1,9 +1,9 @@
-/** What a key was, newest first, each time with what changed. */
+/** The history of a key, newest first, with the changes made in each revision. */
 
 import { signal, useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 
-import { json, type Options, Refused, text as askText } from "../api.ts";
+import { json, type Options, HttpError, text as askText } from "../api.ts";
 import { type Text, Differences } from "../differences.tsx";
 import { count, duration } from "../format.ts";
 import { child, joined, parse } from "../json_text.ts";
@@ -15,14 +15,14 @@ interface Past {
   revision: number;
   version?: number;
   deleted: boolean;
-  /** The whole value; null if it is too long to be compared here. */
+  /** The full value, or null if it is too large to compare. */
   text: string | null;
   ageMs: number | null;
 }
 
 const LIMIT = 20;
 const PREVIEW = 1000;
-/** Of all values of a page: more is not read only to tell what changed in it. */
+/** Full values are fetched for comparison only if a page of history is smaller than this. */
 const COMPARED_BYTES = 1_000_000;
 
 interface Listed {
@@ -45,7 +45,7 @@ async function ask(key: string, before?: number): Promise<{ items: Past[]; more:
   return { items: past, more };
 }
 
-/** Values by revision, character by character. */
+/** Fetch the exact text of each value, by revision. */
 async function texts(query: NonNullable<Options["query"]>): Promise<Map<number, string>> {
   const source = await askText("GET", "history", { query });
   const items = child(parse(source), "items");
@@ -72,38 +72,38 @@ class History {
       this.problem.value = "";
       return await ask(this.key, before);
     } catch (error) {
-      const isForgotten = error instanceof Refused && error.status === 410;
-      if (isForgotten) this.hasMore.value = false;
+      const isCompacted = error instanceof HttpError && error.status === 410;
+      if (isCompacted) this.hasMore.value = false;
       else this.problem.value = failure(error);
       return null;
     }
   }
 
-  /** What is new goes on top of what is known. */
+  /** Prepend new revisions to those already loaded. */
   async refresh(): Promise<void> {
-    const answer = await this.ask();
-    if (!answer) return;
+    const response = await this.ask();
+    if (!response) return;
     const known = this.items.peek() ?? [];
-    const last = answer.items.at(-1)?.revision ?? 0;
+    const last = response.items.at(-1)?.revision ?? 0;
     const joins = known.some((past) => past.revision === last);
-    this.items.value = joins ? [...answer.items, ...known.filter((past) => past.revision < last)] : answer.items;
-    if (!joins) this.hasMore.value = answer.more;
+    this.items.value = joins ? [...response.items, ...known.filter((past) => past.revision < last)] : response.items;
+    if (!joins) this.hasMore.value = response.more;
   }
 
   async more(): Promise<void> {
     const known = this.items.peek() ?? [];
-    const answer = await this.ask(known.at(-1)?.revision);
-    if (!answer) return;
-    this.items.value = [...known, ...answer.items];
-    this.hasMore.value = answer.more;
+    const response = await this.ask(known.at(-1)?.revision);
+    if (!response) return;
+    this.items.value = [...known, ...response.items];
+    this.hasMore.value = response.more;
   }
 }
 
 interface Properties {
   keyName: string;
-  /** Grows when the key changes. */
+  /** The key's latest revision. The list reloads when it changes. */
   revision: number;
-  /** Null: there was no such key then. */
+  /** Show the value at a revision. Resolves to null if the key did not exist then. */
   onShow: (revision?: number) => Promise<unknown>;
 }
 
@@ -111,7 +111,7 @@ export function HistoryList({ keyName, revision, onShow }: Properties) {
   const history = useSignal(new History(keyName)).value;
   useEffect(() => void history.refresh(), [revision]);
   const items = history.items.value;
-  /** As it was just before the next change: its own revision may be too old to be read. */
+  /** Read the value just before the next change, because its own revision may be compacted. */
   const show = async (newer?: Past): Promise<void> => {
     try {
       if (!(await onShow(newer && newer.revision - 1))) await history.refresh();
@@ -119,7 +119,7 @@ export function HistoryList({ keyName, revision, onShow }: Properties) {
       history.problem.value = failure(error);
     }
   };
-  if (!items) return <p class="empty">{history.problem.value || "Reading…"}</p>;
+  if (!items) return <p class="empty">{history.problem.value || "Loading…"}</p>;
   return (
     <>
       <Problem text={history.problem.value} />
@@ -139,11 +139,11 @@ export function HistoryList({ keyName, revision, onShow }: Properties) {
       {history.hasMore.value ? (
         <p class="more">
           <button type="button" onClick={() => void history.more()}>
-            Show older ones
+            Show older revisions
           </button>
         </p>
       ) : (
-        items.at(-1)?.version !== 1 && <p class="more muted">What was before is no longer kept.</p>
+        items.at(-1)?.version !== 1 && <p class="more muted">Earlier revisions have been compacted.</p>
       )}
     </>
   );
@@ -152,6 +152,6 @@ export function HistoryList({ keyName, revision, onShow }: Properties) {
 function What({ past, older, isLast }: { past: Past; older: Past | undefined; isLast: boolean }) {
   if (past.deleted) return <span>deleted</span>;
   if (past.version === 1) return <span>created</span>;
-  if (!older) return <span class="muted">{isLast ? "…" : "written"}</span>;
+  if (!older) return <span class="muted">{isLast ? "…" : "updated"}</span>;
   return <Differences before={textOf(older)} after={textOf(past)} />;
 }

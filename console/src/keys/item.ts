@@ -1,14 +1,14 @@
-/** One key: read exactly as it is stored, written only if it is still what was seen. */
+/** Reads a key exactly as it is stored, and writes it with compare-and-swap. */
 
-import { json, newId, Refused, text as ask, Unanswered } from "../api.ts";
+import { json, newId, HttpError, text as ask, NetworkError } from "../api.ts";
 import { child, joined, type Node, parse } from "../json_text.ts";
 import { consistency } from "../status.ts";
 
 export interface Item {
   key: string;
-  /** The JSON, or other text, character by character; undefined for bytes. */
+  /** The exact text of a JSON or text value. Undefined for binary data. */
   text: string | undefined;
-  /** Undefined for JSON. */
+  /** The raw bytes. Undefined for JSON values. */
   bytes: Uint8Array<ArrayBuffer> | undefined;
   contentType: string | undefined;
   lease: string | undefined;
@@ -29,7 +29,7 @@ export function toBase64(bytes: Uint8Array): string {
   return btoa(text);
 }
 
-/** Bytes that people can read. */
+/** Decode bytes as UTF-8. Return undefined if they are not printable text. */
 function asText(bytes: Uint8Array): string | undefined {
   try {
     const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
@@ -39,17 +39,19 @@ function asText(bytes: Uint8Array): string | undefined {
   }
 }
 
-/** What ends the lines of a text. Text fields know only "\n": undefined if it would not come back from
- * one as it was. */
+/**
+ * Return the line ending that a text uses. Text areas normalize line endings to "\n", so return
+ * undefined if the original endings could not be restored.
+ */
 export function lineEnd(text: string): string | undefined {
   if (!text.includes("\r")) return "\n";
   return /[\r\n]/.test(text.replaceAll("\r\n", "")) ? undefined : "\r\n";
 }
 
-/** Whether it can be changed in a text field. */
+/** Return whether a value can be edited in a text area without corrupting it. */
 export const isEditable = ({ text }: Item): boolean => text !== undefined && lineEnd(text) !== undefined;
 
-/** Of an answer's text: its values never become numbers. */
+/** Build an item from the response text, without converting the numbers in its value. */
 function itemOf(node: Node, source: string): Item {
   const value = child(node, "value");
   const field = <T>(name: string): T | undefined => {
@@ -75,14 +77,14 @@ function firstItem(items: Node | undefined, source: string): Item | null {
   return first ? itemOf(first, source) : null;
 }
 
-/** Null: there is no such key. `revision`: as it was then. */
+/** Read a key, optionally at a past revision. Return null if it does not exist. */
 export async function read(key: string, revision?: number): Promise<Item | null> {
   const source = await ask("GET", "keys", { query: { key, revision, ...consistency() } });
   return firstItem(child(parse(source), "items"), source);
 }
 
 export interface NewValue {
-  /** JSON as it is to be stored; or text, or bytes, with their type. */
+  /** The exact JSON text to store. Other values use `bytes` and `contentType`. */
   json?: string;
   bytes?: Uint8Array;
   contentType?: string | undefined;
@@ -91,14 +93,17 @@ export interface NewValue {
 
 export type Outcome = { isDone: true; revision: number } | { isDone: false; theirs: Item | null };
 
-/** A change of one key; sent again, it is still the same change. */
+/** A write to one key. Its idempotency key makes it safe to retry. */
 export interface Write {
   id: string;
   key: string;
   body: string;
 }
 
-/** `seen`: the key's `modRevision`, 0 if it was not there. `value` null deletes it. */
+/**
+ * Build a conditional write. `seen` is the expected `modRevision`, or 0 for a new key. A null
+ * `value` deletes the key.
+ */
 export function prepare(key: string, value: NewValue | null, seen: number): Write {
   const name = JSON.stringify(key);
   const fields = [`"key":${name}`];
@@ -112,27 +117,30 @@ export function prepare(key: string, value: NewValue | null, seen: number): Writ
   return { id: newId(), key, body };
 }
 
-/** If the key has changed meanwhile nothing is written, and the answer has what it is now. */
+/**
+ * Send a write. If the key has changed, nothing is written and the outcome contains its current
+ * state.
+ */
 export async function write(change: Write): Promise<Outcome> {
   const source = await ask("POST", "txn", { body: change.body, headers: { "Idempotency-Key": change.id } });
-  const answer = parse(source);
-  const succeeded = child(answer, "succeeded");
+  const response = parse(source);
+  const succeeded = child(response, "succeeded");
   if (succeeded?.kind === "scalar" && succeeded.raw === "true") {
-    return { isDone: true, revision: Number(joined(child(answer, "revision")!)) };
+    return { isDone: true, revision: Number(joined(child(response, "revision")!)) };
   }
-  const results = child(answer, "results");
+  const results = child(response, "results");
   if (results?.kind !== "array") return { isDone: false, theirs: await read(change.key) };
   return { isDone: false, theirs: firstItem(child(child(results.items[0], "get"), "items"), source) };
 }
 
-/** Whether the change may have happened although there was no good answer. */
+/** Return whether the write may have been applied despite the error. */
 export function isUnknown(error: unknown): boolean {
-  return error instanceof Unanswered || (error instanceof Refused && error.isUnsure);
+  return error instanceof NetworkError || (error instanceof HttpError && error.isUncertain);
 }
 
-/** Whether it is worth asking again under the same id. */
-export function isPassing(error: unknown): boolean {
-  return isUnknown(error) || (error instanceof Refused && [429, 503].includes(error.status));
+/** Return whether the request should be retried with the same idempotency key. */
+export function isRetryable(error: unknown): boolean {
+  return isUnknown(error) || (error instanceof HttpError && [429, 503].includes(error.status));
 }
 
 export async function countBelow(prefix: string): Promise<number> {

@@ -1,46 +1,46 @@
-/** A change that somebody waits for: its outcome is asked for until it is known. */
+/** Retries a write with the same idempotency key until its outcome is known. */
 
 import { signal, useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 
 import { failure } from "../texts.ts";
-import { isPassing, isUnknown, type Outcome, type Write, write } from "./item.ts";
+import { isRetryable, isUnknown, type Outcome, type Write, write } from "./item.ts";
 
-const AGAIN_MS = 1000;
+const RETRY_MS = 1000;
 
 export class Once {
   readonly isBusy = signal(false);
   readonly note = signal("");
-  private isEnded = false;
+  private isCancelled = false;
 
-  /** Nobody waits any more: nothing is sent again, and a late answer does not count. */
+  /** Stop retrying, and ignore any late response. */
   end(): void {
-    this.isEnded = true;
+    this.isCancelled = true;
   }
 
-  /** Null: certainly not done, and `note` says why; or it has ended. */
+  /** Send a write. Return null if it failed (`note` summary why) or was cancelled. */
   do(change: Write): Promise<Outcome | null> {
     return this.until(() => write(change));
   }
 
-  /** `request` must be the same each time, under one id. */
+  /** Retry `request`, which must send the same body and idempotency key each time. */
   async until<T>(request: () => Promise<T>): Promise<T | null> {
     this.isBusy.value = true;
     this.note.value = "";
     let wasUnknown = false;
     try {
-      while (!this.isEnded) {
+      while (!this.isCancelled) {
         try {
           const outcome = await request();
-          return this.isEnded ? null : outcome;
+          return this.isCancelled ? null : outcome;
         } catch (error) {
           wasUnknown ||= isUnknown(error);
-          if (!wasUnknown || !isPassing(error)) {
+          if (!wasUnknown || !isRetryable(error)) {
             this.note.value = failure(error);
             return null;
           }
-          this.note.value = "Not known whether it was done. Asking again…";
-          await new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
+          this.note.value = "The outcome is unknown. Retrying…";
+          await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
         }
       }
       return null;
@@ -50,7 +50,7 @@ export class Once {
   }
 }
 
-/** For as long as what asks for it is shown. */
+/** Return a {@link Once} that stops retrying when the component unmounts. */
 export function useOnce(): Once {
   const once = useSignal(new Once()).value;
   useEffect(() => () => once.end(), []);

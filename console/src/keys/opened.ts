@@ -1,4 +1,4 @@
-/** The key that is open beside the list. */
+/** The state of the key that is open in the detail pane. */
 
 import { signal } from "@preact/signals";
 
@@ -9,13 +9,13 @@ import { type Item, read } from "./item.ts";
 
 export class Opened {
   readonly key: string;
-  /** Null: it is not there. Undefined: not read yet. */
+  /** The current item: null if the key does not exist, undefined until it is loaded. */
   readonly item = signal<Item | null | undefined>(undefined);
-  /** Something that it was, in the place of what it is. */
+  /** An earlier version, shown instead of the current one. */
   readonly past = signal<Item | null>(null);
   readonly problem = signal("");
   readonly draft = signal<Draft | null>(null);
-  /** Of its last change that is known here. */
+  /** The revision of the last known change to the key. */
   readonly revision = signal(0);
   private reading = 0;
 
@@ -45,12 +45,12 @@ export class Opened {
     else void this.refresh();
   }
 
-  /** What it was at `revision`; without one, what it is now. Raises what went wrong. */
+  /** Show the value at `revision`, or the latest value. Throws if the read fails. */
   async show(revision?: number): Promise<Item | null> {
     return (this.past.value = await read(this.key, revision));
   }
 
-  /** `past`: begin with what it was then. */
+  /** Start editing, from an earlier version if `past` is given. */
   edit(past?: Item): void {
     const item = this.item.peek();
     if (!item) return;

@@ -1,4 +1,4 @@
-/** What is in the store? One folder at a time, and one key beside it. */
+/** The Keys page: one folder, with the selected key beside it. */
 
 import { useComputed, useSignal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
@@ -9,7 +9,7 @@ import { inKeys, Places } from "../places.tsx";
 import { Problem } from "../problem.tsx";
 import { route, to } from "../route.ts";
 import { below, may, mayWriteBelow } from "../session.ts";
-import { isLeaderless, isLive, whyOff } from "../status.ts";
+import { isLeaderless, isLive, disabledReason } from "../status.ts";
 import { follow } from "../stream.ts";
 import { CreateKey } from "./create.tsx";
 import { DeleteBelow } from "./delete.tsx";
@@ -21,8 +21,8 @@ import { Rows } from "./rows.tsx";
 import { Search, SearchField } from "./search.tsx";
 
 const PREVIEW = 160;
-/** After a reading that failed. */
-const AGAIN_MS = 2000;
+/** Delay before retrying a failed read. */
+const RETRY_MS = 2000;
 
 function Crumbs({ prefix }: { prefix: string }) {
   const parts = prefix.split("/").slice(0, -1);
@@ -47,8 +47,8 @@ function Contents({ folder, chosen }: { folder: Folder; chosen: string | undefin
   return (
     <p class="empty">
       {folder.prefix
-        ? `Nothing begins with ${visible(folder.prefix)}. The last key there may have ended.`
-        : "No keys yet. Make the first one, or import a file."}
+        ? `No keys start with ${visible(folder.prefix)}. They may have expired or been deleted.`
+        : "No keys yet. Create one, or import a file."}
     </p>
   );
 }
@@ -62,7 +62,7 @@ function Toolbar({ prefix }: { prefix: string }) {
     <div class="toolbar">
       <SearchField prefix={prefix} />
       {mayWriteBelow(prefix) && (
-        <button type="button" disabled={!isLive.value} title={whyOff()} onClick={() => (asked.value = "new")}>
+        <button type="button" disabled={!isLive.value} title={disabledReason()} onClick={() => (asked.value = "new")}>
           <Icon name="plus" size={16} /> New
         </button>
       )}
@@ -89,7 +89,7 @@ function Foot({ folder }: { folder: Folder }) {
   return (
     <footer>
       <span>
-        {folder.keys.value === null ? "…" : `${count(folder.keys.value)} here`}
+        {folder.keys.value === null ? "…" : plural(folder.keys.value, "key", "keys")}
         {folders > 0 && `, ${plural(folders, "folder", "folders")}`}
       </span>
       <span>as of revision {count(folder.revision.value)}</span>
@@ -109,7 +109,7 @@ export function KeysPage() {
     const timer = setInterval(() => {
       if (folder?.problem.peek()) void folder.refresh();
       if (opened?.problem.peek()) void opened.refresh();
-    }, AGAIN_MS);
+    }, RETRY_MS);
     return () => clearInterval(timer);
   }, [folder, opened]);
   useEffect(() => {
@@ -145,7 +145,7 @@ export function KeysPage() {
         <Detail key={opened.key} opened={opened} />
       ) : (
         <section class="card detail none">
-          <p class="empty">Choose a key to see its value and what it was.</p>
+          <p class="empty">Select a key to see its value and history.</p>
         </section>
       )}
     </div>

@@ -1,4 +1,4 @@
-/** The list of a folder: as long as it is, and only some thirty rows of it exist. */
+/** A virtualized list of a folder's contents. Only the visible rows, about 30, are in the DOM. */
 
 import { useComputed, useSignal, useSignalEffect } from "@preact/signals";
 import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
@@ -9,7 +9,10 @@ import { go, to } from "../route.ts";
 import type { Folder } from "./folder.ts";
 
 const MARGIN = 6;
-/** Browsers draw nothing below some ten million pixels: longer lists are scrolled in larger steps. */
+/**
+ * Browsers limit an element's height to about ten million pixels. Longer lists scroll in larger
+ * steps.
+ */
 const HEIGHT_MAX = 8_000_000;
 
 function parent(prefix: string): string {
@@ -18,7 +21,7 @@ function parent(prefix: string): string {
 
 interface Properties {
   folder: Folder;
-  /** The key that is open beside the list. */
+  /** The key that is open in the detail pane. */
   chosen: string | undefined;
 }
 
@@ -32,7 +35,7 @@ export function Rows({ folder, chosen }: Properties) {
   const { height, row } = size.value;
   const full = total * row;
   const drawnHeight = Math.min(full, HEIGHT_MAX);
-  /** Pixels of the whole list for one that is scrolled. */
+  /** List pixels per scrolled pixel. */
   const scale = full > drawnHeight ? (full - height) / (drawnHeight - height) : 1;
   const first = Math.max(0, Math.floor((top.value * scale) / row) - MARGIN);
   const last = Math.min(total, Math.ceil((top.value * scale + height) / row) + MARGIN);
@@ -129,7 +132,7 @@ export function Rows({ folder, chosen }: Properties) {
   );
 }
 
-/** Brings a key into sight that was opened by its address, once its folder is known. */
+/** Scroll to a key that was opened by URL, once its folder has loaded. */
 function useChosen(folder: Folder, chosen: string | undefined, show: (index: number) => void): void {
   const wanted = useSignal(chosen);
   useEffect(() => {

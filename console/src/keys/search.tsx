@@ -1,10 +1,10 @@
-/** Go to a key, or look for a part of its name below a folder. */
+/** Jumps to a key by name, or searches the key names under a folder. */
 
 import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 
 import { json } from "../api.ts";
-import { count, visible } from "../format.ts";
+import { count, plural, visible } from "../format.ts";
 import { Icon } from "../icons.tsx";
 import { Problem } from "../problem.tsx";
 import { go, to } from "../route.ts";
@@ -13,17 +13,20 @@ import { consistency } from "../status.ts";
 import { failure } from "../texts.ts";
 import { folderOf } from "./create.tsx";
 
-const LOOKED_AT = 10_000;
+const SCANNED_PER_REQUEST = 10_000;
 const SHOWN_MAX = 1000;
 
-/** Whether there is a key among these; those that may not be read are not asked for. */
+/**
+ * Return whether the range contains a key. Return false, without a request, if the user may not
+ * read it.
+ */
 async function isAny(keys: Keys, where: { key: string } | { prefix: string }): Promise<boolean> {
   if (!may("read", keys)) return false;
   const query = { ...where, limit: 1, keysOnly: true, ...consistency() };
   return (await json<{ items: unknown[] }>("GET", "keys", { query })).items.length > 0;
 }
 
-/** Where a name leads: to the key, to the folder, or nowhere. */
+/** Return the link to the key or folder with this name, or null if neither exists. */
 export async function place(name: string): Promise<string | null> {
   if (await isAny(single(name), { key: name })) return to("keys", folderOf(name), { key: name });
   const folder = name.endsWith("/") ? name : `${name}/`;
@@ -50,7 +53,7 @@ export function SearchField({ prefix }: { prefix: string }) {
       <input
         data-search
         type="text"
-        aria-label="Go to a key, or search below here"
+        aria-label="Go to a key, or search this folder"
         placeholder="Go to a key, or search"
         autocomplete="off"
         autocapitalize="off"
@@ -63,20 +66,23 @@ export function SearchField({ prefix }: { prefix: string }) {
   );
 }
 
-/** With `keyBase64` it is not UTF-8, and its text may be the name of another key. */
+/**
+ * A search result. If `keyBase64` is set, the key is not UTF-8 and `key` could name a different
+ * key.
+ */
 interface Hit {
   key: string;
   keyBase64?: string;
 }
 
-interface Answer {
+interface SearchResponse {
   items: Hit[];
   cursor?: string;
 }
 
 export function Search({ prefix, text }: { prefix: string; text: string }) {
   const found = useSignal<Hit[]>([]);
-  const looked = useSignal(0);
+  const scanned = useSignal(0);
   const isOver = useSignal(false);
   const problem = useSignal("");
   const total = useSignal<number | null>(null);
@@ -89,12 +95,12 @@ export function Search({ prefix, text }: { prefix: string; text: string }) {
         let cursor: string | undefined;
         do {
           const asked = cursor === undefined ? { prefix } : { cursor };
-          const answer: Answer = await json<Answer>("GET", "keys", {
+          const response: SearchResponse = await json<SearchResponse>("GET", "keys", {
             query: { ...asked, contains: text, keysOnly: true, limit: SHOWN_MAX, ...consistency() },
           });
-          found.value = [...found.value, ...answer.items];
-          cursor = answer.cursor;
-          looked.value = cursor === undefined ? total.value : Math.min(total.value, looked.value + LOOKED_AT);
+          found.value = [...found.value, ...response.items];
+          cursor = response.cursor;
+          scanned.value = cursor === undefined ? total.value : Math.min(total.value, scanned.value + SCANNED_PER_REQUEST);
         } while (cursor !== undefined && !isOver.value && found.value.length < SHOWN_MAX);
       } catch (error) {
         problem.value = failure(error);
@@ -104,13 +110,13 @@ export function Search({ prefix, text }: { prefix: string; text: string }) {
     return () => (isOver.value = true);
   }, []);
 
-  const where = prefix ? `below ${visible(prefix)}` : "in the store";
+  const where = prefix ? `under ${visible(prefix)}` : "in the store";
   return (
     <>
       <p class="found" role="status">
         {isOver.value && !found.value.length && !problem.value
-          ? `No key ${where} contains "${visible(text)}" (${count(looked.value)} looked at).`
-          : `${count(found.value.length)} ${where} with "${visible(text)}", ${count(looked.value)} of ${count(total.value ?? 0)} looked at.`}{" "}
+          ? `No key ${where} contains "${visible(text)}" (${count(scanned.value)} searched).`
+          : `${plural(found.value.length, "match", "matches")} for "${visible(text)}" ${where} (${count(scanned.value)} of ${count(total.value ?? 0)} keys searched).`}{" "}
         {isOver.value ? (
           <a href={to("keys", prefix)}>Back to the folder</a>
         ) : (

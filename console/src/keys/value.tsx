@@ -1,4 +1,4 @@
-/** A value to look at: text as text, bytes as hex. */
+/** Displays a value as text, or as a hex dump if it is binary. */
 
 import { useSignal } from "@preact/signals";
 
@@ -20,13 +20,13 @@ export function hex(bytes: Uint8Array): string {
   return lines.join("\n");
 }
 
-/** As JSON is laid out for people; its figures and words stay as they are stored. */
+/** Return a value's text, with JSON indented. Numbers and strings stay exactly as stored. */
 export function readable(item: Item): string {
   const text = item.text ?? "";
   return item.bytes ? text : shown(text, layoutOf(text));
 }
 
-/** Hands the browser a file. */
+/** Offer a file for download. */
 export function save(parts: BlobPart[], name: string, type: string): void {
   const link = document.createElement("a");
   link.href = URL.createObjectURL(new Blob(parts, { type }));
@@ -56,7 +56,7 @@ export function Value({ item }: { item: Item }) {
         <pre class="value hex" tabIndex={0} aria-label="Value">
           {hex(bytes)}
         </pre>
-        {bytes.length > BYTES_SHOWN && <p class="more">The first {size(BYTES_SHOWN)} of it.</p>}
+        {bytes.length > BYTES_SHOWN && <p class="more">Showing the first {size(BYTES_SHOWN)}.</p>}
       </>
     );
   }
@@ -70,7 +70,7 @@ export function Value({ item }: { item: Item }) {
       </pre>
       {isCut && (
         <p class="more">
-          This is a part of {size(text.length)}.{" "}
+          Truncated. The full value is {size(text.length)}.{" "}
           <button type="button" class="link" onClick={() => (isWhole.value = true)}>
             Show all
           </button>{" "}

@@ -1,15 +1,15 @@
-/** Changes as a list that people can read, however fast they come. */
+/** Builds the list of live changes, and summarizes bursts so that it stays readable. */
 
 import type { Change } from "../stream.ts";
 
 export interface Single {
   id: string;
-  /** 0: it was made before anybody looked. */
+  /** Arrival time, or 0 if the change was made before the watch opened. */
   at: number;
   change: Change;
 }
 
-/** Counted by key instead of listed. */
+/** A burst of changes, counted by key instead of listed. */
 export interface Several {
   id: string;
   at: number;
@@ -21,14 +21,17 @@ export interface Several {
 export type Entry = Single | Several;
 
 const KEPT = 2000;
-/** A second; those that come faster are counted. */
+/** The most changes listed per second. Above this rate they are summarized. */
 const LISTED_MAX = 50;
 const KEYS_MAX = 10_000;
 
 export const sizeOf = (entries: Entry[]): number =>
   entries.reduce((sum, entry) => sum + ("change" in entry ? 1 : entry.count), 0);
 
-/** `entries` with `changes` on top, newest first. `now` is 0 for earlier ones: they did not come fast. */
+/**
+ * Prepend `changes` to `entries`, newest first. Pass `now` as 0 for past changes, which are never
+ * summarized.
+ */
 export function gather(entries: Entry[], changes: Change[], now: number): Entry[] {
   const last = changes.at(-1);
   if (!last) return entries;

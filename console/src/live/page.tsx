@@ -1,4 +1,4 @@
-/** What is changing now? */
+/** The Live page: changes to keys as they happen. */
 
 import { signal, useSignal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
@@ -10,12 +10,12 @@ import { inLive, Places } from "../places.tsx";
 import { go, route, to } from "../route.ts";
 import { below, may } from "../session.ts";
 import { cluster } from "../status.ts";
-import { type Change, follow, isLast, type Shown } from "../stream.ts";
+import { type Change, follow, isActiveTab, type Shown } from "../stream.ts";
 import { type Entry, gather, type Several, sizeOf } from "./entries.ts";
 
 const PREVIEW = 1000;
 const SHOWN = 200;
-/** Changes from before that are shown first. */
+/** How many past revisions are shown when the page opens. */
 const EARLIER = 20;
 
 class Changes {
@@ -25,8 +25,8 @@ class Changes {
   readonly waiting = signal(0);
   private kept: Entry[] = [];
 
-  add(changes: Change[], began: number): void {
-    const known = changes.filter((change) => change.revision <= began);
+  add(changes: Change[], startRevision: number): void {
+    const known = changes.filter((change) => change.revision <= startRevision);
     this.kept = gather(this.kept, known, 0);
     this.kept = gather(this.kept, changes.slice(known.length), Date.now());
     if (this.pausedAt.peek()) this.waiting.value += changes.length;
@@ -37,7 +37,7 @@ class Changes {
     this.pausedAt.value = Date.now();
   }
 
-  goOn(): void {
+  resume(): void {
     this.pausedAt.value = this.waiting.value = 0;
     this.entries.value = this.kept;
   }
@@ -77,7 +77,7 @@ function Many({ entry }: { entry: Several }) {
       <span class="revision">{count(entry.revision)}</span>
       <span class="kind">many</span>
       <div>
-        {plural(entry.count, "change", "changes")} of {plural(keys.length, "key", "keys")}, too fast to list:{" "}
+        {plural(entry.count, "change", "changes")} to {plural(keys.length, "key", "keys")}, too fast to list:{" "}
         {keys.slice(0, 5).map(([key, times]) => (
           <span key={key} class="busy">
             <a href={to("keys", folderOf(key), { key })}>
@@ -97,11 +97,11 @@ function Controls({ changes }: { changes: Changes }) {
   return (
     <div class="controls">
       <label class="field">
-        Only below
+        Key prefix
         <input
           data-search
           class="mono"
-          placeholder="every key"
+          placeholder="all keys"
           autocomplete="off"
           autocapitalize="off"
           value={query.prefix ?? ""}
@@ -119,8 +119,8 @@ function Controls({ changes }: { changes: Changes }) {
         </label>
       ))}
       {changes.pausedAt.value ? (
-        <button type="button" class="main" onClick={() => changes.goOn()}>
-          Go on
+        <button type="button" class="main" onClick={() => changes.resume()}>
+          Resume
         </button>
       ) : (
         <button type="button" onClick={() => changes.pause()}>
@@ -148,7 +148,7 @@ function Live() {
     () =>
       follow(
         { prefix, previous: true, preview: PREVIEW, ...earlier() },
-        { changed: (some, began) => changes.add(some, began), missed: () => {} },
+        { changed: (some, startRevision) => changes.add(some, startRevision), missed: () => {} },
       ),
     [changes],
   );
@@ -158,17 +158,17 @@ function Live() {
   return (
     <section class="card">
       <Controls changes={changes} />
-      {!isLast.value && <p class="waiting">Another tab of this browser follows the changes. Click here to follow them.</p>}
+      {!isActiveTab.value && <p class="waiting">Live updates are active in another tab. Click here to receive them in this one.</p>}
       {changes.pausedAt.value > 0 && (
         <p class="waiting" role="status">
           Paused: {count(changes.waiting.value)} more since {clock(changes.pausedAt.value)}.{" "}
-          <button type="button" class="link" onClick={() => changes.goOn()}>
+          <button type="button" class="link" onClick={() => changes.resume()}>
             Show them
           </button>
         </p>
       )}
       {entries.length === 0 && (
-        <p class="empty">Nothing has changed since you look{prefix && ` below ${visible(prefix)}`}. Changes appear here.</p>
+        <p class="empty">No changes{prefix && ` under ${visible(prefix)}`} since this page was opened. Changes appear here.</p>
       )}
       <ol class="changes">
         {shown.map((entry) =>
@@ -182,7 +182,7 @@ function Live() {
       {shown.length < entries.length && (
         <p class="more">
           <button type="button" onClick={() => (isAll.value = true)}>
-            Show all {count(sizeOf(entries))} that are kept
+            Show all {count(sizeOf(entries))} buffered changes
           </button>
         </p>
       )}

@@ -1,11 +1,14 @@
-/** Locks and elections as their claims tell: the oldest claim holds, the others wait in turn. */
+/**
+ * Derives locks and elections from their keys. The oldest key is the holder, and the others wait in
+ * order.
+ */
 
 import { below, type Keys, may, readableOf } from "../session.ts";
 
-/** From the first key of an election to the last of a lock. */
+/** The key range that covers all elections and locks. */
 const ALL = { start: "_elections/", end: "_locks0" };
 
-/** Keys of the claims that somebody may see. */
+/** Return the ranges of lock and election keys that the user may read. */
 export const claimKeys = (): Keys[] =>
   may("read", ALL) ? [ALL] : [below("_elections/"), below("_locks/")].flatMap(readableOf);
 
@@ -18,7 +21,7 @@ export interface ClaimKey {
 
 export interface Claim {
   lease: string;
-  /** Grows from holder to holder: a resource can refuse older ones. */
+  /** The fencing token. It increases with each holder, so a resource can reject earlier holders. */
   token: number;
   value: string;
 }
@@ -26,13 +29,16 @@ export interface Claim {
 export interface Claimed {
   kind: "lock" | "election";
   name: string;
-  /** The first one holds. */
+  /** The holder, followed by the waiters. */
   claims: Claim[];
 }
 
 const KEY = /^_(lock|election)s\/(.+)\/([^/]+)$/;
 
-/** Null: it is not quoted as nodes quote names, so somebody else made the key. */
+/**
+ * Decode a name. Return null if it is not encoded the way nodes encode it, and so is not a lock
+ * key.
+ */
 function unquoted(quoted: string): string | null {
   try {
     const name = decodeURIComponent(quoted);
@@ -43,7 +49,10 @@ function unquoted(quoted: string): string | null {
   }
 }
 
-/** Keys that are no claims are skipped: a claim ends with the lease that it is named after. */
+/**
+ * Group keys into locks and elections. Keys that are not attached to the lease in their name are
+ * skipped.
+ */
 export function claimed(items: ClaimKey[]): Claimed[] {
   const found = new Map<string, Claimed>();
   for (const item of items) {

@@ -1,4 +1,4 @@
-/** Who holds what, who waits, and for how long? */
+/** The Locks page: holders, waiters and leases. */
 
 import { signal, useSignal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
@@ -24,7 +24,7 @@ interface Lease {
 const PERIOD_MS = 5000;
 const LIMIT = 1000;
 const mayRead = (): boolean => may("read", below(""));
-/** Only a leader knows them, and what they have left. */
+/** Used when leases cannot be listed. Only the leader knows their remaining time. */
 const UNKNOWN: { leases: Lease[] | null; more: boolean } = { leases: null, more: false };
 
 class Coordination {
@@ -58,7 +58,7 @@ class Coordination {
     this.isReading = false;
   }
 
-  /** Milliseconds that a lease has left, unless its owner renews it. */
+  /** Return the milliseconds until a lease expires, unless it is renewed. */
   left(id: string): number | null {
     const lease = this.leases.value?.find((one) => one.id === id);
     return lease ? Math.max(0, lease.remainingSeconds * 1000 - (now.value - this.readAt.value)) : null;
@@ -80,7 +80,7 @@ interface LineProperties {
 function ClaimLine({ all, claim, place, holds }: LineProperties) {
   return (
     <li class={place ? "" : "holder"}>
-      <span>{place ? `waits, ${place}.` : holds}</span>
+      <span>{place ? `waiter ${place}` : holds}</span>
       <bdi class="mono">{visibleValue(claim.value)}</bdi>
       <span class="muted">token {count(claim.token)}</span>
       <Left all={all} lease={claim.lease} />
@@ -101,34 +101,34 @@ function ClaimedCard({ all, one }: { all: Coordination; one: Claimed }) {
       </h3>
       <ol>
         {one.claims.slice(0, 20).map((claim, place) => (
-          <ClaimLine key={claim.token} all={all} claim={claim} place={place} holds={one.kind === "lock" ? "holds" : "leads"} />
+          <ClaimLine key={claim.token} all={all} claim={claim} place={place} holds={one.kind === "lock" ? "holder" : "leader"} />
         ))}
       </ol>
     </li>
   );
 }
 
-function EndLease({ lease, onClose, onEnded }: { lease: Lease; onClose: () => void; onEnded: () => void }) {
+function RevokeLease({ lease, onClose, onRevoked }: { lease: Lease; onClose: () => void; onRevoked: () => void }) {
   const problem = useSignal("");
   const end = async (): Promise<void> => {
     try {
       await json("DELETE", `leases/${encodeURIComponent(lease.id)}`);
       onClose();
-      onEnded();
+      onRevoked();
     } catch (error) {
       problem.value = failure(error);
     }
   };
   return (
-    <Dialog title="End this lease?" onClose={onClose}>
+    <Dialog title="Revoke this lease?" onClose={onClose}>
       <p>
-        <bdi class="mono">{visible(lease.id)}</bdi>: {plural(lease.keyCount, "key is", "keys are")} deleted at once. A lock
-        that it holds goes to the next who waits, even if its owner still works.
+        <bdi class="mono">{visible(lease.id)}</bdi>: {plural(lease.keyCount, "key is", "keys are")} deleted immediately. A lock
+        held with this lease passes to the next waiter, even if the holder is still running.
       </p>
       <Problem text={problem.value} />
       <div class="buttons">
         <button type="button" class="danger" disabled={!isLive.value} onClick={() => void end()}>
-          End it
+          Revoke
         </button>
         <button type="button" onClick={onClose}>
           Cancel
@@ -144,8 +144,8 @@ function Leases({ all }: { all: Coordination }) {
   return (
     <section class="card claims">
       <h2>Leases</h2>
-      {!leases && <p class="muted">{isLeaderless.value ? "Only a leader knows them, and how long they last." : "Reading…"}</p>}
-      {leases?.length === 0 && <p class="muted">No key has a time to live now.</p>}
+      {!leases && <p class="muted">{isLeaderless.value ? "Leases cannot be listed without a leader." : "Loading…"}</p>}
+      {leases?.length === 0 && <p class="muted">No active leases.</p>}
       <ul class="leases">
         {leases?.map((lease) => (
           <li key={lease.id}>
@@ -156,14 +156,14 @@ function Leases({ all }: { all: Coordination }) {
             <span class="muted">{plural(lease.keyCount, "key", "keys")}</span>
             {may("write", below("")) && (
               <button type="button" disabled={!isLive.value} onClick={() => (ending.value = lease)}>
-                End…
+                Revoke…
               </button>
             )}
           </li>
         ))}
       </ul>
       {ending.value && (
-        <EndLease lease={ending.value} onClose={() => (ending.value = null)} onEnded={() => void all.refresh()} />
+        <RevokeLease lease={ending.value} onClose={() => (ending.value = null)} onRevoked={() => void all.refresh()} />
       )}
     </section>
   );
@@ -174,7 +174,7 @@ export function LocksPage() {
   useEffect(() => {
     const refresh = (): void => void all.refresh();
     const timer = setInterval(refresh, PERIOD_MS);
-    // One stream is enough: other ranges are read again every few seconds.
+    // Watch only the first range. The others are covered by the periodic refresh.
     const stop = follow({ ...claimKeys()[0], preview: 1 }, { changed: refresh, missed: refresh });
     return () => {
       clearInterval(timer);
@@ -183,13 +183,13 @@ export function LocksPage() {
   }, []);
   useEffect(() => void all.refresh(), [isLeaderless.value]);
   const claims = all.claims.value;
-  if (!claims) return <p class="empty">{all.problem.value || "Reading…"}</p>;
+  if (!claims) return <p class="empty">{all.problem.value || "Loading…"}</p>;
   return (
     <>
       <Problem text={all.problem.value} />
       <section class="card claims">
         <h2>Locks and elections</h2>
-        {claims.length === 0 && <p class="muted">Nobody holds a lock or leads an election now.</p>}
+        {claims.length === 0 && <p class="muted">No active locks or elections.</p>}
         <ul class="claimed">
           {claims.map((one) => (
             <ClaimedCard key={`${one.kind} ${one.name}`} all={all} one={one} />
@@ -197,7 +197,7 @@ export function LocksPage() {
         </ul>
       </section>
       {mayRead() && <Leases all={all} />}
-      {all.hasMore.value && <p class="muted">There are more than {count(LIMIT)}; the first ones are shown.</p>}
+      {all.hasMore.value && <p class="muted">Only the first {count(LIMIT)} are shown.</p>}
     </>
   );
 }

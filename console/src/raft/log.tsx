@@ -1,4 +1,4 @@
-/** Entries of this node's log. */
+/** The Log tab: the entries of this node's Raft log. */
 
 import { signal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
@@ -13,12 +13,14 @@ import { failure } from "../texts.ts";
 const LIMIT = 100;
 const LONG = 120;
 
-/** Without a change for users: the first of a term, or the time for leases. */
+/**
+ * The type of entries that change no key: the first entry of a term, or a clock tick for leases.
+ */
 const INTERNAL = "internal";
 
 interface Line {
   index: number;
-  /** Internal ones that follow each other are one line. */
+  /** The last index of the line. Consecutive internal entries share one line. */
   until: number;
   term: number;
   isCommitted: boolean;
@@ -48,7 +50,7 @@ function lineOf(node: Node): Line {
   };
 }
 
-/** Newest first. */
+/** Merge consecutive internal entries. The lines are ordered newest first. */
 export function folded(lines: Line[]): Line[] {
   const found: Line[] = [];
   for (const line of lines) {
@@ -65,14 +67,14 @@ class Pages {
   readonly firstIndex = signal(1);
   readonly problem = signal("");
 
-  /** The last entries before `end`. */
+  /** Load the page of entries that precedes index `end`. */
   async load(end: number): Promise<void> {
     const from = Math.max(1, end - LIMIT);
     try {
-      const answer = parse(await ask("GET", "cluster/log", { query: { from, limit: Math.max(1, end - from) } }));
-      const entries = child(answer, "entries");
+      const response = parse(await ask("GET", "cluster/log", { query: { from, limit: Math.max(1, end - from) } }));
+      const entries = child(response, "entries");
       const lines = entries?.kind === "array" ? entries.items.map(lineOf) : [];
-      this.firstIndex.value = Number(raw(answer, "firstIndex"));
+      this.firstIndex.value = Number(raw(response, "firstIndex"));
       const known = (this.lines.peek() ?? []).filter((line) => line.index >= end);
       this.lines.value = [...known, ...lines.filter((line) => line.index < end).reverse()];
       this.problem.value = "";
@@ -91,7 +93,7 @@ export function Log() {
   };
   useEffect(refresh, []);
   const lines = pages.lines.value;
-  if (!lines) return <p class="empty">{pages.problem.value || "Reading…"}</p>;
+  if (!lines) return <p class="empty">{pages.problem.value || "Loading…"}</p>;
   const newer = last - (lines[0]?.index ?? 0);
   const oldest = lines.at(-1)?.index ?? 1;
   return (
@@ -107,7 +109,7 @@ export function Log() {
         <table>
           <thead>
             <tr>
-              {["entry", "term", "what", "key", "value"].map((title) => (
+              {["index", "term", "type", "key", "value"].map((title) => (
                 <th key={title} scope="col">
                   {title}
                 </th>
@@ -138,11 +140,11 @@ export function Log() {
       {oldest > pages.firstIndex.value ? (
         <p class="more">
           <button type="button" onClick={() => void pages.load(oldest)}>
-            Show older ones
+            Show older entries
           </button>
         </p>
       ) : (
-        <p class="more muted">What was before is in a snapshot, not in the log any more.</p>
+        <p class="more muted">Earlier entries have been compacted into a snapshot.</p>
       )}
     </>
   );

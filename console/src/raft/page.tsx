@@ -1,4 +1,4 @@
-/** Raft as it runs here: how entries spread, how a leader is found, what the log says. */
+/** The Raft page: replication progress, the last election and the log. */
 
 import { count } from "../format.ts";
 import { Icon } from "../icons.tsx";
@@ -36,7 +36,7 @@ function Strip({ member, first }: { member: MemberStatus; first: number }) {
       >
         <span class="stored" style={{ width: share(member.lastIndex) }} />
         <span class="committed" style={{ width: share(member.commitIndex) }} />
-        {isBehind && <span class="far">{isSilent ? "silent" : `${count(member.lag ?? 0)} behind`}</span>}
+        {isBehind && <span class="far">{isSilent ? "not responding" : `${count(member.lag ?? 0)} behind`}</span>}
       </div>
       <span class="last">{member.lastIndex === null ? "–" : count(member.lastIndex)}</span>
     </li>
@@ -59,13 +59,13 @@ function Replication({ status }: { status: ClusterStatus }) {
         ))}
       </ol>
       <p class="key-to">
-        <span class="committed" /> committed: a majority has it on disk, so it stays
-        <span class="stored" /> stored here, not known to be committed yet
+        <span class="committed" /> committed: durable on a majority
+        <span class="stored" /> stored on this member, not yet known to be committed
       </p>
       <p class="explained">
-        Every change becomes an entry of the leader's log. The leader sends it to the followers; as soon as a majority has
-        written it to disk it is committed, and all members apply it in the same order. Followers learn of that with the
-        next message, so their blue part ends a little earlier.
+        The leader appends each write to its log and replicates the entry to the followers. The entry is committed once a
+        majority has written it to disk, and all members apply committed entries in the same order. Followers learn the
+        commit index from the leader's next message, so their blue bars end slightly earlier.
       </p>
     </>
   );
@@ -73,7 +73,7 @@ function Replication({ status }: { status: ClusterStatus }) {
 
 function Elections({ status }: { status: ClusterStatus }) {
   const steps = lastElection(status.members);
-  if (!steps.length) return <p class="empty">No member remembers an election.</p>;
+  if (!steps.length) return <p class="empty">No recent elections.</p>;
   const until = Math.max(0, steps.at(-1)!.ageMs - WINDOW_MS / 2);
   return (
     <>
@@ -86,7 +86,7 @@ function Elections({ status }: { status: ClusterStatus }) {
         ))}
       </ol>
       <p class="key-to">
-        The last election, ten seconds wide. <span class="votes" /> asking for votes <span class="led" /> leads
+        Ten seconds around the last election. <span class="votes" /> candidate <span class="led" /> leader
       </p>
       <ol class="steps">
         {steps.map((step) => (
@@ -107,7 +107,7 @@ export function RaftPage() {
   const tab = route.value.query.tab ?? "";
   return (
     <section class="card">
-      <Tabs label="What is shown of Raft" tabs={TABS.filter(([name]) => name !== "log" || isRoot.value)} panel="raft-panel">
+      <Tabs label="Raft views" tabs={TABS.filter(([name]) => name !== "log" || isRoot.value)} panel="raft-panel">
         {tab === "" && <Replication status={status} />}
         {tab === "elections" && <Elections status={status} />}
         {tab === "log" && <Log />}

@@ -1,4 +1,4 @@
-"""Three nodes and one browser for all tests of the console; each test has keys of its own."""
+"""Three nodes and one browser, shared by the console tests. Each test uses its own keys."""
 
 from collections.abc import Iterator
 
@@ -30,22 +30,22 @@ def browser(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Chrome]:
 
 @pytest.fixture
 def page(browser: Chrome, nodes: PodCluster) -> Iterator[ConsolePage]:
-    """Served by node 0. Whatever a test does, the browser has nothing to complain about.
+    """Open the console of node 0, and fail the test if the browser logs an error.
 
-    It also notes each request that fails, which is right where nodes do.
+    The browser also logs failed requests. Tests that expect them set ``expects_failures``.
     """
     page = ConsolePage(browser, nodes.url(0))
-    page.become(1280)
+    page.emulate(1280)
     yield page
     browser.get("about:blank")
     noted = errors(browser)
-    if page.meets_failures:
+    if page.expects_failures:
         noted = [text for text in noted if "Failed to load resource" not in text]
     assert noted == []
 
 
 @pytest.fixture
 def store(nodes: PodCluster) -> Iterator[httpx.Client]:
-    """Somebody else who uses the cluster, through another node than the page."""
+    """Return a second client, connected to a different node than the page."""
     with httpx.Client(base_url=nodes.url(1), timeout=30, verify=NO_TLS) as client:
         yield client

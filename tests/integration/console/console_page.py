@@ -1,4 +1,4 @@
-"""The console as a person uses it: by what is written on it."""
+"""A page object that drives the console by its visible text."""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -27,15 +27,15 @@ _BUTTON = "//*[self::button or self::a][normalize-space()={0} or @aria-label={0}
 
 
 class ConsolePage:
-    """One tab. ``origin``: of the node that serves it."""
+    """One browser tab, showing the console of the node at ``origin``."""
 
     def __init__(self, browser: Chrome, origin: str) -> None:
         self.browser = browser
         self.origin = origin
-        self.meets_failures = False
+        self.expects_failures = False
 
     def open(self, page: str, path: str = "", **query: str) -> None:
-        """From the start: what is not in the address is forgotten."""
+        """Load a page from scratch, discarding any state that is not in the URL."""
         address = f"#/{page}" + (f"/{quote(path, safe='')}" if path else "")
         if query:
             address += f"?{urlencode(query, quote_via=quote)}"
@@ -43,7 +43,7 @@ class ConsolePage:
         self.browser.get(f"{self.origin}/console/{address}")
 
     def wait(self, what: str, condition: Callable[[], T | None]) -> T:
-        """The first true value."""
+        """Wait until ``condition`` returns a true value, and return that value."""
         waiting = WebDriverWait(
             self.browser,
             DEADLINE_S,
@@ -53,11 +53,11 @@ class ConsolePage:
         try:
             return waiting.until(lambda _: condition())  # type: ignore[return-value]
         except TimeoutException:
-            raise AssertionError(f"not seen: {what}; the page says: {self.text}") from None
+            raise AssertionError(f"not seen: {what}; page text: {self.text}") from None
 
     @property
     def text(self) -> str:
-        """All that can be read; figures have spaces like words."""
+        """The visible text, with no-break spaces replaced by ordinary ones."""
         said: str = self.browser.execute_script("return document.body.innerText")
         return said.replace("\u00a0", " ").replace("\u202f", " ")
 
@@ -73,7 +73,7 @@ class ConsolePage:
         return [element for element in shown if element.is_displayed()]
 
     def button(self, label: str) -> WebElement:
-        """By its words; one that is off as well."""
+        """Find a button or link by its label, even if it is disabled."""
         path = _BUTTON.format(f'"{label}"')
 
         def shown() -> WebElement | None:
@@ -89,7 +89,7 @@ class ConsolePage:
         button.click()
 
     def button_after(self, text: str, label: str) -> WebElement:
-        """The first such button after some text, as in a row of a list."""
+        """Find the first button with this label after ``text``, as in a row of a list."""
         path = f'//*[text()="{text}"]/following::button[normalize-space()="{label}"]'
         return self.wait(
             f"{label} after {text}",
@@ -97,7 +97,7 @@ class ConsolePage:
         )
 
     def write(self, css: str, text: str) -> None:
-        """In the place of what a field holds."""
+        """Replace the contents of a field."""
         self.find(css).send_keys(Keys.CONTROL, "a")
         self.browser.execute_cdp_cmd("Input.insertText", {"text": text})
 
@@ -108,10 +108,10 @@ class ConsolePage:
         where = {"behavior": "allow", "downloadPath": str(directory)}
         self.browser.execute_cdp_cmd("Browser.setDownloadBehavior", where)
 
-    # --- how it looks ------------------------------------------------------------------
+    # --- appearance --------------------------------------------------------------------
 
-    def become(self, width: int, *, is_dark: bool = False) -> None:
-        """A window of this width; a narrow one is a telephone."""
+    def emulate(self, width: int, *, is_dark: bool = False) -> None:
+        """Set the window width and colour scheme. A narrow window emulates a phone."""
         is_phone = width < 760
         size = {"width": width, "height": 800, "deviceScaleFactor": 1, "mobile": is_phone}
         self.browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", size)
@@ -120,7 +120,7 @@ class ConsolePage:
         self.browser.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": [scheme]})
 
     def violations(self) -> list[str]:
-        """What axe-core finds."""
+        """Return the accessibility violations that axe-core finds."""
         self.browser.execute_script(_source(AXE))
         found: list[str] = self.browser.execute_async_script(_RUN_AXE)
         return found

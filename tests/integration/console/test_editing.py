@@ -1,4 +1,4 @@
-"""Keys are shown and saved as they are, and nobody's change is lost."""
+"""Keys are shown and saved exactly, and concurrent changes are not lost."""
 
 import json
 
@@ -12,13 +12,13 @@ EXACT = (
 
 _LOSE_CHANGES = """
 const ask = fetch;
-window.changes = window.looks = 0;
+window.changes = window.polls = 0;
 window.fetch = (address, options) => {
   if (options.method === "POST") {
     changes += 1;
     return Promise.reject(new TypeError("no connection"));
   }
-  if (address.pathname === "/cluster/status") looks += 1;
+  if (address.pathname === "/cluster/status") polls += 1;
   return ask(address, options);
 };
 """
@@ -26,8 +26,8 @@ window.fetch = (address, options) => {
 
 def put(store: httpx.Client, key: str, text: str) -> None:
     content = f'{{"value": {text}}}'
-    answer = store.put(f"/key/{key}", content=content, headers={"Content-Type": "application/json"})
-    assert answer.status_code == 200, answer.text
+    response = store.put(f"/key/{key}", content=content, headers={"Content-Type": "application/json"})
+    assert response.status_code == 200, response.text
 
 
 def raw(store: httpx.Client, key: str) -> str:
@@ -53,7 +53,7 @@ def test_an_edit_changes_only_what_was_edited(page: ConsolePage, store: httpx.Cl
     page.sees("limits.burst 250 400", "created")
 
 
-def test_two_changes_that_do_not_touch_are_both_saved(
+def test_changes_to_different_fields_are_merged(
     page: ConsolePage, store: httpx.Client
 ) -> None:
     put(store, "edit/both", EXACT)
@@ -61,13 +61,13 @@ def test_two_changes_that_do_not_touch_are_both_saved(
     page.click("Edit")
     replace(page, "250", "400")
     put(store, "edit/both", EXACT.replace("100", "124"))
-    page.sees("Somebody changed this key while you were editing", "limits.rate 100 124")
-    page.click("Save both")
+    page.sees("Another client changed this key while you were editing", "limits.rate 100 124")
+    page.click("Merge and save")
     page.sees("version 3")
     assert raw(store, "edit/both") == EXACT.replace("250", "400").replace("100", "124")
 
 
-def test_two_changes_that_touch_are_for_the_person_to_decide(
+def test_the_user_resolves_conflicting_changes(
     page: ConsolePage, store: httpx.Client
 ) -> None:
     put(store, "edit/touch", "[1]")
@@ -77,20 +77,20 @@ def test_two_changes_that_touch_are_for_the_person_to_decide(
     put(store, "edit/touch", "[3]")
     page.sees("You both changed the value")
     assert raw(store, "edit/touch") == "[3]"
-    page.click("Put mine over theirs")
+    page.click("Overwrite with mine")
     page.sees("version 3")
     assert json.loads(raw(store, "edit/touch")) == [2]
 
 
-def test_a_key_whose_lease_ended_is_created_again(page: ConsolePage, store: httpx.Client) -> None:
+def test_a_key_whose_lease_was_revoked_is_recreated(page: ConsolePage, store: httpx.Client) -> None:
     lease = store.post("/leases", json={"ttlSeconds": 600}).json()["id"]
     assert store.put("/key/edit/ended", json={"value": 1, "lease": lease}).status_code == 200
     page.open("keys", "edit/", key="edit/ended")
     page.click("Edit")
     replace(page, "1", "2")
     assert store.delete(f"/leases/{lease}").status_code == 200
-    page.sees("Somebody deleted this key")
-    page.click("Create it again with my text")
+    page.sees("Another client deleted this key")
+    page.click("Recreate with my value")
     page.button("Copy to…")
     assert raw(store, "edit/ended") == "2"
 
@@ -103,8 +103,8 @@ def test_a_deleted_key_is_created_again_from_its_history(
     page.open("keys", "edit/", key="edit/gone", tab="history")
     page.sees("created")
     page.find(".past button:not(:disabled)").click()
-    page.sees("What it was at revision")
-    page.click("Create it again…")
+    page.sees("Value at revision")
+    page.click("Recreate…")
     page.click("Create")
     page.button("Copy to…")
     assert raw(store, "edit/gone") == EXACT
@@ -117,10 +117,10 @@ def test_a_change_that_was_cancelled_is_not_sent_again(page: ConsolePage) -> Non
     page.write("dialog input", "made/never")
     page.write("dialog textarea", "1")
     page.click("Create")
-    page.sees("Not known whether it was done")
+    page.sees("The outcome is unknown")
     page.click("Cancel")
-    sent = page.browser.execute_script("looks = 0; return changes")
-    page.wait("three seconds", lambda: page.browser.execute_script("return looks > 3"))
+    sent = page.browser.execute_script("polls = 0; return changes")
+    page.wait("three seconds", lambda: page.browser.execute_script("return polls > 3"))
     assert page.browser.execute_script("return changes") == sent
 
 
@@ -133,7 +133,7 @@ def test_a_copy_is_finished_although_its_key_was_deleted(
     page.write("dialog input", "edit/kept")
     page.write("dialog textarea", "[1]")
     assert store.delete("/key/edit/short").status_code == 200
-    page.sees("There is no such key")
+    page.sees("Key not found")
     page.click("Create")
     page.sees("version 1")
     assert raw(store, "edit/kept") == "[1]"
@@ -145,9 +145,9 @@ def test_a_former_value_is_copied_as_it_was(page: ConsolePage, store: httpx.Clie
     page.open("keys", "edit/", key="edit/former", tab="history")
     page.sees("created")
     page.all(".past button")[-1].click()
-    page.sees("What it was at revision")
+    page.sees("Value at revision")
     labels = [button.text for button in page.all(".actions button")]
-    assert labels == ["Copy to…"], "others would concern what it is now"
+    assert labels == ["Copy to…"], "other actions would apply to the current value"
     page.click("Copy to…")
     assert page.value("dialog textarea") == "1"
     page.click("Cancel")
@@ -157,31 +157,31 @@ def test_a_former_value_is_copied_as_it_was(page: ConsolePage, store: httpx.Clie
 
 def test_keys_are_created_copied_and_deleted(page: ConsolePage, store: httpx.Client) -> None:
     page.open("keys", "made/")
-    page.sees("Nothing begins with made/")
+    page.sees("No keys start with made/")
     page.click("New")
     page.write("dialog input", "made/one")
     page.write("dialog textarea", "green")
     page.click("Create")
-    page.sees("This is not JSON")
+    page.sees("Invalid JSON")
     page.write("dialog textarea", '"green"')
     page.click("Create")
-    page.sees("made/one", "version 1", "1 here")
+    page.sees("made/one", "version 1", "1 key\n")
     page.click("Copy to…")
     page.click("Create")
-    page.sees("There is a key of this name")
+    page.sees("This key already exists")
     page.write("dialog input", "made/two")
     page.click("Create")
-    page.sees("2 here")
+    page.sees("2 keys\n")
     assert raw(store, "made/two") == '"green"'
     page.click("Delete…")
     page.click("Delete")
-    page.sees("There is no such key", "1 here")
+    page.sees("Key not found", "1 key\n")
     page.click("Export, import, delete…")
     page.click("Delete this folder…")
     page.click("Delete 1 key")
     page.sees("1 of 1 deleted")
     page.click("Close")
-    page.sees("Nothing begins with made/")
+    page.sees("No keys start with made/")
     assert store.get("/keys?prefix=made/").json()["items"] == []
 
 
@@ -207,5 +207,5 @@ def test_bytes_are_shown_as_hex_and_text_as_text(page: ConsolePage, store: httpx
     replace(page, "Dear", "Dearest")
     page.click("Save")
     page.sees("version 2")
-    answer = store.get("/key/bytes/note", headers={"Accept": "application/octet-stream"})
-    assert (answer.text, answer.headers["content-type"]) == ("Dearest ©", "text/plain")
+    response = store.get("/key/bytes/note", headers={"Accept": "application/octet-stream"})
+    assert (response.text, response.headers["content-type"]) == ("Dearest ©", "text/plain")

@@ -1,4 +1,4 @@
-"""When nodes fail, the page never shows old data as new, and loses nobody's text."""
+"""When nodes fail, the page marks stale data and keeps unsaved edits."""
 
 import os
 import signal
@@ -16,20 +16,20 @@ from tests.support.plain_http import NO_TLS
 
 _NOTE_NONE = """
 window.saidNone = false;
-new MutationObserver(() => (saidNone ||= document.body.innerText.includes("No key has a time")))
+new MutationObserver(() => (saidNone ||= document.body.innerText.includes("No active leases")))
   .observe(document.body, {childList: true, characterData: true, subtree: true});
 """
-_REFUSE_READS = """
+_REJECT_READS = """
 window.ask = fetch;
-const refusal = {detail: "no word from the leader"};
+const problem = {detail: "no word from the leader"};
 window.fetch = (address, options) => address.pathname === "/keys"
-  ? Promise.resolve(Response.json(refusal, {status: 503})) : ask(address, options);
+  ? Promise.resolve(Response.json(problem, {status: 503})) : ask(address, options);
 """
 
 
 @pytest.fixture(autouse=True)
 def _healed(page: ConsolePage, nodes: PodCluster) -> Iterator[None]:
-    page.meets_failures = True
+    page.expects_failures = True
     yield
     for number in FOUNDERS:
         if not nodes[number].is_started:
@@ -38,15 +38,15 @@ def _healed(page: ConsolePage, nodes: PodCluster) -> Iterator[None]:
 
 
 def lead(nodes: PodCluster, number: int) -> None:
-    """Make it the leader."""
+    """Transfer leadership to node ``number``."""
     target = {"target": nodes.peer(number)}
-    answer = httpx.post(
+    response = httpx.post(
         f"{nodes.url(number)}/cluster/transfer", json=target, timeout=30, verify=NO_TLS
     )
-    assert answer.is_success or "leads already" in answer.text, answer.text
+    assert response.is_success or "already" in response.text, response.text
 
 
-def test_the_leader_dies_while_somebody_edits(
+def test_the_leader_dies_during_an_edit(
     page: ConsolePage, nodes: PodCluster, store: httpx.Client
 ) -> None:
     put(store, "fault/leader", "[1]")
@@ -59,17 +59,17 @@ def test_the_leader_dies_while_somebody_edits(
     page.sees("version 2")
     assert raw(store, "fault/leader") == "[2]"
     page.open("cluster")
-    page.sees("kv-2 does not answer", "None of them may fail")
+    page.sees("kv-2 is not responding", "cannot tolerate a failure")
     assert page.violations() == []
     page.open("raft")
-    page.sees("silent")
+    page.sees("not responding")
     assert page.violations() == []
     page.open("cluster")
     nodes.start(2)
-    page.sees("All 3 members are well")
+    page.sees("All 3 members are healthy")
 
 
-def test_without_a_leader_reads_go_on_and_are_marked(
+def test_without_a_leader_reads_continue_and_are_marked_stale(
     page: ConsolePage, nodes: PodCluster, store: httpx.Client, tmp_path: Path
 ) -> None:
     put(store, "fault/stale", '"before"')
@@ -79,7 +79,7 @@ def test_without_a_leader_reads_go_on_and_are_marked(
     replace(page, "here", "mine")
     for number in (1, 2):
         nodes[number].stop(signal.SIGKILL)
-    page.sees("no leader", "What is shown may be old")
+    page.sees("no leader", "The data shown may be stale")
     assert page.violations() == []
     assert not page.button("Save").is_enabled()
     assert "still mine" in page.value("textarea")
@@ -88,7 +88,7 @@ def test_without_a_leader_reads_go_on_and_are_marked(
     page.click("History")
     page.wait("both revisions", lambda: len(page.all(".past .link")) == 2)
     page.all(".past .link")[1].click()
-    page.sees("What it was at revision")
+    page.sees("Value at revision")
     page.open("keys", "fault/")
     page.sees("stale")
     page.save_downloads(tmp_path)
@@ -100,7 +100,7 @@ def test_without_a_leader_reads_go_on_and_are_marked(
     page.sees("live")
 
 
-def test_without_a_leader_nobody_says_that_there_are_no_leases(
+def test_without_a_leader_leases_are_not_reported_as_empty(
     page: ConsolePage, nodes: PodCluster, store: httpx.Client
 ) -> None:
     claim = {"ttlSeconds": 600, "value": "worker 8"}
@@ -108,7 +108,7 @@ def test_without_a_leader_nobody_says_that_there_are_no_leases(
     for number in (1, 2):
         nodes[number].stop(signal.SIGKILL)
     page.open("locks")
-    page.sees("Only a leader knows them")
+    page.sees("Leases cannot be listed without a leader")
     page.browser.execute_script(_NOTE_NONE)
     for number in (1, 2):
         nodes.start(number)
@@ -122,37 +122,37 @@ def test_while_reads_fail_old_values_are_not_shown_as_new(
     put(store, "fault/read", '"old"')
     page.open("keys", "fault/", key="fault/read")
     page.sees("live", "version 1")
-    page.browser.execute_script(_REFUSE_READS)
+    page.browser.execute_script(_REJECT_READS)
     put(store, "fault/read", '"new"')
     put(store, "fault/more", "1")
-    told = "no word from the leader"
-    page.wait("two notes", lambda: page.text.count(told) == 2)
+    message = "no word from the leader"
+    page.wait("two notes", lambda: page.text.count(message) == 2)
     assert "version 1" in page.text
     page.browser.execute_script("window.fetch = ask")
     page.sees("version 2", "more")
-    page.wait("no note", lambda: told not in page.text)
+    page.wait("no note", lambda: message not in page.text)
 
 
-def test_a_node_that_falls_silent_is_told_in_the_past(page: ConsolePage, nodes: PodCluster) -> None:
+def test_an_unresponsive_node_shows_its_last_status(page: ConsolePage, nodes: PodCluster) -> None:
     page.open("cluster")
-    page.sees("All 3 members are well")
+    page.sees("All 3 members are healthy")
     nodes[0].stop(signal.SIGKILL)
-    page.sees("no answer for", "kv-0 does not answer. What you see is from", "Other members:")
+    page.sees("no response for", "kv-0 is not responding. The data shown is from", "Other members:")
     assert page.button("kv-1").get_attribute("href") == f"{nodes.url(1)}/console/"
     assert page.violations() == []
     assert not page.button("Add a member…").is_enabled()
     nodes.start(0)
-    page.sees("live", "All 3 members are well")
+    page.sees("live", "All 3 members are healthy")
 
 
-def test_a_frozen_node_is_silent_although_its_connections_stand(
+def test_a_frozen_node_is_unresponsive_although_it_stays_connected(
     page: ConsolePage, nodes: PodCluster
 ) -> None:
     page.open("keys")
     page.sees("live")
     os.kill(nodes[0].process.pid, signal.SIGSTOP)
     try:
-        page.sees("no answer for", "kv-0 does not answer. What you see is from")
+        page.sees("no response for", "kv-0 is not responding. The data shown is from")
     finally:
         os.kill(nodes[0].process.pid, signal.SIGCONT)
     page.sees("live")

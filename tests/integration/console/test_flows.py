@@ -1,4 +1,4 @@
-"""Files, running changes, leases and old history."""
+"""Export and import, live changes, leases and compaction."""
 
 from base64 import b64encode
 from pathlib import Path
@@ -13,7 +13,7 @@ from tests.support.nodes import NodeProcess
 from tests.support.ports import free_port
 
 
-def test_a_folder_leaves_as_a_file_and_comes_back_the_same(
+def test_a_folder_survives_export_and_import(
     page: ConsolePage, store: httpx.Client, tmp_path: Path
 ) -> None:
     put(store, "file/exact", EXACT)
@@ -22,23 +22,23 @@ def test_a_folder_leaves_as_a_file_and_comes_back_the_same(
     page.open("keys", "file/")
     page.click("Export, import, delete…")
     page.click("Export")
-    page.sees("2 keys read")
+    page.sees("2 keys exported")
     exported = tmp_path / "file.jsonl"
     page.wait("the file", exported.is_file)
     assert store.delete("/keys?prefix=file/").json()["deleted"] == 2
     page.find("dialog input[type=file]").send_keys(str(exported))
-    page.sees("2 of 2 keys written")
+    page.sees("2 of 2 keys imported")
     put(store, "file/exact", "1")
     page.find("dialog input[type=file]").send_keys(str(exported))
     page.wait("it is written again", lambda: raw(store, "file/exact") == EXACT)
-    page.sees("2 of 2 keys written")
-    answer = store.get("/key/file/bytes", headers={"Accept": "application/octet-stream"})
-    assert (answer.content, answer.headers["content-type"]) == (b"\x00\xff", "image/png")
+    page.sees("2 of 2 keys imported")
+    response = store.get("/key/file/bytes", headers={"Accept": "application/octet-stream"})
+    assert (response.content, response.headers["content-type"]) == (b"\x00\xff", "image/png")
     page.click("Close")
-    page.sees("2 here")
+    page.sees("2 keys\n")
 
 
-def test_a_key_that_is_not_utf8_is_not_taken_for_the_one_that_its_text_names(
+def test_a_key_that_is_not_utf8_is_not_confused_with_its_escaped_name(
     browser: Chrome, tmp_path: Path
 ) -> None:
     address, node = f"localhost:{free_port()}", NodeProcess(tmp_path)
@@ -53,7 +53,7 @@ def test_a_key_that_is_not_utf8_is_not_taken_for_the_one_that_its_text_names(
         put_bytes(b"k/caf\xe9", b'"bytes"')
         page = ConsolePage(browser, f"http://{node.environ['REST_ADDRESS']}")
         page.open("keys", "k/", search="caf")
-        page.sees("2 below k/", "not UTF-8")
+        page.sees("2 matches for", "not UTF-8")
         assert len(page.all(".hits a[href]")) == 1
         page.open("keys", "k/")
         page.sees('"its name"', '"bytes"', "not UTF-8")
@@ -67,28 +67,28 @@ def test_a_key_that_is_not_utf8_is_not_taken_for_the_one_that_its_text_names(
         page.save_downloads(tmp_path)
         page.click("Export, import, delete…")
         page.click("Export")
-        page.sees("1 key read. 1 key left out: not UTF-8.")
+        page.sees("1 key exported. 1 key skipped (not UTF-8).")
     finally:
         browser.get("about:blank")
-        requested(browser)  # other tests look only at what their pages ask for
+        requested(browser)  # clear the request log for other tests
         node.close()
 
 
-def test_a_file_that_is_none_changes_nothing(page: ConsolePage, tmp_path: Path) -> None:
+def test_an_invalid_file_changes_nothing(page: ConsolePage, tmp_path: Path) -> None:
     wrong = tmp_path / "wrong.json"
     wrong.write_text('{"key": "none/a", "value": 1}\nnone/b: 2\n')
     page.open("keys", "none/")
     page.click("Export, import, delete…")
     page.find("dialog input[type=file]").send_keys(str(wrong))
-    page.sees("Line 2 is not JSON")
+    page.sees("Line 2 is not valid JSON")
     wrong.write_text('{"none/Müller": 1}', encoding="cp1252")
     page.find("dialog input[type=file]").send_keys(str(wrong))
-    page.sees("This file is not UTF-8: save it as UTF-8.")
+    page.sees("This file is not valid UTF-8")
     page.click("Close")
-    page.sees("Nothing begins with none/")
+    page.sees("No keys start with none/")
 
 
-def test_changes_run_by_and_can_be_held(page: ConsolePage, store: httpx.Client) -> None:
+def test_live_changes_can_be_paused(page: ConsolePage, store: httpx.Client) -> None:
     put(store, "run/limits", EXACT)
     page.open("live", prefix="run/")
     page.sees("earlier", "run/limits")
@@ -97,12 +97,12 @@ def test_changes_run_by_and_can_be_held(page: ConsolePage, store: httpx.Client) 
     page.click("Pause")
     store.delete("/key/run/limits")
     page.sees("Paused: 1 more")
-    assert page.text.count("delete") == 1, "that of the switch above the list"
-    page.click("Go on")
+    assert page.text.count("delete") == 1, "only the label of the filter"
+    page.click("Resume")
     page.wait("the deletion", lambda: page.text.count("delete") == 2)
 
 
-def test_who_waits_gets_the_lock_when_its_lease_is_ended(
+def test_the_next_waiter_gets_the_lock_when_the_lease_is_revoked(
     page: ConsolePage, store: httpx.Client
 ) -> None:
     claims = [
@@ -112,27 +112,27 @@ def test_who_waits_gets_the_lock_when_its_lease_is_ended(
     holder = claims[0].json()["lease"]
     page.open("locks")
     page.sees("flow/lock", '"first"', '"second"')
-    page.button_after(holder, "End…").click()
-    page.sees("1 key is deleted at once")
-    page.click("End it")
+    page.button_after(holder, "Revoke…").click()
+    page.sees("1 key is deleted immediately")
+    page.click("Revoke")
     page.wait("the first one is gone", lambda: '"first"' not in page.text)
     held = store.get("/locks/flow%2Flock").json()
     assert held["holder"]["value"] == "second"
     store.delete(f"/leases/{claims[1].json()['lease']}")
 
 
-def test_old_history_is_deleted(page: ConsolePage, store: httpx.Client) -> None:
+def test_history_is_compacted(page: ConsolePage, store: httpx.Client) -> None:
     for number in range(3):
         put(store, "flow/past", str(number))
     page.open("keys", "flow/", key="flow/past", tab="history")
     page.sees("created")
     page.open("cluster")
-    page.click("Delete old history…")
+    page.click("Compact history…")
     page.write("dialog input", "0")
-    page.click("Delete it")
-    page.sees("No past revision is kept")
+    page.click("Compact")
+    page.sees("No past revisions are stored")
     page.open("keys", "flow/", key="flow/past", tab="history")
-    page.sees("What was before is no longer kept")
+    page.sees("Earlier revisions have been compacted")
 
 
 def test_a_value_from_before_the_history_is_restored(
@@ -145,14 +145,14 @@ def test_a_value_from_before_the_history_is_restored(
     page.open("keys", "flow/", key="flow/old", tab="history")
     page.wait("both revisions", lambda: len(page.all(".past .link")) == 2)
     page.all(".past .link")[1].click()
-    page.sees("What it was at revision", '"yesterday"')
-    page.click("Edit from here")
+    page.sees("Value at revision", '"yesterday"')
+    page.click("Edit this version")
     page.click("Save")
     page.sees("version 3")
     assert raw(store, "flow/old") == '"yesterday"'
 
 
-def test_a_revision_that_is_no_longer_kept_is_refused_in_words(
+def test_a_compacted_revision_shows_an_error(
     page: ConsolePage, store: httpx.Client
 ) -> None:
     for value in ("1", "2", "3"):
@@ -160,6 +160,6 @@ def test_a_revision_that_is_no_longer_kept_is_refused_in_words(
     page.open("keys", "flow/", key="flow/gone", tab="history")
     page.wait("all revisions", lambda: len(page.all(".past .link")) == 3)
     store.post("/compact", json={"keepRevisions": 0}).raise_for_status()
-    page.meets_failures = True
+    page.expects_failures = True
     page.all(".past .link")[2].click()
-    page.sees("This is older than what is kept.")
+    page.sees("This revision has been compacted.")

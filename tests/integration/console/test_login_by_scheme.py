@@ -1,4 +1,4 @@
-"""A node that answers to HTTP and HTTPS, and one browser that uses both."""
+"""One browser signs in to the same node over both HTTPS and HTTP."""
 
 from pathlib import Path
 
@@ -10,10 +10,10 @@ from tests.support.nodes import NodeProcess
 
 SCHEMES = ("https", "http")
 NAME = "kvorum.example"
-"""Browsers take plain HTTP from ``localhost`` for as safe as HTTPS."""
+"""Not ``localhost``, where browsers treat plain HTTP as a secure context."""
 
 
-def test_somebody_signs_in_by_https_and_then_by_http(tmp_path: Path) -> None:
+def test_a_user_signs_in_over_https_and_then_over_http(tmp_path: Path) -> None:
     node, pair = NodeProcess(tmp_path), Authority(tmp_path).node()
     try:
         files = {"TLS_CERT_FILE": str(pair.certificate), "TLS_KEY_FILE": str(pair.key)}

@@ -1,4 +1,4 @@
-"""A member joins, votes, leads and leaves, all by what the page offers."""
+"""Membership changes made through the console."""
 
 import httpx
 
@@ -15,40 +15,40 @@ def roles(store: httpx.Client) -> dict[str, str]:
     return {member["name"]: member["role"] for member in members}
 
 
-def test_a_member_comes_votes_leads_and_goes(
+def test_a_member_is_added_promoted_made_leader_and_removed(
     page: ConsolePage, nodes: PodCluster, store: httpx.Client
 ) -> None:
     page.open("cluster")
     page.click("Add a member…")
     page.write("dialog input", nodes.peer(NEW))
-    page.click("Add it")
+    page.click("Add")
     page.sees(nodes.peer(NEW))
     nodes.start(NEW)
     nodes.await_ready([NEW])
     page.click("kv-3: details and actions")
-    page.sees("kv-3 gets a vote. Then there are 4 voters, and 1 of them may fail.")
-    page.click("Give it a vote")
-    page.sees("All 4 members are well")
-    eventually("the other nodes know of the vote", lambda: roles(store)["kv-3"] == "voter")
+    page.sees("kv-3 will become a voter. The cluster will have 4 voters and tolerate 1 failure.")
+    page.click("Promote to voter")
+    page.sees("All 4 members are healthy")
+    eventually("the other nodes see the promotion", lambda: roles(store)["kv-3"] == "voter")
     page.click("kv-3: details and actions")
-    page.click("Make it the leader")
-    page.sees("kv-3 leads in term")
+    page.click("Transfer leadership")
+    page.sees("kv-3 is the leader in term")
     there = ConsolePage(page.browser, nodes.url(NEW))
     there.open("cluster")
     there.click("kv-3: details and actions")
-    there.sees("Another one becomes leader first. Then there are 3 voters")
+    there.sees("Leadership is transferred first. The cluster will have 3 voters")
     there.click("Remove kv-3")
-    page.meets_failures = True
-    there.sees("has left", "kv-3 no longer serves", "Other members:")
+    page.expects_failures = True
+    there.sees("not serving", "kv-3 is not serving requests", "Other members:")
     founders = {f"kv-{number}" for number in FOUNDERS}
-    eventually("the other nodes know that it left", lambda: set(roles(store)) == founders)
+    eventually("the other nodes see the removal", lambda: set(roles(store)) == founders)
     nodes[NEW].stop()
 
 
-def test_a_change_that_leaves_nothing_to_spare_needs_the_name(page: ConsolePage) -> None:
+def test_a_risky_removal_needs_confirmation(page: ConsolePage) -> None:
     page.open("cluster")
     page.click("kv-2: details and actions")
-    page.sees("Then there are 2 voters, and none of them may fail")
+    page.sees("The cluster will have 2 voters and tolerate no failures")
     assert not page.button("Remove kv-2").is_enabled()
     page.write("dialog input", "kv-2")
     assert page.button("Remove kv-2").is_enabled()

@@ -1,4 +1,4 @@
-"""Every page, on a screen and on a telephone, light and dark: read by people and by machines."""
+"""Every page is readable and accessible on a desktop and a phone, in both themes."""
 
 from urllib.parse import urlsplit
 
@@ -13,19 +13,19 @@ from tests.support.plain_http import NO_TLS
 HOSTILE = "look/<img src=x onerror=alert(1)>"
 
 PAGES = {
-    "cluster": (("cluster",), {}, ("All 3 members are well", "kv-0", "kv-2")),
+    "cluster": (("cluster",), {}, ("All 3 members are healthy", "kv-0", "kv-2")),
     "runbook": (("cluster",), {"runbook": "member-down"}, ("A voter is down", "Never")),
     "folders": (("keys",), {}, ("look/",)),
     "key": (("keys", "look/"), {"key": HOSTILE}, ("<b>bold</b>", "version 1")),
     "history": (("keys", "look/"), {"key": HOSTILE, "tab": "history"}, ("created",)),
-    "search": (("keys",), {"search": "onerror"}, ('1 in the store with "onerror"',)),
+    "search": (("keys",), {"search": "onerror"}, ('1 match for "onerror"',)),
     "live": (("live",), {"prefix": "look/"}, ("onerror",)),
-    "locks": (("locks",), {}, ("look/lock", "holds", "worker 7")),
+    "locks": (("locks",), {}, ("look/lock", "holder", "worker 7")),
     "replication": (("raft",), {}, ("committed",)),
-    "elections": (("raft",), {"tab": "elections"}, ("leads in term",)),
-    "log": (("raft",), {"tab": "log"}, ("entry", "latest")),
+    "elections": (("raft",), {"tab": "elections"}, ("leader of term",)),
+    "log": (("raft",), {"tab": "log"}, ("index", "latest")),
 }
-"""Name: place, query, and what can be read there."""
+"""The route, query and expected text of each page."""
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -39,14 +39,14 @@ def _something_to_see(nodes: object) -> None:
 
 @pytest.mark.parametrize(("width", "is_dark"), [(1280, False), (390, True)])
 @pytest.mark.parametrize("name", PAGES)
-def test_a_page_can_be_read_by_everybody(
+def test_a_page_is_accessible(
     page: ConsolePage, name: str, width: int, is_dark: bool
 ) -> None:
     place, query, texts = PAGES[name]
-    # The log's page begins with its last hundred entries, and a lease makes one each second.
+    # The Log tab shows the last 100 entries, and an active lease adds one per second.
     url = f"{page.origin}/key/latest"
     httpx.put(url, json={"value": name}, verify=NO_TLS).raise_for_status()
-    page.become(width, is_dark=is_dark)
+    page.emulate(width, is_dark=is_dark)
     page.open(*place, **query)
     page.sees("live", *texts)
     assert page.violations() == []
@@ -54,19 +54,19 @@ def test_a_page_can_be_read_by_everybody(
     assert page.all("main img") == []
 
 
-def test_a_members_name_and_its_numbers_have_places_of_their_own(page: ConsolePage) -> None:
-    page.become(280)
+def test_a_members_name_and_its_numbers_do_not_overlap(page: ConsolePage) -> None:
+    page.emulate(280)
     page.open("cluster")
-    page.sees("All 3 members are well")
+    page.sees("All 3 members are healthy")
     name, log = (page.find(css).rect for css in (".name b", ".members td[data-label]"))
     assert name["x"] + name["width"] <= log["x"] or name["y"] + name["height"] <= log["y"]
     assert not page.is_too_wide()
 
 
-def test_no_page_asks_another_host(page: ConsolePage, nodes: PodCluster) -> None:
-    """Whatever the tests before this one did."""
+def test_no_page_contacts_another_host(page: ConsolePage, nodes: PodCluster) -> None:
+    """The request log includes the requests of earlier tests."""
     page.open("cluster")
-    page.sees("members are well")
+    page.sees("members are healthy")
     asked = hosts(requested(page.browser))
     assert urlsplit(page.origin).hostname in asked
     assert asked <= {nodes.host(number) for number in range(4)}
@@ -74,10 +74,10 @@ def test_no_page_asks_another_host(page: ConsolePage, nodes: PodCluster) -> None
 
 def test_every_file_comes_under_the_strict_policy(store: httpx.Client) -> None:
     for name in ("", "index.html", "console.js", "console.css", "icon.svg", "runbooks.json"):
-        answer = store.get(f"/console/{name}")
-        assert answer.status_code == 200, name
-        policy = answer.headers["content-security-policy"]
+        response = store.get(f"/console/{name}")
+        assert response.status_code == 200, name
+        policy = response.headers["content-security-policy"]
         assert policy.startswith("default-src 'none'; script-src 'self'; style-src 'self'")
         assert "require-trusted-types-for 'script'" in policy
-        assert answer.headers["x-content-type-options"] == "nosniff"
-        assert answer.headers["referrer-policy"] == "no-referrer"
+        assert response.headers["x-content-type-options"] == "nosniff"
+        assert response.headers["referrer-policy"] == "no-referrer"

@@ -1,4 +1,4 @@
-"""Several tabs of one browser: one follows the changes, and none loses any."""
+"""With several tabs open, only one watches for changes, and none misses any."""
 
 from collections.abc import Iterator
 
@@ -16,7 +16,7 @@ from tests.support.wait import eventually
 
 @pytest.fixture(autouse=True)
 def first(page: ConsolePage) -> Iterator[str]:
-    """The tab of the other tests, which alone is left in the end."""
+    """Yield the original tab, and close all others afterwards."""
     browser, own = page.browser, page.browser.current_window_handle
     yield own
     for handle in browser.window_handles:
@@ -32,7 +32,7 @@ def watchers(nodes: PodCluster) -> int:
     return number
 
 
-def test_changes_of_a_time_when_the_tab_was_hidden_do_not_look_new(
+def test_changes_made_while_the_tab_was_hidden_are_marked_as_earlier(
     page: ConsolePage, nodes: PodCluster, store: httpx.Client, first: str
 ) -> None:
     page.open("live", prefix="tab/")
@@ -50,7 +50,7 @@ def test_changes_of_a_time_when_the_tab_was_hidden_do_not_look_new(
     assert ":" in seen
 
 
-def test_a_tab_that_opens_in_the_background_leaves_the_changes_to_the_first(
+def test_a_tab_that_opens_in_the_background_does_not_take_over_the_watch(
     page: ConsolePage, store: httpx.Client
 ) -> None:
     page.open("live", prefix="tab/")
@@ -66,4 +66,4 @@ def test_a_tab_that_opens_in_the_background_leaves_the_changes_to_the_first(
     page.wait("the other tab", lambda: "Keys · kvorum" in titles())
     put(store, "tab/later", "1")
     page.sees("tab/later")
-    assert "Another tab" not in page.text
+    assert "another tab" not in page.text

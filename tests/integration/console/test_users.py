@@ -1,4 +1,4 @@
-"""Where users count, everybody signs in, and is offered what they may do."""
+"""With authentication enabled, users sign in and see only the actions that they may perform."""
 
 import signal
 from collections.abc import Iterator
@@ -20,13 +20,13 @@ PASSWORDS = {
 
 @pytest.fixture(scope="module")
 def root(nodes: PodCluster) -> Iterator[httpx.Client]:
-    """Closes the cluster for these tests; ann may use ``jobs/``."""
+    """Enable authentication for this module. The user ann may read and write ``jobs/``."""
     auth = ("root", PASSWORDS["root"])
     with httpx.Client(base_url=nodes.url(1), timeout=30, auth=auth) as client:
 
         def ask(method: str, path: str, body: object = None) -> None:
-            answer = client.request(method, path, json=body)
-            assert answer.is_success, (path, answer.text)
+            response = client.request(method, path, json=body)
+            assert response.is_success, (path, response.text)
 
         for name, role in (("root", "root"), ("ann", "jobs")):
             if role == "jobs":
@@ -44,29 +44,29 @@ def sign_in(page: ConsolePage, user: str, password: str) -> None:
     page.click("Sign in")
 
 
-def test_somebody_is_offered_what_they_may_do(page: ConsolePage, root: httpx.Client) -> None:
+def test_a_user_sees_only_permitted_actions(page: ConsolePage, root: httpx.Client) -> None:
     root.put("/key/jobs/one", json={"value": 1}).raise_for_status()
     root.put("/key/secret", json={"value": 1}).raise_for_status()
-    page.meets_failures = True
+    page.expects_failures = True
     page.open("keys")
     for _ in range(3):
         page.find("dialog [name=user]").send_keys(Keys.ESCAPE)
     sign_in(page, "ann", "not her password")
-    page.sees("There is no such user with this password")
+    page.sees("Incorrect user name or password")
     assert page.violations() == []
     sign_in(page, "ann", PASSWORDS["ann"])
-    page.sees("You may not read everything here", "jobs/")
+    page.sees("You have read permission only for", "jobs/")
     assert "secret" not in page.text
     assert "Locks" not in page.text
     page.click("jobs/")
-    page.sees("1 here")
+    page.sees("1 key\n")
     page.click("New")
     page.write("dialog input", "jobs/two")
     page.write("dialog textarea", "2")
     page.click("Create")
-    page.sees("2 here", "version 1")
+    page.sees("2 keys\n", "version 1")
     page.open("cluster")
-    page.sees("All 3 members are well")
+    page.sees("All 3 members are healthy")
     assert "Add a member" not in page.text
     assert "Download a backup" not in page.text
     page.click("Sign out")
@@ -77,7 +77,7 @@ def test_somebody_is_offered_what_they_may_do(page: ConsolePage, root: httpx.Cli
     page.find("dialog [name=user]")
 
 
-def test_who_may_use_some_locks_sees_these(page: ConsolePage, root: httpx.Client) -> None:
+def test_a_user_sees_only_permitted_locks(page: ConsolePage, root: httpx.Client) -> None:
     root.put("/auth/roles/locks", json={}).raise_for_status()
     for prefix in ("_locks/jobs%2F", "_elections/jobs%2F"):
         may = {"access": "both", "prefix": prefix}
@@ -88,18 +88,18 @@ def test_who_may_use_some_locks_sees_these(page: ConsolePage, root: httpx.Client
         claim = {"ttlSeconds": 600, "value": "worker 9"}
         root.post(f"/locks/{name}", json=claim).raise_for_status()
         root.post(f"/elections/{name}", json=claim).raise_for_status()
-    page.meets_failures = True
+    page.expects_failures = True
     page.open("locks")
     sign_in(page, "ben", PASSWORDS["ben"])
-    page.sees("jobs/daily", "holds", "leads")
+    page.sees("jobs/daily", "holder", "leader")
     assert "secret" not in page.text
     page.click("Sign out")
     page.find("dialog [name=user]")
 
 
-def test_a_login_that_ends_costs_nobody_their_text(page: ConsolePage, root: httpx.Client) -> None:
+def test_an_edit_survives_a_revoked_session(page: ConsolePage, root: httpx.Client) -> None:
     root.put("/key/jobs/text", json={"value": "old"}).raise_for_status()
-    page.meets_failures = True
+    page.expects_failures = True
     page.open("keys", "jobs/", key="jobs/text")
     sign_in(page, "ann", PASSWORDS["ann"])
     page.click("Edit")
@@ -116,8 +116,8 @@ def test_a_login_that_ends_costs_nobody_their_text(page: ConsolePage, root: http
 
 
 @pytest.mark.usefixtures("root")
-def test_nobody_signs_out_without_a_leader(page: ConsolePage, nodes: PodCluster) -> None:
-    page.meets_failures = True
+def test_signing_out_is_disabled_without_a_leader(page: ConsolePage, nodes: PodCluster) -> None:
+    page.expects_failures = True
     page.open("cluster")
     sign_in(page, "ann", PASSWORDS["ann"])
     page.wait("it can be pressed", lambda: page.button("Sign out").is_enabled())

@@ -1,4 +1,4 @@
-"""A hundred thousand siblings, nine tabs, and what an open page costs: `make console-scale`."""
+"""Scale tests for `make console-scale`: 100,000 keys, nine tabs, and the cost of an open page."""
 
 import time
 
@@ -36,7 +36,7 @@ def rows(page: ConsolePage) -> list[str]:
 def test_all_siblings_are_within_reach(page: ConsolePage) -> None:
     requested(page.browser)
     page.open("keys", "fleet/")
-    page.sees("device-000000", "100 000 here")
+    page.sees("device-000000", "100 000 keys\n")
     asked = [url for url in requested(page.browser) if "/keys?" in url]
     print(f"{len(asked)} requests until the first rows")
     page.find(".rows").send_keys(Keys.END)
@@ -63,8 +63,8 @@ def test_nine_tabs_load_and_the_last_one_sees_changes_at_once(
             page.browser.switch_to.new_window("tab")
             page.open("keys", "fleet/", key=f"fleet/device-00000{number}")
             page.sees("live", "version 1")
-        answer = store.put(f"/key/fleet/device-00000{TABS - 1}", json={"value": "changed"})
-        assert answer.status_code == 200
+        response = store.put(f"/key/fleet/device-00000{TABS - 1}", json={"value": "changed"})
+        assert response.status_code == 200
         page.sees('"changed"', "version 2")
     finally:
         for handle in page.browser.window_handles:
@@ -82,10 +82,10 @@ def cpu_s(nodes: PodCluster, number: int) -> float:
 
 def test_an_open_page_costs_a_node_next_to_nothing(page: ConsolePage, nodes: PodCluster) -> None:
     def share() -> float:
-        """Of a core."""
-        began_s, used_s = time.monotonic(), cpu_s(nodes, 0)
-        eventually("some time", lambda: time.monotonic() > began_s + IDLE_S)
-        return (cpu_s(nodes, 0) - used_s) / (time.monotonic() - began_s)
+        """Measure the node's CPU use as a fraction of one core."""
+        started_s, used_s = time.monotonic(), cpu_s(nodes, 0)
+        eventually("some time", lambda: time.monotonic() > started_s + IDLE_S)
+        return (cpu_s(nodes, 0) - used_s) / (time.monotonic() - started_s)
 
     page.browser.get("about:blank")
     idle = share()
