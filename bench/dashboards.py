@@ -35,7 +35,7 @@ SHOWN = {
         "Round trip by follower (p99)",
         "Elections by cause",
     ),
-    "Storage": ("Sync of the log (p99)", "Written to the log", "Log in memory"),
+    "Storage": ("WAL fsync (p99)", "WAL write rate", "Log in memory"),
     "API": ("Requests by status", "Event-loop lag (p99)", "Memory"),
 }
 COLUMNS = 4

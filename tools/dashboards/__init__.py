@@ -1,5 +1,5 @@
-"""Grafana dashboards as code: what each panel asks and means, and one place that draws them.
+"""Grafana dashboards as code.
 
-``spec`` says what a dashboard consists of, ``promql`` writes the queries, ``overview``, ``raft``,
-``storage`` and ``api`` are the dashboards, ``render`` makes Grafana's JSON of them.
+``spec`` defines the data model and ``promql`` builds queries. ``overview``, ``raft``, ``storage``
+and ``api`` define the dashboards. ``draw`` and ``render`` convert them to Grafana's JSON.
 """

@@ -1,39 +1,40 @@
-"""API: what clients ask over HTTP and gRPC, watches, and the process that answers."""
+"""The API dashboard: HTTP and gRPC requests, watches, TLS and process resources."""
 
 from tools.dashboards.promql import CLIENTS, KEYS, increase, quantile, rate
 from tools.dashboards.spec import GREEN, RED, YELLOW, Dashboard, Kind, Panel, Row, above, by
 
 _TENTH = 'le="0.1"'
-_ASKED = rate("kvorum_http_requests_total", "instance", CLIENTS)
+_TOTAL = rate("kvorum_http_requests_total", "instance", CLIENTS)
 _FAILED = rate("kvorum_http_requests_total", "instance", f'status=~"5..", {CLIENTS}')
 
 _REST = (
     Panel(
         "Requests by route",
-        "Answered requests a second. Streams (watches) count when they end.",
+        "Completed requests per second. Streaming requests (watches) are counted when they close.",
         by("method, route", rate("kvorum_http_requests_total", "method, route")),
         unit="reqps",
     ),
     Panel(
         "Requests by status",
-        "Normally 2xx; 404, 409 and 412 are answers to what clients asked. 429: overloaded; 503: "
-        "no leader; 504: outcome unknown; 507: quota.",
+        "Normally 2xx. 404, 409 and 412 are ordinary client errors. 429: overloaded. 503: no "
+        "leader. 504: outcome unknown. 507: quota exceeded.",
         by("status", rate("kvorum_http_requests_total", "status", CLIENTS)),
         Kind.STACK,
         "reqps",
     ),
     Panel(
-        "Share of failures by node",
-        "500 and above, without probes and scrapes. One node alone: it is cut off or does not "
-        "serve; all: no leader. docs/runbooks/failing-requests.md.",
-        by("instance", f"({_FAILED} or 0 * {_ASKED}) / {_ASKED}"),
+        "Error rate by node",
+        "Fraction of requests that return 5xx, excluding probes and scrapes. If one node fails, "
+        "it is partitioned or not serving. If all fail, there is no leader. See "
+        "docs/runbooks/failing-requests.md.",
+        by("instance", f"({_FAILED} or 0 * {_TOTAL}) / {_TOTAL}"),
         unit="percentunit",
         steps=above((0.01, YELLOW), (0.05, RED)),
     ),
     Panel(
         "Latency by route (p99)",
-        "From arrival until the answer was sent, for routes that answer at once. Above half a "
-        "second: docs/runbooks/slow-requests.md.",
+        "Request duration of the key-value routes. If it exceeds 500 ms, see "
+        "docs/runbooks/slow-requests.md.",
         by(
             "method, route",
             quantile(0.99, "kvorum_http_request_duration_seconds", "method, route", KEYS),
@@ -43,15 +44,15 @@ _REST = (
     ),
     Panel(
         "Latency by node (p50)",
-        "A follower needs one more round trip than the leader. A node that is slower than that is "
-        "overloaded or far away.",
+        "Median request duration. A follower needs one more round trip than the leader. A larger "
+        "difference means that the node is overloaded or far away.",
         by("instance", quantile(0.5, "kvorum_http_request_duration_seconds", "instance", KEYS)),
         unit="s",
     ),
     Panel(
         "Requests by duration",
-        "All requests for keys: how many took how long. A second band are requests that waited "
-        "for an election or a slow disk.",
+        "Latency distribution of key-value requests. A second band shows requests that waited for "
+        "an election or a slow disk.",
         by("le", rate("kvorum_http_request_duration_seconds_bucket", "le", KEYS)),
         Kind.HEATMAP,
         "s",
@@ -61,19 +62,19 @@ _REST = (
 _GRPC = (
     Panel(
         "Calls by method and code",
-        "Finished gRPC calls a second. The nodes' own streams finish only when a connection ends: "
-        "CANCELLED and UNAVAILABLE there are restarts.",
+        "Completed gRPC calls per second. Peer streams complete only when a connection closes, so "
+        "CANCELLED and UNAVAILABLE on them indicate restarts.",
         by("method, code", rate("kvorum_grpc_requests_total", "method, code")),
         unit="reqps",
     ),
     Panel(
         "Open streams",
-        "Streams of other nodes and of watches over gRPC. Normally constant.",
+        "Open gRPC streams of peers and watches. Normally constant.",
         by("instance, method", "sum by (instance, method) (kvorum_grpc_streams{@node})"),
     ),
     Panel(
         "Unary calls (p99)",
-        "From a call's arrival until its answer, for calls that are not streams.",
+        "Time from request to response, for non-streaming gRPC calls.",
         by("method", quantile(0.99, "kvorum_grpc_request_duration_seconds", "method")),
         unit="s",
         nothing="no calls",
@@ -83,7 +84,7 @@ _GRPC = (
 _WATCHES = (
     Panel(
         "Open watches",
-        "Watches over HTTP and gRPC on each node; at WATCHERS_MAX (20,000) further ones get 429.",
+        "HTTP and gRPC watches on each node. Above WATCHERS_MAX (20,000), new watches get 429.",
         by("instance", "kvorum_watchers{@node}"),
         width=6,
     ),
@@ -95,19 +96,19 @@ _WATCHES = (
         width=6,
     ),
     Panel(
-        "Ends of watches",
-        "closed: by the reader; stopping: the node stops; lagging: read too slowly; compacted: "
-        "its revisions are no longer in the history. Many of the last two: "
-        "docs/runbooks/watches-cut-off.md.",
+        "Closed watches by reason",
+        "closed: by the client. stopping: the node shut down. lagging: the client read too "
+        "slowly. compacted: the revisions are no longer in the history. If the last two are "
+        "frequent, see docs/runbooks/watches-cut-off.md.",
         by("reason", increase("kvorum_watches_ended_total", "reason")),
         Kind.BARS,
         width=6,
         nothing="none",
     ),
     Panel(
-        "Refused by limits of users",
-        "Requests and watches of users who had reached USER_REQUESTS_PER_S_MAX or "
-        "USER_WATCHES_MAX. The answer tells the program which one.",
+        "Rejected by per-user limits",
+        "Requests and watches rejected by USER_REQUESTS_PER_S_MAX or USER_WATCHES_MAX. The error "
+        "response names the limit.",
         by("limit", increase("kvorum_user_limited_total", "limit")),
         Kind.BARS,
         width=6,
@@ -118,24 +119,23 @@ _WATCHES = (
 _PROCESS = (
     Panel(
         "Event-loop lag (p99)",
-        "Delay of everything on the node, heartbeats included. Normally a few milliseconds; above "
-        "50 ms it has too much to do for one core.",
+        "How long all work on the node is delayed, including heartbeats. Normally a few "
+        "milliseconds. Above 50 ms, the node has too much work for one core.",
         by("instance", quantile(0.99, "kvorum_event_loop_lag_seconds", "instance")),
         unit="s",
         steps=above((0.05, YELLOW), (0.25, RED)),
     ),
     Panel(
         "Time in garbage collection",
-        "Share of the time in which Python's garbage collector stopped the node; below 2 %.",
+        "Fraction of time that Python's garbage collector pauses the node. Normally below 2%.",
         by("instance", rate("kvorum_gc_pause_seconds_sum", "instance")),
         unit="percentunit",
         steps=above((0.05, YELLOW)),
     ),
     Panel(
         "Long pauses",
-        "Pauses of more than 100 ms for garbage collection. A full collection visits every "
-        "object: it grows with the store, and near an election timeout the leader is replaced. "
-        "Normally none.",
+        "Garbage collection pauses longer than 100 ms. Normally none. Full collections take longer "
+        "as the store grows, and a pause near the election timeout causes a leader change.",
         by(
             "instance",
             f"{increase('kvorum_gc_pause_seconds_count', 'instance')} - "
@@ -145,29 +145,29 @@ _PROCESS = (
     ),
     Panel(
         "CPU",
-        "Cores that each node uses; a node works on one core, with threads for disk and "
-        "compression beside.",
+        "CPU cores used by each node. A node runs on one core, plus threads for disk I/O and "
+        "compression.",
         by("instance", "rate(process_cpu_seconds_total{@node}[$__rate_interval])"),
         steps=above((0.9, RED)),
     ),
     Panel(
         "Memory",
-        "Resident memory. On Kubernetes leave a third below the limit: a snapshot and a restore "
-        "take more for a while.",
+        "Resident memory. On Kubernetes, keep a third of the limit free, because snapshots and "
+        "restores temporarily need more.",
         by("instance", "process_resident_memory_bytes{@node}"),
         unit="bytes",
     ),
     Panel(
         "File descriptors",
-        "Open files and connections as a share of the limit. At the limit further clients are "
-        "refused.",
+        "Open files and connections as a fraction of the limit. At the limit, new clients are "
+        "rejected.",
         by("instance", "process_open_fds{@node} / process_max_fds{@node}"),
         unit="percentunit",
         steps=above((0.8, RED)),
     ),
     Panel(
-        "Time since the start",
-        "Of each node's process; it falls to 0 at a restart. Unexpected restarts: "
+        "Uptime",
+        "Time since each node's process started. For unexpected restarts, see "
         "docs/runbooks/restarting.md.",
         by("instance", "time() - process_start_time_seconds{@node}"),
         unit="s",
@@ -175,18 +175,17 @@ _PROCESS = (
     ),
     Panel(
         "Spans",
-        "Spans of traces a second: exported, dropped (the queue was full) or failed (the "
-        "collector did not take them). No line while tracing is off. Lost spans only make "
-        "traces incomplete.",
+        "Trace spans per second: exported, dropped (queue full) or failed (not accepted by the "
+        "collector). Empty while tracing is disabled. Lost spans only make traces incomplete.",
         by("result", rate("kvorum_spans_total", "result")),
         unit="ops",
         width=12,
-        nothing="tracing is off",
+        nothing="tracing is disabled",
     ),
     Panel(
         "Connected clients",
-        "As a share of those that a port may have, which follows from the limit on open files: "
-        "docs/runbooks/file-descriptors.md.",
+        "Client connections as a fraction of each port's limit, which is derived from the open "
+        "file limit. See docs/runbooks/file-descriptors.md.",
         by(
             "instance, port",
             "max by (instance, port) (kvorum_clients{@node} / kvorum_clients_max{@node})",
@@ -196,9 +195,9 @@ _PROCESS = (
         steps=above((0.8, RED)),
     ),
     Panel(
-        "Refused clients",
-        "Requests (rest) or connections (etcd) a second that were refused because too many "
-        "clients were connected. Those that are there go on.",
+        "Rejected clients",
+        "Requests (rest) or connections (etcd) rejected per second because of the connection "
+        "limit. Existing connections are not affected.",
         by("instance, port", rate("kvorum_clients_refused_total", "instance, port")),
         unit="ops",
         width=12,
@@ -207,34 +206,36 @@ _PROCESS = (
 
 _SECURITY = (
     Panel(
-        "Time until certificates end",
-        "Of the certificates in force for clients and for peers. Replace the files before it is "
-        "over: nodes take them up by themselves.",
+        "Time until certificate expiry",
+        "Remaining validity of the certificates presented to clients and peers. Replace the files "
+        "before they expire. Nodes reload them automatically.",
         by("instance, use", "min by (instance, use) (kvorum_certificate_left_seconds{@node})"),
         unit="s",
         width=6,
         steps=above((7 * 86400, YELLOW), (21 * 86400, GREEN), base=RED),
-        nothing="TLS is off",
+        nothing="TLS is disabled",
     ),
     Panel(
         "Connections with and without TLS",
-        "New connections of clients a second. Require TLS once none comes without it.",
+        "New client connections per second. Require TLS once there are no more plaintext "
+        "connections.",
         by("port, tls", rate("kvorum_client_connections_total", "port, tls")),
         unit="ops",
         width=6,
-        nothing="TLS is off",
+        nothing="TLS is disabled",
     ),
     Panel(
         "Audit log",
-        "Lines a second that tell who did what: writes, administration, logins and refusals.",
+        "Audit log lines per second: writes, administration, logins and denied requests.",
         by("kind", rate("kvorum_audit_lines_total", "kind")),
         unit="ops",
         width=6,
         nothing="AUDIT_LOG is not set",
     ),
     Panel(
-        "Lost lines of the audit log",
-        "Its file could not be written for too long: look at its disk. Normally none.",
+        "Dropped audit log lines",
+        "Lines dropped because the audit log could not be written. Normally none. Check the disk "
+        "that holds the log.",
         by("instance", increase("kvorum_audit_lost_total", "instance")),
         Kind.BARS,
         width=6,
@@ -245,7 +246,7 @@ _SECURITY = (
 API = Dashboard(
     "api",
     "API",
-    "What clients ask over HTTP and gRPC, watches, and the process that answers.",
+    "HTTP and gRPC requests, watches, TLS and process resources.",
     (
         Row("HTTP", _REST),
         Row("gRPC", _GRPC),

@@ -1,4 +1,4 @@
-"""A panel in Grafana's words: one function for each way of drawing."""
+"""Conversion of panels to Grafana's model, with one function per visualization."""
 
 from collections.abc import Sequence
 
@@ -28,7 +28,7 @@ _GRID = common.GraphTresholdsStyleMode
 
 
 def draw(panel: Panel) -> models.Panel:
-    """Without a place yet."""
+    """Convert a panel to Grafana's model, without a grid position."""
     graphic = _graphic(panel)
     graphic.title(panel.title).description(panel.about).datasource(SOURCE)
     graphic.targets(
@@ -63,17 +63,17 @@ def _graphic(panel: Panel) -> _Graphic:
 
 
 def _query(kind: Kind, query: Query, name: str) -> prometheus.Dataquery:
-    asked = prometheus.Dataquery().expr(chosen(query.expr)).ref_id(name).datasource(SOURCE)
-    asked = asked.legend_format(query.legend or "__auto")
+    target = prometheus.Dataquery().expr(chosen(query.expr)).ref_id(name).datasource(SOURCE)
+    target = target.legend_format(query.legend or "__auto")
     if kind in (Kind.FIGURE, Kind.NAME):
-        return asked.instant()
+        return target.instant()
     if kind is Kind.TABLE:
-        return asked.instant().format(PromQueryFormat.TABLE)
-    asked = asked.range()
-    return asked.format(PromQueryFormat.HEATMAP) if kind is Kind.HEATMAP else asked
+        return target.instant().format(PromQueryFormat.TABLE)
+    target = target.range()
+    return target.format(PromQueryFormat.HEATMAP) if kind is Kind.HEATMAP else target
 
 
-# --- ways of drawing -------------------------------------------------------------------------
+# --- visualizations --------------------------------------------------------------------------
 
 
 def _lines(panel: Panel) -> timeseries.Panel:
@@ -95,7 +95,7 @@ def _lines(panel: Panel) -> timeseries.Panel:
 
 
 def _legend(panel: Panel) -> options.VizLegendOptions:
-    """A table only where there is room for its columns."""
+    """Use a table legend if the panel is wide enough, and a list otherwise."""
     legend = options.VizLegendOptions().show_legend(True).placement(common.LegendPlacement.BOTTOM)
     if panel.width < 8:
         return legend.display_mode(common.LegendDisplayMode.LIST).calcs([])
@@ -154,7 +154,7 @@ def _heatmap(panel: Panel) -> heatmap.Panel:
 
 
 def _table() -> table.Panel:
-    """What is the same in every row, or says nothing, is left out."""
+    """Build a table that hides constant and uninformative columns."""
     hidden = dict.fromkeys(("Time", "Value", "__name__", "job", "namespace"), True)
     tidy = models.DataTransformerConfig(id_val="organize", options={"excludeByName": hidden})
     return table.Panel().show_header(True).with_transformation(tidy)

@@ -1,4 +1,4 @@
-"""Overview: is the cluster well, what do its clients see, and which other dashboard to open."""
+"""The Overview dashboard: cluster health and client traffic."""
 
 from functools import partial
 
@@ -22,11 +22,11 @@ ROLES = {
     "0": ("follower", BLUE),
     "1": ("leader", GREEN),
     "2": ("learner", YELLOW),
-    "4": ("knows no leader", RED),
-    "6": ("knows no leader", RED),
+    "4": ("no leader", RED),
+    "6": ("no leader", RED),
 }
 ROLE = "kvorum_is_leader{@} + 2 * kvorum_is_learner{@} + 4 * (kvorum_has_leader{@} == bool 0)"
-"""One number a node: see ``ROLES``; a learner without a leader is 6."""
+"""The role of each node as a key of ``ROLES``. A learner without a leader is 6."""
 
 _WRITES = 'method!="GET", route=~"/key/{key}|/txn|/batch"'
 _READS = 'method="GET", route=~"/key/{key}|/keys"'
@@ -34,32 +34,33 @@ _ETCD_WRITES = 'method=~"etcdserverpb.KV/(Put|DeleteRange|Txn)"'
 _ETCD_READS = 'method="etcdserverpb.KV/Range"'
 
 _REST, _ETCD = "kvorum_http_requests_total", "kvorum_grpc_requests_total"
-"""Clients use one of them, or both."""
+"""The request counters of the REST and etcd APIs. Either may have no series."""
 
 _figure = partial(Panel, kind=Kind.FIGURE, width=4, height=4)
 
 _HEALTH = (
     _figure(
         "Leader",
-        "The node that the others follow. None for more than two seconds: no request is served; "
-        "open the Raft dashboard and docs/runbooks/no-leader.md.",
+        "The current leader. If there is none for more than two seconds, requests fail. See the "
+        "Raft dashboard and docs/runbooks/no-leader.md.",
         by("leader", "group by (leader) (kvorum_leader{@})"),
         kind=Kind.NAME,
         steps=above(),
         nothing="none",
     ),
     _figure(
-        "Failures that writes survive",
-        "Voters that answer, minus the majority: 1 of three, 2 of five, 0 of one if all are up. At "
-        "0 the next failure stops all writes: bring the silent voters back.",
+        "Failure tolerance",
+        "Active voters minus the quorum size. With all nodes up, it is 1 for three voters, 2 for "
+        "five and 0 for one. At 0, one more failure stops all writes, so restore the failed "
+        "voters.",
         [Query("max(kvorum_quorum_margin{@})")],
         steps=above((1, GREEN), base=RED),
         nothing="no leader",
     ),
     _figure(
-        "Silent voters",
-        "Voters that the leader has not heard from for an election timeout; normally 0. More "
-        "than 0 for longer than a restart takes: docs/runbooks/member-down.md.",
+        "Unresponsive voters",
+        "Voters that have not responded to the leader for an election timeout. Normally 0. If "
+        "this lasts longer than a restart, see docs/runbooks/member-down.md.",
         [
             Query(
                 "max(kvorum_voters{@} and on (namespace, job, instance) kvorum_is_leader{@} == 1) "
@@ -71,15 +72,15 @@ _HEALTH = (
     ),
     _figure(
         "Alerts",
-        "Alerts of this cluster that fire now; the table at the end names them.",
+        "Number of alerts firing for this cluster. The table at the bottom lists them.",
         [Query('count(ALERTS{@, alertname=~"Kvorum.+", alertstate="firing"}) or vector(0)')],
         steps=above((1, RED)),
     ),
     _figure(
-        "Requests that fail",
-        "Share of clients' requests that were answered with 500 or above, by etcd's API with a "
-        "server error; normally below 0.1 %. 503: no leader; 504: outcome unknown; 507: quota. The "
-        "API dashboard shows routes and statuses.",
+        "Error rate",
+        "Fraction of client requests that fail with a 5xx status or an etcd API server error. "
+        "Normally below 0.1%. 503: no leader. 504: outcome unknown. 507: quota exceeded. The API "
+        "dashboard has details.",
         [
             Query(
                 share(
@@ -96,8 +97,8 @@ _HEALTH = (
     ),
     _figure(
         "Last backup",
-        "Age of the newest verified backup. More than 26 hours: the nightly one failed, see "
-        "docs/runbooks/backup-too-old.md. Never: none has been made by `kvorum backup`.",
+        "Age of the newest verified backup by `kvorum backup`. Above 26 hours, the nightly backup "
+        "has failed. See docs/runbooks/backup-too-old.md.",
         [Query("time() - max(kvorum_backup_last_success_timestamp_seconds{@})")],
         unit="s",
         steps=above((93600, RED)),
@@ -105,11 +106,11 @@ _HEALTH = (
     ),
 )
 
-_ROOM = (
+_CAPACITY = (
     _figure(
         "Quota used",
-        "The store's size as a share of QUOTA_BYTES. At 100 % writes are refused until a tenth is "
-        "free again; deletes always work.",
+        "Store size as a fraction of QUOTA_BYTES. At 100%, writes are rejected until 10% is free "
+        "again. Deletes always work.",
         [Query("max(kvorum_store_bytes{@} / (kvorum_store_quota_bytes{@} > 0))")],
         unit="percentunit",
         steps=above((0.75, YELLOW), (0.9, RED)),
@@ -117,9 +118,9 @@ _ROOM = (
         decimals=1,
     ),
     _figure(
-        "Least free disk",
-        "Free share of the file system of the node that has least. A node whose log cannot be "
-        "written stops.",
+        "Lowest free disk space",
+        "The lowest fraction of free disk space among the nodes. A node exits if it cannot write "
+        "its log.",
         [Query("min(kvorum_data_free_bytes{@} / kvorum_data_size_bytes{@})")],
         unit="percentunit",
         steps=above((0.05, ORANGE), (0.15, GREEN), base=RED),
@@ -127,28 +128,28 @@ _ROOM = (
     ),
     _figure(
         "Keys",
-        "Keys in the store, on the node that has applied most.",
+        "Number of keys in the store (the maximum across nodes).",
         [Query("max(kvorum_keys{@})")],
     ),
     _figure(
         "Nodes scraped",
-        "Nodes that Prometheus reaches, and members of the cluster (voters and learners). Fewer "
-        "nodes than members: some are down, or Prometheus does not find them.",
+        "Nodes that Prometheus scrapes, and cluster members (voters and learners). Fewer nodes "
+        "than members means that some are down or not discovered.",
         [
             Query("count(kvorum_build_info{@})", "nodes"),
             Query("max(kvorum_voters{@} + kvorum_learners{@})", "members"),
         ],
     ),
     _figure(
-        "Youngest process",
-        "Time since the latest start of a node. If it stays small, a node keeps restarting: see "
+        "Shortest uptime",
+        "Time since any node last started. If it stays low, a node is restarting repeatedly. See "
         "its log and docs/runbooks/restarting.md.",
         [Query("time() - max(process_start_time_seconds{@})")],
         unit="s",
     ),
     _figure(
-        "Release",
-        "Releases in use; more than one only during an upgrade.",
+        "Version",
+        "The kvorum versions in use. More than one is normal only during an upgrade.",
         by("version", "count by (version) (kvorum_build_info{@})"),
         kind=Kind.NAME,
     ),
@@ -157,8 +158,8 @@ _ROOM = (
 _CLIENTS = (
     Panel(
         "Writes and reads",
-        "Answered requests for keys a second, failures and those of etcd's API included. A gap at "
-        "an election of about half a second is normal.",
+        "Completed key-value requests per second on the REST and etcd APIs, including failures. A "
+        "gap of about 0.5 s during an election is normal.",
         [
             Query(rates("", {_REST: _WRITES, _ETCD: _ETCD_WRITES}), "writes"),
             Query(rates("", {_REST: _READS, _ETCD: _ETCD_READS}), "reads"),
@@ -167,9 +168,9 @@ _CLIENTS = (
     ),
     Panel(
         "Latency",
-        "From a request's arrival until its answer was sent, by REST or etcd's API. A write takes "
-        "a sync of two disks and a round trip, a linearizable read a round trip: a few "
-        "milliseconds on SSDs. Above half a second: docs/runbooks/slow-requests.md.",
+        "Request duration on the REST and etcd APIs. A write needs an fsync on a majority and one "
+        "round trip, and a linearizable read needs one round trip. Expect a few milliseconds on "
+        "SSDs. Above 500 ms, see docs/runbooks/slow-requests.md.",
         [
             Query(
                 quantiles(
@@ -193,8 +194,8 @@ _CLIENTS = (
     ),
     Panel(
         "Failures by status",
-        "Answers per second with status 429, 500 or above, or of etcd's API with a server error. "
-        "Normally none; a few 503 and UNAVAILABLE at an election.",
+        "Responses per second with status 429, 5xx or an etcd API server error. Normally none, "
+        "except for a few 503 and UNAVAILABLE during an election.",
         [
             Query(
                 rates("status, code", {_REST: f'status=~"429|5..", {CLIENTS}', _ETCD: ETCD_FAILED}),
@@ -210,8 +211,8 @@ _CLIENTS = (
 _NODES = (
     Panel(
         "Roles",
-        "What each node was. Exactly one leader; a gap is a node that was not scraped. Many "
-        "changes of colour: docs/runbooks/leader-changes.md.",
+        "The role of each node over time. Expect exactly one leader. A gap means that the node "
+        "was not scraped. If roles change often, see docs/runbooks/leader-changes.md.",
         by("instance", ROLE),
         Kind.STATES,
         width=12,
@@ -219,7 +220,7 @@ _NODES = (
     ),
     Panel(
         "CPU",
-        "Cores that each node uses. A node works on one core: near 1 it is at its limit, and its "
+        "CPU cores used by each node. A node runs on one core, so near 1 it is saturated and its "
         "event loop lags.",
         by("instance", "rate(process_cpu_seconds_total{@}[$__rate_interval])"),
         width=6,
@@ -227,15 +228,15 @@ _NODES = (
     ),
     Panel(
         "Memory",
-        "Resident memory of each node: the store, its history, the log behind the last snapshot, "
-        "and about 80 MB. Growth without growth of the store is a defect.",
+        "Resident memory of each node: about 80 MB plus the store, its history and the log since "
+        "the last snapshot. Growth while the store does not grow indicates a bug.",
         by("instance", "process_resident_memory_bytes{@}"),
         unit="bytes",
         width=6,
     ),
     Panel(
-        "Alerts that fire or are about to",
-        "Each alert has a runbook: docs/runbooks. Normally empty.",
+        "Firing and pending alerts",
+        "Normally empty. Each alert has a runbook in docs/runbooks.",
         [Query('ALERTS{@, alertname=~"Kvorum.+"}')],
         Kind.TABLE,
         width=24,
@@ -247,10 +248,10 @@ _NODES = (
 OVERVIEW = Dashboard(
     "overview",
     "Overview",
-    "Is the cluster well, and what do its clients see? From here to Raft, Storage and API.",
+    "Cluster health and client traffic. The Raft, Storage and API dashboards have details.",
     (
-        Row("Is it well?", (*_HEALTH, *_ROOM)),
-        Row("What clients see", _CLIENTS),
-        Row("What the nodes do", _NODES),
+        Row("Health", (*_HEALTH, *_CAPACITY)),
+        Row("Clients", _CLIENTS),
+        Row("Nodes", _NODES),
     ),
 )

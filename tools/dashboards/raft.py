@@ -1,4 +1,4 @@
-"""Raft: who leads and why that changed, how the log gets to a majority, and who lags."""
+"""The Raft dashboard: leadership, elections, log replication and follower lag."""
 
 from tools.dashboards.overview import ROLE, ROLES
 from tools.dashboards.promql import increase, quantile, rate
@@ -14,7 +14,8 @@ def _quantiles(histogram: str, by: str = "", who: str = "") -> list[Query]:
 _LEADERSHIP = (
     Panel(
         "Roles",
-        "What each node was. Exactly one leader; a gap is a node that was not scraped.",
+        "The role of each node over time. Expect exactly one leader. A gap means that the node "
+        "was not scraped.",
         by("instance", ROLE),
         Kind.STATES,
         width=12,
@@ -22,31 +23,31 @@ _LEADERSHIP = (
     ),
     Panel(
         "Term",
-        "Grows with every election and is the same on all nodes. A node whose term stays behind "
-        "is cut off. Frequent steps: docs/runbooks/leader-changes.md.",
+        "The Raft term, which increases with each election. A node whose term falls behind is "
+        "partitioned. If it increases often, see docs/runbooks/leader-changes.md.",
         by("instance", "kvorum_term{@node}"),
         width=6,
     ),
     Panel(
         "Leader changes",
-        "Times a node learned of a new leader; each restart counts one on its node. Several per "
-        "hour on all nodes: slow disks, overload or a bad network.",
+        "Leader changes seen by each node. A restarted node counts one. Several per hour on all "
+        "nodes indicate slow disks, overload or an unreliable network.",
         by("instance", increase("kvorum_leader_changes_total", "instance")),
         Kind.BARS,
         width=6,
     ),
     Panel(
         "Elections by cause",
-        "pre asks whether a majority would vote, real asks for votes. transfer is "
-        "intended (shutdown, upgrade); timeout: nodes did not hear from the leader. Many pre "
-        "without real: a node is cut off.",
+        "pre is a pre-vote, and real is an election. transfer is intentional (shutdown, upgrade), "
+        "and timeout means missed heartbeats. Many pre-votes without elections indicate a "
+        "partitioned node.",
         [Query(increase("kvorum_elections_total", "kind, cause"), "{{kind}}, {{cause}}")],
         Kind.BARS,
     ),
     Panel(
         "Voters",
-        "Voters, those that answer the leader, and learners. active below voters: "
-        "docs/runbooks/member-down.md.",
+        "Voters, active voters (those that respond to the leader) and learners. If not all voters "
+        "are active, see docs/runbooks/member-down.md.",
         [
             Query("max(kvorum_voters{@})", "voters"),
             Query("max(kvorum_active_voters{@})", "active"),
@@ -55,8 +56,8 @@ _LEADERSHIP = (
     ),
     Panel(
         "Stalls",
-        "Times a node did not respond for longer than an election timeout, because of its disk or "
-        "its event loop (CPU, swap, a paused machine). Normally none.",
+        "How often a node's disk or event loop (CPU, swap, a paused machine) stalled for longer "
+        "than an election timeout. Normally none.",
         by("instance, cause", increase("kvorum_stalls_total", "instance, cause")),
         Kind.BARS,
     ),
@@ -65,9 +66,8 @@ _LEADERSHIP = (
 _WRITES = (
     Panel(
         "Writes committed and failed",
-        "Writes of clients a second, over all chosen nodes. Failures by reason: no_leader, "
-        "overloaded, unknown (no answer in time), superseded (replaced by another leader's "
-        "entry).",
+        "Client writes per second on the selected nodes. Failure reasons: no_leader, overloaded, "
+        "unknown (timed out) and superseded (replaced by another leader's entry).",
         [
             Query(rate("kvorum_proposals_committed_total"), "committed"),
             Query(rate("kvorum_proposals_failed_total", "reason"), "{{reason}}"),
@@ -76,14 +76,14 @@ _WRITES = (
     ),
     Panel(
         "Commands in a batch",
-        "One log entry holds all commands that were waiting: batches grow with the load, and "
-        "throughput with them. About 1 on a quiet cluster, at most 1,024.",
+        "Commands per log entry. All waiting commands share one entry, so batches and throughput "
+        "grow with load. About 1 on an idle cluster, and at most 1,024.",
         _quantiles("kvorum_proposal_batch_commands"),
     ),
     Panel(
         "Pending",
-        "Writes and linearizable reads accepted and not answered yet. At PENDING_WRITES_MAX "
-        "(10,000) and PENDING_READS_MAX (20,000) further ones get 429.",
+        "Writes and linearizable reads in progress. Above PENDING_WRITES_MAX (10,000) or "
+        "PENDING_READS_MAX (20,000), new requests get 429.",
         [
             Query("kvorum_proposals_pending{@node}", "writes {{instance}}"),
             Query("kvorum_reads_pending{@node}", "reads {{instance}}"),
@@ -91,15 +91,15 @@ _WRITES = (
     ),
     Panel(
         "Entries committed",
-        "Log entries a second by which each node's commit index grows; the nodes agree. Even a "
-        "quiet cluster commits a little: leases and comparisons of state.",
+        "Log entries committed per second, which should be equal on all nodes. An idle cluster "
+        "still commits a few entries for leases and state checks.",
         by("instance", "deriv(kvorum_commit_index{@node}[$__rate_interval])"),
         unit="ops",
     ),
     Panel(
         "Commit latency",
-        "On the leader, from the append of an entry until a majority has stored it: the quicker "
-        "of its own disk and the others' disks and round trips. Above 250 ms: "
+        "Time from when the leader appends an entry until a majority has stored it. It depends on "
+        "the disks and round trips of the fastest majority. Above 250 ms, see "
         "docs/runbooks/slow-commit.md.",
         _quantiles("kvorum_commit_duration_seconds"),
         unit="s",
@@ -107,8 +107,8 @@ _WRITES = (
     ),
     Panel(
         "Apply latency",
-        "Applying one entry; nothing else runs on the node meanwhile. A millisecond or less, "
-        "except for large batches and transactions. Above 100 ms: docs/runbooks/slow-apply.md.",
+        "Time to apply one entry, which blocks the node. Normally 1 ms or less, except for large "
+        "batches and transactions. Above 100 ms, see docs/runbooks/slow-apply.md.",
         [
             Query(quantile(0.99, "kvorum_apply_duration_seconds", "instance"), "{{instance}} p99"),
         ],
@@ -120,51 +120,50 @@ _WRITES = (
 _FOLLOWERS = (
     Panel(
         "Apply lag",
-        "Committed entries that a node has not applied yet. Beyond 64 it says that it is not "
-        "ready.",
+        "Committed entries that a node has not applied yet. Above 64, the node is not ready.",
         by("instance", "kvorum_commit_index{@node} - kvorum_applied_index{@node}"),
         steps=above((64, RED)),
     ),
     Panel(
         "Lag by follower",
-        "Entries of the leader's log that a follower is not known to hold. Beyond 10,000 "
-        "(SNAPSHOT_KEEP_ENTRIES) it may need a snapshot: docs/runbooks/lagging-follower.md.",
+        "Entries of the leader's log that each follower has not acknowledged. Above "
+        "SNAPSHOT_KEEP_ENTRIES (10,000), it may need a snapshot. See "
+        "docs/runbooks/lagging-follower.md.",
         by("peer", "max by (peer) (kvorum_peer_match_lag_entries{@})"),
         steps=above((10000, RED)),
     ),
     Panel(
         "Messages in flight",
-        "Appends sent to each follower and not answered. Normally a few; at the limit the leader "
-        "waits for the follower.",
+        "Unacknowledged append messages for each follower. Normally a few. At the limit, the "
+        "leader pauses replication to that follower.",
         by("peer", "max by (peer) (kvorum_peer_in_flight_messages{@})"),
     ),
     Panel(
         "Round trip by follower (p99)",
-        "From an append or heartbeat of the leader until its answer, the sync of the follower's "
-        "disk included. Voters only. Writes wait for a majority, so a single slow follower does no "
-        "harm.",
+        "Time until a voter responds to an append or heartbeat, including its fsync. Writes need "
+        "only a majority, so one slow follower does not delay them.",
         by("peer", quantile(0.99, "kvorum_peer_round_trip_seconds", "peer", scope="")),
         unit="s",
         steps=above((0.128, RED)),
     ),
     Panel(
         "Traffic between nodes",
-        "Bytes of Raft messages a second that each node sends. The leader sends each write to "
+        "Bytes of Raft messages that each node sends per second. The leader sends each write to "
         "every follower.",
         by("instance", rate("kvorum_peer_sent_bytes_total", "instance")),
         unit="Bps",
     ),
     Panel(
-        "Links that are down",
-        "Peers to which a node has no connection. One node with all of its links: it is cut off; "
-        "all nodes with one: a node is down.",
+        "Disconnected peers",
+        "Number of peers that each node is not connected to. If one node lacks all its peers, it "
+        "is partitioned. If every node lacks one, that peer is down.",
         by("instance", "sum by (instance) (1 - kvorum_peer_connected{@node})"),
         steps=above((1, RED)),
     ),
     Panel(
         "Discarded messages",
-        "Messages for a peer that were dropped, by reason, and arrivals dropped at a full inbox. "
-        "Raft repeats what matters; many in a row mean overload or a broken link.",
+        "Outgoing messages dropped, by reason, and incoming messages dropped because the inbox "
+        "was full. Raft retransmits them. Sustained drops indicate overload or a broken link.",
         [
             Query(
                 rate("kvorum_peer_dropped_messages_total", "instance, reason"),
@@ -178,15 +177,15 @@ _FOLLOWERS = (
     ),
     Panel(
         "Connections to peers",
-        "Attempts to connect a second. Normally none; a peer that is down is tried about every "
-        "second.",
+        "Connection attempts per second. Normally none. A peer that is down is retried about once "
+        "per second.",
         by("peer", rate("kvorum_peer_dials_total", "peer")),
         unit="ops",
     ),
     Panel(
-        "Refused calls from other nodes",
-        "Calls that were refused or ended, by kind: nodes of other clusters, removed "
-        "members, lost disks. The node's log names the caller. Normally none.",
+        "Rejected peer calls",
+        "Peer calls that were rejected or closed, for example from other clusters, removed "
+        "members or members that lost their data. Normally none. The node's log names the caller.",
         by("instance, kind", rate("kvorum_peer_refused_calls_total", "instance, kind")),
         unit="ops",
         nothing="none",
@@ -195,22 +194,23 @@ _FOLLOWERS = (
 
 _READS = (
     Panel(
-        "Rounds for reads",
-        "Rounds in which the leader confirms that it still leads, for linearizable reads; one "
-        "serves all waiting reads.",
+        "ReadIndex rounds",
+        "Rounds per second in which the leader confirms its leadership for linearizable reads. "
+        "One round serves all waiting reads.",
         by("instance", rate("kvorum_read_index_batches_total", "instance")),
         unit="ops",
     ),
     Panel(
-        "Time to confirm leadership",
-        "From asking for a read index until it is confirmed: a round trip to a majority, no disk. "
-        "Followers ask their leader and take one more round trip.",
+        "ReadIndex latency",
+        "Time to confirm a read index: one round trip to a majority, without disk I/O. Followers "
+        "need one more round trip, to the leader.",
         _quantiles("kvorum_read_index_duration_seconds"),
         unit="s",
     ),
     Panel(
-        "Reads that fail",
-        "no_leader: none was confirmed in time; overloaded: too many wait. Normally none.",
+        "Failed reads",
+        "Failed linearizable reads per second. no_leader: no leader was confirmed in time. "
+        "overloaded: too many reads are pending. Normally none.",
         by("reason", rate("kvorum_reads_failed_total", "reason")),
         unit="ops",
     ),
@@ -218,24 +218,26 @@ _READS = (
 
 _STATE = (
     Panel(
-        "Comparisons of state",
-        "Times each node's state was compared with a majority's; about every ten seconds "
-        "(STATE_CHECK_INTERVAL_S). None for long: no leader, or switched off.",
+        "State checks",
+        "How often each node's state hash is compared with the majority's, normally every "
+        "STATE_CHECK_INTERVAL_S (10 s). A long gap means that there is no leader, or that checks "
+        "are disabled.",
         by("instance", rate("kvorum_state_checks_total", "instance")),
         unit="ops",
         width=12,
     ),
     Panel(
-        "Nodes with another state",
-        "Normally 0. Anything else is a defect of memory, disk or kvorum: "
-        "docs/runbooks/state-mismatch.md.",
+        "State mismatches",
+        "Normally 0. Any other value indicates faulty memory, a faulty disk or a bug in kvorum. "
+        "See docs/runbooks/state-mismatch.md.",
         by("instance", "sum by (instance) (kvorum_state_mismatches_total{@})"),
         width=6,
         steps=above((1, RED)),
     ),
     Panel(
-        "Nodes that do not serve",
-        "Nodes that refuse all requests: removed, or with a wrong state. Normally 0.",
+        "Nodes not serving",
+        "Nodes that reject all requests because they were removed or their state differs. "
+        "Normally 0.",
         [Query("sum(kvorum_is_serving{@} == bool 0)", "not serving")],
         width=6,
         steps=above((1, YELLOW)),
@@ -245,12 +247,12 @@ _STATE = (
 RAFT = Dashboard(
     "raft",
     "Raft",
-    "Who leads and why that changed, how entries get to a majority, and who lags.",
+    "Leadership, elections, log replication and follower lag.",
     (
         Row("Leadership", _LEADERSHIP),
         Row("Writes", _WRITES),
         Row("Followers", _FOLLOWERS),
         Row("Linearizable reads", _READS),
-        Row("Equality of the replicas", _STATE),
+        Row("Replica consistency", _STATE),
     ),
 )

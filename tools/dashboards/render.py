@@ -1,4 +1,4 @@
-"""A dashboard as JSON, by Grafana's own library: so it has the form that Grafana reads."""
+"""Rendering of a dashboard as JSON with the Grafana Foundation SDK."""
 
 import json
 from collections.abc import Iterator, Sequence
@@ -16,7 +16,7 @@ TAG = "kvorum"
 
 
 def render(dashboard: Dashboard) -> str:
-    """The file's text, the same in every run."""
+    """Return the dashboard's JSON text. The output is deterministic."""
     builder = (
         builders.Dashboard(f"kvorum / {dashboard.title}")
         .uid(f"kvorum-{dashboard.name}")
@@ -43,13 +43,13 @@ def _links() -> builders.DashboardLink:
         builders.DashboardLink("kvorum")
         .type(models.DashboardLinkType.DASHBOARDS)
         .tags([TAG])
-        .tooltip("The same cluster and time on another dashboard")
+        .tooltip("Open another dashboard with the same cluster and time range")
         .include_vars(True)
         .keep_time(True)
     )
 
 
-# --- variables and marks ---------------------------------------------------------------------
+# --- variables and annotations ---------------------------------------------------------------
 
 
 def _variables() -> Iterator[builders.DatasourceVariable | builders.QueryVariable]:
@@ -69,7 +69,7 @@ def _variables() -> Iterator[builders.DatasourceVariable | builders.QueryVariabl
 
 
 def _variable(name: str, label: str, query: str, *, many: bool) -> builders.QueryVariable:
-    """With ``many``, several or all may be chosen; all also matches where the label is missing."""
+    """Build a variable. ``many`` adds multi-select and All, which also matches a missing label."""
     variable = (
         builders.QueryVariable(name)
         .label(label)
@@ -105,11 +105,11 @@ def _mark(name: str, colour: str, expr: str) -> builders.AnnotationQuery:
     )
 
 
-# --- places ----------------------------------------------------------------------------------
+# --- layout ----------------------------------------------------------------------------------
 
 
 def _placed(rows: Sequence[Row]) -> Iterator[models.Panel | models.RowPanel]:
-    """Rows from the top, panels from the left; the panels of a line fill the width."""
+    """Lay out rows top to bottom and panels left to right. Each line must fill the width."""
     number = y = 0
     for row in rows:
         number += 1
@@ -125,5 +125,5 @@ def _placed(rows: Sequence[Row]) -> Iterator[models.Panel | models.RowPanel]:
             x += panel.width
             if x == WIDTH:
                 x, y = 0, y + panel.height
-            assert x < WIDTH, f"{panel.title} stands over the edge"
+            assert x < WIDTH, f"{panel.title} overflows the line"
         assert x == 0, f"the last line of {row.title} is not filled"

@@ -1,4 +1,4 @@
-"""What a dashboard consists of, without Grafana's words for it."""
+"""The data model of a dashboard, independent of Grafana."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -11,31 +11,31 @@ class Kind(Enum):
     """How a panel is drawn."""
 
     GRAPH = "a line for each series"
-    STACK = "areas upon each other: parts of a whole"
-    BARS = "what happened within each step"
+    STACK = "stacked areas that add up to a total"
+    BARS = "the count in each step"
     FIGURE = "the latest value, large"
-    NAME = "the label of the series that there is"
-    STATES = "which state each series was in"
-    HEATMAP = "how a histogram's buckets filled"
+    NAME = "the label value of the current series"
+    STATES = "a state timeline for each series"
+    HEATMAP = "a histogram's buckets over time"
     TABLE = "the latest values with all their labels"
 
 
 @dataclass(frozen=True)
 class Query:
-    """``legend`` in Grafana's form: ``{{label}}`` stands for a label's value."""
+    """A PromQL query. In ``legend``, Grafana replaces ``{{label}}`` with the label's value."""
 
     expr: str
     legend: str = ""
 
 
 def by(labels: str, expr: str) -> list[Query]:
-    """A series for each value of ``labels``, which name it."""
+    """Build a query whose series are named by the values of ``labels``."""
     return [Query(expr, " ".join(f"{{{{{label}}}}}" for label in labels.split(", ")))]
 
 
 @dataclass(frozen=True)
 class Step:
-    """From ``value`` on (None: from the least) a figure has this colour."""
+    """A threshold: values from ``value`` upwards have this colour. None is the base colour."""
 
     value: float | None
     colour: str
@@ -43,7 +43,10 @@ class Step:
 
 @dataclass(frozen=True)
 class Panel:
-    """``about``: what is normal, what to do; ``width`` of 24, ``height`` in steps of 30 pixels."""
+    """A panel. ``about`` says what is normal and what to do otherwise.
+
+    ``width`` is in 24ths of the dashboard, and ``height`` in units of 30 pixels.
+    """
 
     title: str
     about: str
@@ -54,7 +57,7 @@ class Panel:
     height: int = 8
     steps: Sequence[Step] = ()
     states: dict[str, tuple[str, str]] = field(default_factory=dict)  # value → text, colour
-    nothing: str = ""  # shown where there are no data
+    nothing: str = ""  # shown when there is no data
     decimals: int | None = None
     maximum: float | None = None
 
@@ -67,7 +70,7 @@ class Row:
 
 @dataclass(frozen=True)
 class Dashboard:
-    """``name`` is that of its file and the end of its uid."""
+    """A dashboard. ``name`` is the suffix of its file name and its uid."""
 
     name: str
     title: str
@@ -76,5 +79,5 @@ class Dashboard:
 
 
 def above(*bounds: tuple[float, str], base: str = GREEN) -> tuple[Step, ...]:
-    """``base`` up to the first bound, then each bound's colour."""
+    """Build thresholds: ``base`` below the first bound, then the colour of each bound."""
     return (Step(None, base), *(Step(value, colour) for value, colour in bounds))

@@ -1,4 +1,4 @@
-"""Storage: the log's disk, snapshots and backups, and what the store holds."""
+"""The Storage dashboard: the write-ahead log, snapshots, backups and store contents."""
 
 from tools.dashboards.promql import increase, quantile, rate
 from tools.dashboards.spec import (
@@ -17,64 +17,66 @@ from tools.dashboards.spec import (
 
 _LOG = (
     Panel(
-        "Sync of the log (p99)",
-        "Time to write one batch and make it durable. Below 10 ms on SSDs. Above an election "
-        "timeout a leader hands over to a faster voter: docs/runbooks/slow-disk.md.",
+        "WAL fsync (p99)",
+        "Time to write and sync one batch. Normally below 10 ms on SSDs. Above an election "
+        "timeout, a leader transfers leadership to a faster voter. See docs/runbooks/slow-disk.md.",
         by("instance", quantile(0.99, "kvorum_wal_fsync_duration_seconds", "instance")),
         unit="s",
         steps=above((0.128, YELLOW), (0.512, RED)),
     ),
     Panel(
-        "Sync of the log (p50)",
-        "The usual sync. If only p99 is high, the disk stalls: because of its other users, or its "
-        "cache.",
+        "WAL fsync (p50)",
+        "Median fsync latency. If only p99 is high, the disk stalls intermittently, because of "
+        "other workloads or its cache.",
         by("instance", quantile(0.5, "kvorum_wal_fsync_duration_seconds", "instance")),
         unit="s",
     ),
     Panel(
         "Syncs by duration",
-        "All syncs of the chosen nodes: how many took how long. Two bands are two kinds of disks, "
-        "or a cache that fills.",
+        "Distribution of fsync latency on the selected nodes. Two bands indicate two kinds of "
+        "disks, or a cache that fills up.",
         by("le", rate("kvorum_wal_fsync_duration_seconds_bucket", "le")),
         Kind.HEATMAP,
         "s",
     ),
     Panel(
-        "Written to the log",
-        "Bytes a second that each node appends; followers write what the leader writes.",
+        "WAL write rate",
+        "Bytes that each node appends to its log per second. Followers write the same data as the "
+        "leader.",
         by("instance", rate("kvorum_wal_written_bytes_total", "instance")),
         unit="Bps",
     ),
     Panel(
         "Syncs",
-        "Syncs a second. While the disk works, writes gather for the next one: beyond its pace "
-        "batches grow instead.",
+        "Fsyncs per second. Writes that arrive during an fsync share the next one, so at the "
+        "disk's limit the batches grow instead.",
         by("instance", rate("kvorum_wal_fsync_duration_seconds_count", "instance")),
         unit="ops",
     ),
     Panel(
         "Entries in a sync",
-        "Log entries made durable together; an entry is itself a batch of commands.",
+        "Log entries per fsync. Each entry is a batch of commands.",
         [Query(quantile(q, "kvorum_wal_batch_entries"), f"p{round(q * 100)}") for q in (0.5, 0.99)],
     ),
     Panel(
-        "Size of the log on disk",
-        "Segments of 64 MiB (WAL_SEGMENT_BYTES); those that the older of two snapshots covers are "
-        "removed. Growth without end: snapshots fail.",
+        "WAL size",
+        "The log is stored in segments of WAL_SEGMENT_BYTES (64 MiB), which are deleted once the "
+        "older of the two snapshots covers them. Unbounded growth means that snapshots are "
+        "failing.",
         by("instance", "kvorum_wal_size_bytes{@node}"),
         unit="bytes",
     ),
     Panel(
         "Log in memory",
-        "Up to 16 MiB, or 3 % of the store if that is more. More than that on the leader: a "
-        "follower is down or lags, and what it lacks is kept.",
+        "Normally up to 16 MiB or 3% of the store, whichever is larger. A leader uses more while "
+        "it keeps entries for a follower that is down or lagging.",
         by("instance", "kvorum_log_memory_bytes{@node}"),
         unit="bytes",
     ),
     Panel(
         "Free disk",
-        "Free share of the file system of DATA_DIR. A node whose log cannot be written stops: "
-        "docs/runbooks/disk-space.md.",
+        "Fraction of the DATA_DIR file system that is free. A node exits if it cannot write its "
+        "log. See docs/runbooks/disk-space.md.",
         by("instance", "kvorum_data_free_bytes{@node} / kvorum_data_size_bytes{@node}"),
         unit="percentunit",
         maximum=1,
@@ -85,27 +87,28 @@ _LOG = (
 _SNAPSHOTS = (
     Panel(
         "Age of the newest snapshot",
-        "Each node takes its own when its log has grown enough, so a quiet node's is old; that is "
-        "fine. No line: none yet.",
+        "Each node takes a snapshot when its log has grown enough, so an old snapshot is normal "
+        "on an idle cluster. Empty before the first snapshot.",
         by("instance", "time() - kvorum_snapshot_last_timestamp_seconds{@node}"),
         unit="s",
     ),
     Panel(
         "Entries since the newest snapshot",
-        "What a start has to apply again. Beyond SNAPSHOT_ENTRIES (100,000) and growing: "
-        "snapshots fail.",
+        "Entries to replay after a restart. Continued growth above SNAPSHOT_ENTRIES (100,000) "
+        "means that snapshots are failing.",
         by("instance", "kvorum_last_index{@node} - kvorum_snapshot_last_index{@node}"),
     ),
     Panel(
         "Size of the newest snapshot",
-        "About the store's keys and values, outcomes and history; 0 before there is one.",
+        "Roughly the size of the keys, values, history and stored request outcomes. 0 before the "
+        "first snapshot.",
         by("instance", "kvorum_snapshot_size_bytes{@node}"),
         unit="bytes",
     ),
     Panel(
         "Snapshots taken and installed",
-        "taken: this node's own; installed: received from a leader because the node lagged too "
-        "far. If that happens after short pauses, raise SNAPSHOT_KEEP_ENTRIES.",
+        "taken: created by the node. installed: received from the leader because the node was too "
+        "far behind. If short outages cause installs, raise SNAPSHOT_KEEP_ENTRIES.",
         [
             Query(
                 increase("kvorum_snapshot_duration_seconds_count", "instance"), "{{instance}} taken"
@@ -118,15 +121,15 @@ _SNAPSHOTS = (
     ),
     Panel(
         "Time to write a snapshot (p99)",
-        "Done in the background. A long one does no harm, but the log cannot shrink before it is "
-        "done. No line where none was taken.",
+        "Snapshots are written in the background, so a slow one only delays log compaction. Empty "
+        "if no snapshot was taken.",
         by("instance", quantile(0.99, "kvorum_snapshot_duration_seconds", "instance")),
         unit="s",
     ),
     Panel(
         "Failed snapshots, bytes sent",
-        "Failures: not written, read, sent or installed; the log says why. Sent: to followers "
-        "that needed deleted log entries.",
+        "failed: snapshots that could not be written, read, sent or installed. The node's log has "
+        "the reason. sent: snapshot data for followers that need compacted entries.",
         [
             Query(increase("kvorum_snapshot_failures_total", "instance"), "{{instance}} failed"),
             Query(
@@ -136,8 +139,8 @@ _SNAPSHOTS = (
     ),
     Panel(
         "Age of the last backup",
-        "Of the newest backup that was read back without errors. Above 26 hours: "
-        "docs/runbooks/backup-too-old.md. No line: `kvorum backup` has made none.",
+        "Age of the newest verified backup by `kvorum backup`. Above 26 hours, see "
+        "docs/runbooks/backup-too-old.md.",
         [Query("time() - max(kvorum_backup_last_success_timestamp_seconds{@})", "age")],
         unit="s",
         steps=above((93600, RED)),
@@ -145,13 +148,14 @@ _SNAPSHOTS = (
     ),
     Panel(
         "Writes since the last backup",
-        "Revisions that a restore of the last backup would not bring back.",
+        "Revisions that would be lost if the last backup were restored.",
         [Query("max(kvorum_revision{@}) - max(kvorum_backup_last_revision{@})", "revisions")],
         nothing="no backup yet",
     ),
     Panel(
         "Size of the last backup",
-        "If it drops, but the number of keys does not, check it: `kvorum snapshot status`.",
+        "If the size drops while the number of keys does not, check the backup with `kvorum "
+        "snapshot status`.",
         [Query("max(kvorum_backup_last_size_bytes{@})", "size")],
         unit="bytes",
         nothing="no backup yet",
@@ -161,8 +165,8 @@ _SNAPSHOTS = (
 _STORE = (
     Panel(
         "Store and quota",
-        "Keys, values and 256 bytes a key, against QUOTA_BYTES. At the quota writes are refused: "
-        "docs/runbooks/store-quota.md.",
+        "Store size (keys, values and 256 bytes per key) and QUOTA_BYTES. At the quota, writes "
+        "are rejected. See docs/runbooks/store-quota.md.",
         [
             Query("max(kvorum_store_bytes{@})", "store"),
             Query("max(kvorum_store_quota_bytes{@} > 0)", "quota"),
@@ -171,43 +175,44 @@ _STORE = (
     ),
     Panel(
         "Keys",
-        "Keys of each node. The nodes agree, except for what a lagging one has yet to apply.",
+        "Number of keys on each node. It differs only while a node is lagging.",
         by("instance", "kvorum_keys{@node}"),
     ),
     Panel(
         "Revisions",
-        "Changes of the store a second: puts, deletes, transactions and ends of leases, one each.",
+        "Store revisions per second. Each put, delete, transaction and lease expiry creates one.",
         [Query("max(deriv(kvorum_revision{@}[$__rate_interval]))", "revisions")],
         unit="ops",
     ),
     Panel(
         "History",
-        "Past revisions that can still be read and watched: up to HISTORY_REVISIONS_MAX "
-        "(100,000), HISTORY_AGE_S_MAX (an hour) and HISTORY_BYTES_MAX (64 MiB).",
+        "Past revisions that can be read and watched. Limited by HISTORY_REVISIONS_MAX (100,000), "
+        "HISTORY_AGE_S_MAX (one hour) and HISTORY_BYTES_MAX (64 MiB).",
         [
             Query("max(kvorum_history_revisions{@})", "revisions kept"),
             Query("max(kvorum_revision{@}) - max(kvorum_compacted_revision{@})", "revisions back"),
         ],
     ),
     Panel(
-        "Memory of history",
-        "Size of the keys and values in the history, up to HISTORY_BYTES_MAX.",
+        "History size",
+        "Size of the keys and values in the history. Limited by HISTORY_BYTES_MAX.",
         [Query("max(kvorum_history_bytes{@})", "bytes")],
         unit="bytes",
     ),
     Panel(
         "Leases and outcomes",
-        "Active leases, and outcomes kept to recognise repeated requests (up to "
-        "OUTCOMES_COUNT_MAX, 100,000). Leases that only grow: clients forget to end them.",
+        "Active leases, and request outcomes kept to deduplicate retries (up to "
+        "OUTCOMES_COUNT_MAX, 100,000). If leases only increase, clients are not revoking them.",
         [
             Query("max(kvorum_leases{@})", "leases"),
             Query("max(kvorum_outcomes{@})", "outcomes"),
         ],
     ),
     Panel(
-        "Format level",
-        "Format of the stored data. It rises after an upgrade, once all members know the next one; "
-        "then no member can go back to the older release: docs/operations.md, Upgrades.",
+        "Format version",
+        "The version of the storage format. It increases after an upgrade, once all members "
+        "support the next version. After that, no member can be downgraded. See Upgrades in "
+        "docs/operations.md.",
         by("instance", "kvorum_format_level{@node}"),
         width=24,
     ),
@@ -216,7 +221,7 @@ _STORE = (
 STORAGE = Dashboard(
     "storage",
     "Storage",
-    "The log's disk, snapshots and backups, and what the store holds.",
+    "The write-ahead log, snapshots, backups and store contents.",
     (
         Row("Log", _LOG),
         Row("Snapshots and backups", _SNAPSHOTS),

@@ -27,7 +27,7 @@ _OTHERS_ALERT = 'ALERTS{alertname="KvorumNoLeader", alertstate="firing", job="ot
 
 RARE = (
     Rare(
-        "API: Time until certificates end A",
+        "API: Time until certificate expiry A",
         "TLS is off unless it is asked for",
         {_node("kvorum_certificate_left_seconds", 'use="peers"'): "900-60x9"},
         {'{instance="n1", use="peers"}': 600},
@@ -45,7 +45,7 @@ RARE = (
         {'{kind="writes"}': 1},
     ),
     Rare(
-        "API: Lost lines of the audit log A",
+        "API: Dropped audit log lines A",
         "there is no audit log unless it is asked for",
         {_node("kvorum_audit_lost_total", 'kind=""'): "0+1x9"},
         {'{instance="n1"}': 4},
@@ -57,7 +57,7 @@ RARE = (
         {'{result="exported"}': 1},
     ),
     Rare(
-        "Overview: Alerts that fire or are about to A",
+        "Overview: Firing and pending alerts A",
         "nothing fires in health",
         {_ALERT: "1x9", _OTHERS_ALERT: "1x9"},
         {_ALERT: 1},
@@ -75,7 +75,7 @@ RARE = (
         {'{status="503"}': 1, '{code="UNAVAILABLE"}': 1},
     ),
     Rare(
-        "Raft: Refused calls from other nodes A",
+        "Raft: Rejected peer calls A",
         "no node has called that is not welcome",
         {_node("kvorum_peer_refused_calls_total", 'kind="unknown_member"'): "0+60x9"},
         {'{instance="n1", kind="unknown_member"}': 1},

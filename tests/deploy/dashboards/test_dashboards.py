@@ -68,7 +68,7 @@ def test_the_overview_shows_programs_that_use_etcds_api_alone(tmp_path: Path) ->
         f'{took}+Inf"}}': "0+90x9",
     }
     for query, expected in {
-        "Requests that fail A": 0.1,
+        "Error rate A": 0.1,
         "Writes and reads A": 2,
         "Writes and reads B": 3,
         "Latency A": 0.002,

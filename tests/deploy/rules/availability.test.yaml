@@ -26,8 +26,8 @@ tests:
         exp_alerts:
           - exp_labels: {job: kv, severity: critical}
             exp_annotations:
-              summary: "kv: too few voters run to elect a leader"
-              description: "kv has no leader and too few voters run to elect one: every write and every linearizable read is refused with 503. No data is lost. Start any of the missing nodes."
+              summary: "kv: quorum lost, too few voters are running"
+              description: "kv has no leader because fewer than a majority of its voters are running. All writes and linearizable reads fail with 503. No data is lost. Start any of the missing nodes."
               runbook_url: "docs/runbooks/no-leader.md"
 
   - name: "KvorumQuorumLost: all voters are down, two read replicas run"
@@ -61,8 +61,8 @@ tests:
         exp_alerts:
           - exp_labels: {job: kv, severity: critical}
             exp_annotations:
-              summary: "kv: too few voters run to elect a leader"
-              description: "kv has no leader and too few voters run to elect one: every write and every linearizable read is refused with 503. No data is lost. Start any of the missing nodes."
+              summary: "kv: quorum lost, too few voters are running"
+              description: "kv has no leader because fewer than a majority of its voters are running. All writes and linearizable reads fail with 503. No data is lost. Start any of the missing nodes."
               runbook_url: "docs/runbooks/no-leader.md"
 
   - name: "KvorumNoLeader: all three run without a leader, for a minute"
@@ -113,8 +113,8 @@ tests:
         exp_alerts:
           - exp_labels: {job: kv, severity: critical}
             exp_annotations:
-              summary: "kv: no leader, though enough voters run"
-              description: "No node of kv knows a leader, though a majority of the voters runs: every write and every linearizable read is refused with 503. The voters cannot reach each other, or their disks or event loops stand still."
+              summary: "kv: no leader, although enough voters are running"
+              description: "kv has no leader although a majority of its voters are running. All writes and linearizable reads fail with 503. Either the voters cannot reach each other, or their disks or event loops are stalled."
               runbook_url: "docs/runbooks/no-leader.md"
 
   - name: "KvorumNotFormed: a new cluster without a leader"
@@ -165,11 +165,11 @@ tests:
         exp_alerts:
           - exp_labels: {job: kv, severity: critical}
             exp_annotations:
-              summary: "kv: a new cluster has elected no leader"
-              description: "The nodes of kv are new and have not found each other: a majority of those that OTHER_NODES names must run and reach each other."
+              summary: "kv: the new cluster has not elected a leader"
+              description: "The nodes of kv have never formed a cluster. A majority of the nodes listed in OTHER_NODES must be running and able to reach each other."
               runbook_url: "docs/runbooks/not-formed.md"
 
-  - name: "KvorumNoQuorumMargin: the leader of three hears one follower"
+  - name: "KvorumNoQuorumMargin: only one of two followers responds"
     interval: 1m
     input_series:
       - series: 'kvorum_has_leader{job="kv", instance="n1"}'
@@ -219,11 +219,11 @@ tests:
         exp_alerts:
           - exp_labels: {job: kv, severity: critical}
             exp_annotations:
-              summary: "kv: the next failure stops all writes"
-              description: "So many voters of kv are silent that all the others are needed for a majority (margin 0). Start or repair a silent voter."
+              summary: "kv: one more failure will stop all writes"
+              description: "So many voters of kv are down that all remaining voters are needed for a quorum (margin 0). Start or repair a failed voter."
               runbook_url: "docs/runbooks/member-down.md"
 
-  - name: "KvorumMemberDown: the leader of five hears four voters"
+  - name: "KvorumMemberDown: four of five voters are active"
     interval: 1m
     input_series:
       - series: 'kvorum_has_leader{job="kv", instance="n1"}'
@@ -297,11 +297,11 @@ tests:
         exp_alerts:
           - exp_labels: {job: kv, severity: warning}
             exp_annotations:
-              summary: "kv: voters that do not answer the leader: 1"
-              description: "The leader of kv has not heard from 1 of its voters for five minutes. `kvorum member list` shows who is silent."
+              summary: "kv: 1 voter(s) not responding to the leader"
+              description: "The leader of kv has had no response from 1 of its voters for 5 minutes. `kvorum member list` shows them as silent."
               runbook_url: "docs/runbooks/member-down.md"
 
-  - name: "KvorumNodeWithoutLeader: one of three hears nobody"
+  - name: "KvorumNodeWithoutLeader: one of three is partitioned"
     interval: 1m
     input_series:
       - series: 'kvorum_has_leader{job="kv", instance="n1"}'
@@ -349,11 +349,11 @@ tests:
         exp_alerts:
           - exp_labels: {instance: n3, job: kv, severity: warning}
             exp_annotations:
-              summary: "n3 of kv does not hear the leader"
-              description: "n3 knows no leader for five minutes while others of kv follow one: it answers 503. The network between it and the others is broken, or it is not a member."
+              summary: "n3 of kv has no leader"
+              description: "n3 has had no leader for 5 minutes and returns 503, while other nodes of kv have a leader. Either it cannot reach them, or it is not a member."
               runbook_url: "docs/runbooks/cut-off.md"
 
-  - name: "KvorumPeerLinkDown: a link is down though all voters answer"
+  - name: "KvorumPeerLinkDown: a link is down although all voters respond"
     interval: 1m
     input_series:
       - series: 'kvorum_has_leader{job="kv", instance="n1"}'
@@ -408,10 +408,10 @@ tests:
           - exp_labels: {instance: n2, job: kv, peer: n3, severity: warning}
             exp_annotations:
               summary: "n2 of kv cannot reach n3"
-              description: "n2 has no connection to n3 for ten minutes, though all voters answer the leader: part of the network is broken, or a learner is down. If the leader changed, the cluster might lose more than one node at once."
+              description: "n2 has had no connection to n3 for 10 minutes, although all voters respond to the leader. Either the network is partly down, or a learner is down. After a leader change, the cluster could lose several nodes at once."
               runbook_url: "docs/runbooks/cut-off.md"
 
-  - name: "KvorumPeerLinkDown: a removed read replica that still runs has no connection to anybody"
+  - name: "KvorumPeerLinkDown: a removed read replica that still runs has no peer connections"
     interval: 1m
     input_series:
       - series: 'kvorum_voters{job="kv", instance="n1"}'
@@ -480,7 +480,7 @@ tests:
           - exp_labels: {job: kv, severity: critical}
             exp_annotations:
               summary: "kv: 2 nodes are leaders"
-              description: "2 nodes of kv have been leaders for a minute. One cluster cannot have two leaders: either two clusters are scraped under one job, or one cluster has become two."
+              description: "2 nodes of kv have been leaders for a minute, which is impossible in one cluster. Either two clusters are scraped under the same job, or the cluster has split in two."
               runbook_url: "docs/runbooks/many-leaders.md"
 
   - name: "KvorumNotServing: one has fenced itself off"
@@ -532,7 +532,7 @@ tests:
           - exp_labels: {instance: n2, job: kv, severity: warning}
             exp_annotations:
               summary: "n2 of kv has stopped serving"
-              description: "n2 runs and refuses every request: it was removed from the cluster, or its state differs from the others'. Its /readyz says which."
+              description: "n2 is running but rejects all requests. Either it was removed from the cluster, or its state differs from the other members. Its /readyz endpoint reports the reason."
               runbook_url: "docs/runbooks/not-serving.md"
 
   - name: "KvorumRestarting: the fourth restart within an hour; another process restarts too"
@@ -553,11 +553,11 @@ tests:
         exp_alerts:
           - exp_labels: {instance: n1, job: kv, severity: warning}
             exp_annotations:
-              summary: "n1 of kv restarts again and again"
-              description: "n1 has restarted 4 times within an hour."
+              summary: "n1 of kv is restarting repeatedly"
+              description: "n1 has restarted 4 times in the last hour."
               runbook_url: "docs/runbooks/restarting.md"
 
-  - name: "KvorumRestarting: a crash loop, while the node does not answer"
+  - name: "KvorumRestarting: a crash loop, while the node cannot be scraped"
     interval: 1m
     input_series:
       - series: 'process_start_time_seconds{job="kv", instance="n1"}'
@@ -573,8 +573,8 @@ tests:
         exp_alerts:
           - exp_labels: {instance: n1, job: kv, severity: warning}
             exp_annotations:
-              summary: "n1 of kv restarts again and again"
-              description: "n1 has restarted 4 times within an hour."
+              summary: "n1 of kv is restarting repeatedly"
+              description: "n1 has restarted 4 times in the last hour."
               runbook_url: "docs/runbooks/restarting.md"
 
   - name: "KvorumVersionSkew: an upgrade that stopped halfway"
@@ -593,11 +593,11 @@ tests:
         exp_alerts:
           - exp_labels: {job: kv, severity: warning}
             exp_annotations:
-              summary: "kv: 2 different releases are running"
-              description: "kv runs 2 releases for an hour: an upgrade stopped halfway."
+              summary: "kv: 2 different versions are running"
+              description: "kv has been running 2 different versions for an hour. An upgrade has not completed."
               runbook_url: "docs/runbooks/version-skew.md"
 
-  - name: "KvorumLearnerWaiting: a learner that nobody promotes"
+  - name: "KvorumLearnerWaiting: a learner that is never promoted"
     interval: 1m
     input_series:
       - series: 'kvorum_learners{job="kv", instance="n1"}'
@@ -615,8 +615,8 @@ tests:
         exp_alerts:
           - exp_labels: {job: kv, severity: warning}
             exp_annotations:
-              summary: "kv: members that are still learners: 1"
-              description: "Of the members of kv, 1 have been learners for an hour, not counting read replicas that run. Learners have no vote and do not count in a majority."
+              summary: "kv: 1 learner(s) not promoted"
+              description: "1 member(s) of kv have been learners for an hour, not counting running read replicas. Learners do not vote and do not count towards the quorum."
               runbook_url: "docs/runbooks/learner-waiting.md"
 
   - name: "KvorumLearnerWaiting: read replicas may stay learners as long as they run"
@@ -639,11 +639,11 @@ tests:
         exp_alerts:
           - exp_labels: {job: kv, severity: warning}
             exp_annotations:
-              summary: "kv: members that are still learners: 1"
-              description: "Of the members of kv, 1 have been learners for an hour, not counting read replicas that run. Learners have no vote and do not count in a majority."
+              summary: "kv: 1 learner(s) not promoted"
+              description: "1 member(s) of kv have been learners for an hour, not counting running read replicas. Learners do not vote and do not count towards the quorum."
               runbook_url: "docs/runbooks/learner-waiting.md"
 
-  - name: "KvorumLearnerWaiting: a removed read replica that still runs counts for nothing"
+  - name: "KvorumLearnerWaiting: a removed read replica that still runs is ignored"
     interval: 1m
     input_series:
       - series: 'kvorum_learners{job="kv", instance="n1"}'
@@ -662,8 +662,8 @@ tests:
         exp_alerts:
           - exp_labels: {job: kv, severity: warning}
             exp_annotations:
-              summary: "kv: members that are still learners: 1"
-              description: "Of the members of kv, 1 have been learners for an hour, not counting read replicas that run. Learners have no vote and do not count in a majority."
+              summary: "kv: 1 learner(s) not promoted"
+              description: "1 member(s) of kv have been learners for an hour, not counting running read replicas. Learners do not vote and do not count towards the quorum."
               runbook_url: "docs/runbooks/learner-waiting.md"
 
   - name: "KvorumLearnerWaiting: a removed read replica still sees itself among the learners"

@@ -2,7 +2,7 @@ rule_files: [../../../deploy/helm/kvorum/rules/kvorum.rules.yaml]
 evaluation_interval: 5m
 
 tests:
-  - name: "KvorumBackupTooOld: 27 hours after the last one; a cluster without backups is silent"
+  - name: "KvorumBackupTooOld: 27 hours after the last one; a cluster without backups does not alert"
     interval: 5m
     input_series:
       - series: 'kvorum_backup_last_success_timestamp_seconds{job="kv", instance="n1"}'

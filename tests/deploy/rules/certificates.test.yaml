@@ -2,7 +2,7 @@ rule_files: [../../../deploy/helm/kvorum/rules/kvorum.rules.yaml]
 evaluation_interval: 5m
 
 tests:
-  - name: "KvorumCertificateEnds: three weeks before, and one"
+  - name: "KvorumCertificateEnds: three weeks and one week before expiry"
     interval: 5m
     input_series:
       - series: 'kvorum_certificate_left_seconds{job="kv", instance="n1", use="clients"}'
@@ -16,24 +16,24 @@ tests:
         exp_alerts:
           - exp_labels: {instance: n1, job: kv, use: clients, severity: warning}
             exp_annotations:
-              summary: "n1 of kv: the certificate for clients ends in 20d 0h 0m 0s"
-              description: "The certificate that n1 shows to clients, or the authority that signed it, ends in 20d 0h 0m 0s, and nobody has renewed it. Once it has ended, nobody connects any more."
+              summary: "n1 of kv: the certificate for clients expires in 20d 0h 0m 0s"
+              description: "The certificate that n1 presents to clients, or its CA certificate, expires in 20d 0h 0m 0s and has not been renewed. After it expires, new connections fail."
               runbook_url: "docs/runbooks/certificates.md"
       - alertname: KvorumCertificateEnds
         eval_time: 390m
         exp_alerts:
           - exp_labels: {instance: n1, job: kv, use: clients, severity: warning}
             exp_annotations:
-              summary: "n1 of kv: the certificate for clients ends in 6d 0h 0m 0s"
-              description: "The certificate that n1 shows to clients, or the authority that signed it, ends in 6d 0h 0m 0s, and nobody has renewed it. Once it has ended, nobody connects any more."
+              summary: "n1 of kv: the certificate for clients expires in 6d 0h 0m 0s"
+              description: "The certificate that n1 presents to clients, or its CA certificate, expires in 6d 0h 0m 0s and has not been renewed. After it expires, new connections fail."
               runbook_url: "docs/runbooks/certificates.md"
           - exp_labels: {instance: n1, job: kv, use: clients, severity: critical}
             exp_annotations:
-              summary: "n1 of kv: the certificate for clients ends in 6d 0h 0m 0s"
-              description: "The certificate that n1 shows to clients, or the authority that signed it, ends in 6d 0h 0m 0s, and nobody has renewed it. Once it has ended, nobody connects any more."
+              summary: "n1 of kv: the certificate for clients expires in 6d 0h 0m 0s"
+              description: "The certificate that n1 presents to clients, or its CA certificate, expires in 6d 0h 0m 0s and has not been renewed. After it expires, new connections fail."
               runbook_url: "docs/runbooks/certificates.md"
 
-  - name: "KvorumCertificateEnds: one of 8 hours, which is renewed in its last third, and then no more"
+  - name: "KvorumCertificateEnds: an 8-hour certificate is renewed in its last third, until renewal stops"
     interval: 5m
     input_series:
       - series: 'kvorum_certificate_lifetime_seconds{job="kv", instance="n1", use="peers"}'
@@ -52,11 +52,11 @@ tests:
         exp_alerts:
           - exp_labels: {instance: n1, job: kv, use: peers, severity: warning}
             exp_annotations:
-              summary: "n1 of kv: the certificate for peers ends in 50m 0s"
-              description: "The certificate that n1 shows to peers, or the authority that signed it, ends in 50m 0s, and nobody has renewed it. Once it has ended, nobody connects any more."
+              summary: "n1 of kv: the certificate for peers expires in 50m 0s"
+              description: "The certificate that n1 presents to peers, or its CA certificate, expires in 50m 0s and has not been renewed. After it expires, new connections fail."
               runbook_url: "docs/runbooks/certificates.md"
 
-  - name: "KvorumCertificateEnds: one of 90 days is no short one"
+  - name: "KvorumCertificateEnds: a 90-day certificate uses the fixed thresholds"
     interval: 5m
     input_series:
       - series: 'kvorum_certificate_lifetime_seconds{job="kv", instance="n1", use="clients"}'
@@ -69,11 +69,11 @@ tests:
         exp_alerts:
           - exp_labels: {instance: n1, job: kv, use: clients, severity: warning}
             exp_annotations:
-              summary: "n1 of kv: the certificate for clients ends in 20d 23h 0m 0s"
-              description: "The certificate that n1 shows to clients, or the authority that signed it, ends in 20d 23h 0m 0s, and nobody has renewed it. Once it has ended, nobody connects any more."
+              summary: "n1 of kv: the certificate for clients expires in 20d 23h 0m 0s"
+              description: "The certificate that n1 presents to clients, or its CA certificate, expires in 20d 23h 0m 0s and has not been renewed. After it expires, new connections fail."
               runbook_url: "docs/runbooks/certificates.md"
 
-  - name: "KvorumCertificateRefused: a pair that never fits; one that was half written does not matter"
+  - name: "KvorumCertificateRefused: a mismatched key pair alerts, a half-written one does not"
     interval: 30s
     input_series:
       - series: 'kvorum_certificate_reload_failures_total{job="kv", instance="n1", use="clients"}'
@@ -89,6 +89,6 @@ tests:
         exp_alerts:
           - exp_labels: {instance: n1, job: kv, use: clients, severity: warning}
             exp_annotations:
-              summary: "n1 of kv cannot use the new certificate for clients"
-              description: "n1 has found new files of its certificate for clients, but they do not fit. The certificate before them stays in force until it ends."
+              summary: "n1 of kv cannot load the new certificate for clients"
+              description: "n1 found new certificate files for clients, but they are invalid. It uses the previous certificate until that expires."
               runbook_url: "docs/runbooks/certificates.md"

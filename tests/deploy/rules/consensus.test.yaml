@@ -26,8 +26,8 @@ tests:
         exp_alerts:
           - exp_labels: {job: kv, severity: warning}
             exp_annotations:
-              summary: "kv: 7 leader changes within an hour"
-              description: "The leader of kv has changed 7 times within an hour. Each change holds up writes for about a second. A slow disk, an overloaded machine or a bad network makes followers miss heartbeats."
+              summary: "kv: 7 leader changes in the last hour"
+              description: "The leader of kv has changed 7 times in the last hour. Each change delays writes by about a second. Followers miss heartbeats when a disk is slow, a machine is overloaded or the network is unreliable."
               runbook_url: "docs/runbooks/leader-changes.md"
 
   - name: "KvorumStalls: the disk stalls four times within the hour"
@@ -46,11 +46,11 @@ tests:
         exp_alerts:
           - exp_labels: {cause: disk, instance: n1, job: kv, severity: warning}
             exp_annotations:
-              summary: "n1 of kv stood still (disk)"
-              description: "n1 has stood still for longer than an election timeout 4 times within an hour, because of: disk."
+              summary: "n1 of kv is stalling (disk)"
+              description: "n1 has stalled for longer than an election timeout 4 times in the last hour (cause: disk)."
               runbook_url: "docs/runbooks/leader-changes.md"
 
-  - name: "KvorumWritesFailing: two of a hundred writes fail"
+  - name: "KvorumWritesFailing: 2% of writes fail"
     interval: 1m
     input_series:
       - series: 'kvorum_proposals_failed_total{job="kv", instance="n1", reason="unknown"}'
@@ -66,11 +66,11 @@ tests:
         exp_alerts:
           - exp_labels: {job: kv, severity: warning}
             exp_annotations:
-              summary: "kv: 2% of the writes fail"
+              summary: "kv: 2% of writes are failing"
               description: "2% of the writes that kv accepted were not committed. kvorum_proposals_failed_total shows the reason for each node."
               runbook_url: "docs/runbooks/failing-writes.md"
 
-  - name: "KvorumCommitSlow: two of a hundred commits take longer than 256 ms"
+  - name: "KvorumCommitSlow: 2% of commits take longer than 256 ms"
     interval: 1m
     input_series:
       - series: 'kvorum_commit_duration_seconds_bucket{job="kv", instance="n1", le="0.128"}'
@@ -90,11 +90,11 @@ tests:
         exp_alerts:
           - exp_labels: {instance: n1, job: kv, severity: warning}
             exp_annotations:
-              summary: "kv: a commit takes 384ms (p99)"
-              description: "From the append on the leader n1 until a majority has stored an entry, 384ms pass (p99). The disks or the network are slow."
+              summary: "kv: p99 commit latency is 384ms"
+              description: "The leader n1 needs 384ms (p99) to replicate a log entry to a majority. The disks or the network are slow."
               runbook_url: "docs/runbooks/slow-commit.md"
 
-  - name: "KvorumPeerSlow: two of a hundred answers take longer than 128 ms"
+  - name: "KvorumPeerSlow: 2% of round trips take longer than 128 ms"
     interval: 1m
     input_series:
       - series: 'kvorum_peer_round_trip_seconds_bucket{job="kv", instance="n1", peer="n2", le="0.064"}'
@@ -114,8 +114,8 @@ tests:
         exp_alerts:
           - exp_labels: {instance: n1, job: kv, peer: n2, severity: warning}
             exp_annotations:
-              summary: "kv: n2 answers in 192ms (p99)"
-              description: "The leader n1 waits 192ms (p99) for the answers of n2, the sync of its disk included. While a majority is quicker, clients do not notice."
+              summary: "kv: p99 round trip to n2 is 192ms"
+              description: "The leader n1 waits 192ms (p99) for responses from n2, including that peer's fsync. Clients are not affected while a majority is faster."
               runbook_url: "docs/runbooks/slow-commit.md"
 
   - name: "KvorumFollowerLags: a connected follower lags by 20,000; one that is down lags as well"
@@ -138,8 +138,8 @@ tests:
         exp_alerts:
           - exp_labels: {instance: n1, job: kv, peer: n2, severity: warning}
             exp_annotations:
-              summary: "kv: n2 lags by 20k entries"
-              description: "n2 is connected and lacks 20k entries of the leader's log for ten minutes: it is slower than the cluster writes, and does not help if another voter fails."
+              summary: "kv: n2 is 20k entries behind the leader"
+              description: "n2 is connected but has been lagging for 10 minutes, and is now 20k entries behind the leader. It cannot keep up with the write rate, so it cannot stand in for another voter that fails."
               runbook_url: "docs/runbooks/lagging-follower.md"
 
   - name: "KvorumApplyLag: a hundred entries to apply"
@@ -162,11 +162,11 @@ tests:
         exp_alerts:
           - exp_labels: {instance: n1, job: kv, severity: warning}
             exp_annotations:
-              summary: "n1 of kv is 100 entries behind"
-              description: "n1 has 100 committed entries to apply for five minutes. It is not ready: /readyz answers 503 beyond 64."
+              summary: "n1 of kv has 100 unapplied entries"
+              description: "n1 has had an apply backlog for 5 minutes, now 100 committed entries. Above 64 entries the node is not ready, and /readyz returns 503."
               runbook_url: "docs/runbooks/slow-apply.md"
 
-  - name: "KvorumApplySlow: two of a hundred entries take longer than 100 ms"
+  - name: "KvorumApplySlow: 2% of entries take longer than 100 ms"
     interval: 1m
     input_series:
       - series: 'kvorum_apply_duration_seconds_bucket{job="kv", instance="n1", le="0.05"}'
@@ -186,8 +186,8 @@ tests:
         exp_alerts:
           - exp_labels: {instance: n1, job: kv, severity: warning}
             exp_annotations:
-              summary: "n1 of kv applies an entry in 175ms (p99)"
-              description: "Applying one log entry takes 175ms (p99) on n1. Nothing else runs meanwhile, heartbeats included."
+              summary: "n1 of kv: p99 apply latency is 175ms"
+              description: "Applying one log entry takes 175ms (p99) on n1. This blocks all other work on the node, including heartbeats."
               runbook_url: "docs/runbooks/slow-apply.md"
 
   - name: "KvorumStateMismatch: a node differs"
@@ -206,8 +206,8 @@ tests:
         exp_alerts:
           - exp_labels: {instance: n1, job: kv, severity: critical}
             exp_annotations:
-              summary: "kv: the replicas hold different states"
-              description: "n1 of kv found that a node's state differs from the others' at the same entry: a defect of memory, disk or kvorum. A node that differs from a majority has stopped serving; if no majority agrees, all go on."
+              summary: "kv: replica states differ"
+              description: "n1 of kv detected that members have different states at the same log index. The cause is faulty memory, a faulty disk or a bug in kvorum. A node that differs from the majority stops serving. If no majority agrees, all nodes keep serving."
               runbook_url: "docs/runbooks/state-mismatch.md"
 
   - name: "KvorumStateMismatch: a node differs from its first scrape on"
@@ -224,6 +224,6 @@ tests:
         exp_alerts:
           - exp_labels: {instance: n1, job: kv, severity: critical}
             exp_annotations:
-              summary: "kv: the replicas hold different states"
-              description: "n1 of kv found that a node's state differs from the others' at the same entry: a defect of memory, disk or kvorum. A node that differs from a majority has stopped serving; if no majority agrees, all go on."
+              summary: "kv: replica states differ"
+              description: "n1 of kv detected that members have different states at the same log index. The cause is faulty memory, a faulty disk or a bug in kvorum. A node that differs from the majority stops serving. If no majority agrees, all nodes keep serving."
               runbook_url: "docs/runbooks/state-mismatch.md"

@@ -2,7 +2,7 @@ rule_files: [../../../deploy/helm/kvorum/rules/kvorum.rules.yaml]
 evaluation_interval: 30s
 
 tests:
-  - name: "KvorumFsyncSlow: two of a hundred syncs take longer than 128 ms"
+  - name: "KvorumFsyncSlow: 2% of syncs take longer than 128 ms"
     interval: 1m
     input_series:
       - series: 'kvorum_wal_fsync_duration_seconds_bucket{job="kv", instance="n1", le="0.064"}'
@@ -26,11 +26,11 @@ tests:
         exp_alerts:
           - exp_labels: {instance: n1, job: kv, severity: warning}
             exp_annotations:
-              summary: "n1 of kv syncs its log in 192ms (p99)"
-              description: "Making one batch of the log durable takes 192ms (p99) on n1. Below 10 ms is normal. A write takes one or two syncs."
+              summary: "n1 of kv: p99 WAL fsync latency is 192ms"
+              description: "Syncing the write-ahead log takes 192ms (p99) on n1. Normal latency is below 10 ms. Each write waits for one or two fsyncs."
               runbook_url: "docs/runbooks/slow-disk.md"
 
-  - name: "KvorumFsyncSlow: two of a hundred syncs take longer than 512 ms"
+  - name: "KvorumFsyncSlow: 2% of syncs take longer than 512 ms"
     interval: 1m
     input_series:
       - series: 'kvorum_wal_fsync_duration_seconds_bucket{job="kv", instance="n1", le="0.064"}'
@@ -54,13 +54,13 @@ tests:
         exp_alerts:
           - exp_labels: {instance: n1, job: kv, severity: critical}
             exp_annotations:
-              summary: "n1 of kv syncs its log in 756ms (p99)"
-              description: "Making one batch of the log durable takes 756ms (p99) on n1. Below 10 ms is normal. A write takes one or two syncs."
+              summary: "n1 of kv: p99 WAL fsync latency is 756ms"
+              description: "Syncing the write-ahead log takes 756ms (p99) on n1. Normal latency is below 10 ms. Each write waits for one or two fsyncs."
               runbook_url: "docs/runbooks/slow-disk.md"
           - exp_labels: {instance: n1, job: kv, severity: warning}
             exp_annotations:
-              summary: "n1 of kv syncs its log in 756ms (p99)"
-              description: "Making one batch of the log durable takes 756ms (p99) on n1. Below 10 ms is normal. A write takes one or two syncs."
+              summary: "n1 of kv: p99 WAL fsync latency is 756ms"
+              description: "Syncing the write-ahead log takes 756ms (p99) on n1. Normal latency is below 10 ms. Each write waits for one or two fsyncs."
               runbook_url: "docs/runbooks/slow-disk.md"
 
   - name: "KvorumDiskStalled: a voter's disk hangs, another's for three minutes, and a learner's"
@@ -87,8 +87,8 @@ tests:
         exp_alerts:
           - exp_labels: {instance: n1, job: kv, severity: critical}
             exp_annotations:
-              summary: "n1 of kv: the disk does not answer"
-              description: "n1 has waited for its disk for five minutes. It still answers the leader and counts in kvorum_quorum_margin, but it stores nothing: the next failure may stop all writes."
+              summary: "n1 of kv: the disk is stalled"
+              description: "The disk of n1 has been stalled for 5 minutes. The node still responds to the leader and counts in kvorum_quorum_margin, but it cannot store entries. One more failure may stop all writes."
               runbook_url: "docs/runbooks/slow-disk.md"
 
   - name: "KvorumDiskSpaceLow: 14 % free"
@@ -111,8 +111,8 @@ tests:
         exp_alerts:
           - exp_labels: {instance: n1, job: kv, severity: warning}
             exp_annotations:
-              summary: "n1 of kv: 14% of the disk is free"
-              description: "14% of the file system that holds the data of n1 is free. A node whose log cannot be written stops."
+              summary: "n1 of kv: 14% of disk space is free"
+              description: "Only 14% of the data file system of n1 is free. A node exits if it cannot write its log."
               runbook_url: "docs/runbooks/disk-space.md"
 
   - name: "KvorumDiskSpaceLow: 4 % free: critical five minutes before the warning"
@@ -131,11 +131,11 @@ tests:
         exp_alerts:
           - exp_labels: {instance: n1, job: kv, severity: critical}
             exp_annotations:
-              summary: "n1 of kv: 4% of the disk is free"
-              description: "4% of the file system that holds the data of n1 is free. A node whose log cannot be written stops."
+              summary: "n1 of kv: 4% of disk space is free"
+              description: "Only 4% of the data file system of n1 is free. A node exits if it cannot write its log."
               runbook_url: "docs/runbooks/disk-space.md"
 
-  - name: "KvorumSnapshotFailures: three failures within a quarter of an hour"
+  - name: "KvorumSnapshotFailures: three failures in 15 minutes"
     interval: 1m
     input_series:
       - series: 'kvorum_snapshot_failures_total{job="kv", instance="n1"}'
@@ -149,8 +149,8 @@ tests:
         exp_alerts:
           - exp_labels: {instance: n1, job: kv, severity: warning}
             exp_annotations:
-              summary: "n1 of kv fails to take or send snapshots"
-              description: "3 snapshots failed on n1 within a quarter of an hour. The log grows until one succeeds."
+              summary: "n1 of kv is failing to take or send snapshots"
+              description: "3 snapshots failed on n1 in the last 15 minutes. The log grows until a snapshot succeeds."
               runbook_url: "docs/runbooks/snapshot-failures.md"
 
   - name: "KvorumAuditLost: n1 loses lines for a minute, n2 none"
@@ -169,8 +169,8 @@ tests:
         exp_alerts:
           - exp_labels: {instance: n1, job: kv, severity: warning}
             exp_annotations:
-              summary: "n1 of kv loses lines of its audit log"
-              description: "n1 could not write its audit log and has lost 90 lines within ten minutes. It goes on serving."
+              summary: "n1 of kv is dropping audit log lines"
+              description: "n1 could not write its audit log and dropped 90 lines in the last 10 minutes. It continues to serve requests."
               runbook_url: "docs/runbooks/audit-log.md"
       - alertname: KvorumAuditLost
         eval_time: 22m

@@ -2,7 +2,7 @@ rule_files: [../../../deploy/helm/kvorum/rules/kvorum.rules.yaml]
 evaluation_interval: 30s
 
 tests:
-  - name: "KvorumEventLoopLag: two of a hundred wake-ups are later than 250 ms"
+  - name: "KvorumEventLoopLag: 2% of wake-ups are later than 250 ms"
     interval: 1m
     input_series:
       - series: 'kvorum_event_loop_lag_seconds_bucket{job="kv", instance="n1", le="0.1"}'
@@ -22,11 +22,11 @@ tests:
         exp_alerts:
           - exp_labels: {instance: n1, job: kv, severity: warning}
             exp_annotations:
-              summary: "n1 of kv: the event loop is 375ms late (p99)"
-              description: "Everything on n1 waits 375ms (p99) for the event loop, heartbeats included. At an election timeout it is taken for dead. Too much work for one core, too little CPU, or a machine that swaps."
+              summary: "n1 of kv: p99 event loop lag is 375ms"
+              description: "All work on n1, including heartbeats, is delayed by 375ms (p99). If the delay reaches the election timeout, the other members treat the node as failed. The node is overloaded, short of CPU, or swapping."
               runbook_url: "docs/runbooks/event-loop.md"
 
-  - name: "KvorumGcPauses: four long pauses within a quarter of an hour"
+  - name: "KvorumGcPauses: four long pauses in 15 minutes"
     interval: 1m
     input_series:
       - series: 'kvorum_gc_pause_seconds_count{job="kv", instance="n1", generation="2"}'
@@ -46,8 +46,8 @@ tests:
         exp_alerts:
           - exp_labels: {instance: n1, job: kv, severity: warning}
             exp_annotations:
-              summary: "n1 of kv pauses for garbage collection"
-              description: "Python's garbage collector has stopped n1 for more than a quarter of a second 4 times within a quarter of an hour."
+              summary: "n1 of kv has long garbage collection pauses"
+              description: "Python's garbage collector has paused n1 for more than 250 ms 4 times in the last 15 minutes."
               runbook_url: "docs/runbooks/event-loop.md"
 
   - name: "KvorumFileDescriptors: 81 % open; another process does not matter"
@@ -73,7 +73,7 @@ tests:
           - exp_labels: {instance: n1, job: kv, severity: warning}
             exp_annotations:
               summary: "n1 of kv uses 81% of its file descriptors"
-              description: "n1 has 81% of the files and connections open that its limit allows. Beyond the limit further clients are refused."
+              description: "n1 has reached 81% of its limit on open files and connections. At the limit, new clients are rejected."
               runbook_url: "docs/runbooks/file-descriptors.md"
 
   - name: "KvorumTooManyClients: one port is almost full, another is not"
@@ -96,6 +96,6 @@ tests:
         exp_alerts:
           - exp_labels: {instance: n1, job: kv, port: rest, severity: warning}
             exp_annotations:
-              summary: "n1 of kv has 81% of the clients that it can serve"
-              description: "Beyond the limit further clients at the port for rest are refused. Those that are connected go on."
+              summary: "n1 of kv is at 81% of its connection limit"
+              description: "At the limit, new clients on the rest port are rejected. Existing connections are not affected."
               runbook_url: "docs/runbooks/file-descriptors.md"

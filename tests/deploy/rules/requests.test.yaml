@@ -2,7 +2,7 @@ rule_files: [../../../deploy/helm/kvorum/rules/kvorum.rules.yaml]
 evaluation_interval: 1m
 
 tests:
-  - name: "KvorumHttpErrors: two of a hundred; failing probes and scrapes do not count"
+  - name: "KvorumHttpErrors: 2% fail; failing probes and scrapes do not count"
     interval: 1m
     input_series:
       - series: 'kvorum_http_requests_total{job="kv", instance="n1", method="GET", route="/key/{key}", status="200"}'
@@ -20,11 +20,11 @@ tests:
         exp_alerts:
           - exp_labels: {job: kv, severity: warning}
             exp_annotations:
-              summary: "kv: 2% of the requests fail"
-              description: "2% of the HTTP requests to kv are answered with a status of 500 or above. 503: no leader, or a node that does not serve; 504: the outcome is unknown; 507: the quota is used up."
+              summary: "kv: 2% of HTTP requests are failing"
+              description: "2% of HTTP requests to kv return a 5xx status. 503 means that there is no leader or a node is not serving, 504 that the outcome is unknown, and 507 that the quota is exceeded."
               runbook_url: "docs/runbooks/failing-requests.md"
 
-  - name: "KvorumHttpErrors: six of a hundred"
+  - name: "KvorumHttpErrors: 6% fail"
     interval: 1m
     input_series:
       - series: 'kvorum_http_requests_total{job="kv", instance="n1", method="GET", route="/key/{key}", status="200"}'
@@ -40,11 +40,11 @@ tests:
         exp_alerts:
           - exp_labels: {job: kv, severity: critical}
             exp_annotations:
-              summary: "kv: 6% of the requests fail"
-              description: "6% of the HTTP requests to kv are answered with a status of 500 or above. 503: no leader, or a node that does not serve; 504: the outcome is unknown; 507: the quota is used up."
+              summary: "kv: 6% of HTTP requests are failing"
+              description: "6% of HTTP requests to kv return a 5xx status. 503 means that there is no leader or a node is not serving, 504 that the outcome is unknown, and 507 that the quota is exceeded."
               runbook_url: "docs/runbooks/failing-requests.md"
 
-  - name: "KvorumGrpcErrors: six of a hundred; what callers end does not count"
+  - name: "KvorumGrpcErrors: 6% fail; calls cancelled by the client do not count"
     interval: 1m
     input_series:
       - series: 'kvorum_grpc_requests_total{job="kv", instance="n1", method="kvorum.v1.Watch/Watch", code="INTERNAL"}'
@@ -62,11 +62,11 @@ tests:
         exp_alerts:
           - exp_labels: {job: kv, method: "kvorum.v1.Watch/Watch", severity: warning}
             exp_annotations:
-              summary: "kv: 6% of the calls of kvorum.v1.Watch/Watch fail"
-              description: "6% of the gRPC calls of kvorum.v1.Watch/Watch to kv end with a server error."
+              summary: "kv: 6% of kvorum.v1.Watch/Watch calls are failing"
+              description: "6% of gRPC calls to kvorum.v1.Watch/Watch on kv fail with a server error."
               runbook_url: "docs/runbooks/failing-requests.md"
 
-  - name: "KvorumGrpcErrors: programs that use etcd's API; that nobody is elected is a plain answer"
+  - name: "KvorumGrpcErrors: programs that use etcd's API; an election without a leader is not an error"
     interval: 1m
     input_series:
       - series: 'kvorum_grpc_requests_total{job="kv", instance="n1", method="etcdserverpb.KV/Put", code="RESOURCE_EXHAUSTED"}'
@@ -86,11 +86,11 @@ tests:
         exp_alerts:
           - exp_labels: {job: kv, method: "etcdserverpb.KV/Put", severity: warning}
             exp_annotations:
-              summary: "kv: 10% of the calls of etcdserverpb.KV/Put fail"
-              description: "10% of the gRPC calls of etcdserverpb.KV/Put to kv end with a server error."
+              summary: "kv: 10% of etcdserverpb.KV/Put calls are failing"
+              description: "10% of gRPC calls to etcdserverpb.KV/Put on kv fail with a server error."
               runbook_url: "docs/runbooks/failing-requests.md"
 
-  - name: "KvorumGrpcErrors: programs that use etcd's API find no leader; a watch may end like that"
+  - name: "KvorumGrpcErrors: programs that use etcd's API find no leader; a failed watch does not count"
     interval: 1m
     input_series:
       - series: 'kvorum_grpc_requests_total{job="kv", instance="n1", method="etcdserverpb.KV/Txn", code="UNAVAILABLE"}'
@@ -108,11 +108,11 @@ tests:
         exp_alerts:
           - exp_labels: {job: kv, method: "etcdserverpb.KV/Txn", severity: warning}
             exp_annotations:
-              summary: "kv: 6% of the calls of etcdserverpb.KV/Txn fail"
-              description: "6% of the gRPC calls of etcdserverpb.KV/Txn to kv end with a server error."
+              summary: "kv: 6% of etcdserverpb.KV/Txn calls are failing"
+              description: "6% of gRPC calls to etcdserverpb.KV/Txn on kv fail with a server error."
               runbook_url: "docs/runbooks/failing-requests.md"
 
-  - name: "KvorumOverloaded: two of a hundred are refused"
+  - name: "KvorumOverloaded: 2% are rejected"
     interval: 1m
     input_series:
       - series: 'kvorum_http_requests_total{job="kv", instance="n1", method="GET", route="/key/{key}", status="200"}'
@@ -128,11 +128,11 @@ tests:
         exp_alerts:
           - exp_labels: {instance: n1, job: kv, severity: warning}
             exp_annotations:
-              summary: "n1 of kv refuses 2% of its requests"
-              description: "n1 answers 2% of its requests with 429: more writes, reads or watches wait than its limits allow."
+              summary: "n1 of kv is rejecting 2% of requests"
+              description: "n1 returns 429 for 2% of its requests, because it has reached a limit on pending writes, pending reads or watches."
               runbook_url: "docs/runbooks/overloaded.md"
 
-  - name: "KvorumRequestsSlow: the same by etcd's API; other calls may take longer"
+  - name: "KvorumRequestsSlow: slow etcd API calls; other calls may take longer"
     interval: 1m
     input_series:
       - series: 'kvorum_grpc_request_duration_seconds_bucket{job="kv", instance="n1", method="etcdserverpb.KV/Put", le="0.512"}'
@@ -154,11 +154,11 @@ tests:
         exp_alerts:
           - exp_labels: {job: kv, method: "etcdserverpb.KV/Put", severity: warning}
             exp_annotations:
-              summary: "kv: etcdserverpb.KV/Put takes 756ms (p99)"
-              description: "The slowest hundredth of etcdserverpb.KV/Put on kv takes 756ms or longer."
+              summary: "kv: p99 latency of etcdserverpb.KV/Put is 756ms"
+              description: "The slowest 1% of etcdserverpb.KV/Put requests to kv take 756ms or longer."
               runbook_url: "docs/runbooks/slow-requests.md"
 
-  - name: "KvorumRequestsSlow: two of a hundred puts take longer than half a second; waiting for a lock may"
+  - name: "KvorumRequestsSlow: 2% of puts take longer than half a second; waiting for a lock may"
     interval: 1m
     input_series:
       - series: 'kvorum_http_request_duration_seconds_bucket{job="kv", instance="n1", method="PUT", route="/key/{key}", le="0.256"}'
@@ -186,11 +186,11 @@ tests:
         exp_alerts:
           - exp_labels: {job: kv, method: PUT, route: "/key/{key}", severity: warning}
             exp_annotations:
-              summary: "kv: PUT /key/{key} takes 756ms (p99)"
-              description: "The slowest hundredth of PUT /key/{key} on kv takes 756ms or longer."
+              summary: "kv: p99 latency of PUT /key/{key} is 756ms"
+              description: "The slowest 1% of PUT /key/{key} requests to kv take 756ms or longer."
               runbook_url: "docs/runbooks/slow-requests.md"
 
-  - name: "KvorumWatchesCutOff: twelve slow readers within a quarter of an hour"
+  - name: "KvorumWatchesCutOff: twelve slow readers in 15 minutes"
     interval: 1m
     input_series:
       - series: 'kvorum_watches_ended_total{job="kv", instance="n1", reason="lagging"}'
@@ -206,6 +206,6 @@ tests:
         exp_alerts:
           - exp_labels: {instance: n1, job: kv, reason: lagging, severity: warning}
             exp_annotations:
-              summary: "n1 of kv cuts watches off (lagging)"
-              description: "n1 has ended 12 watches within a quarter of an hour. lagging: their readers are too slow; compacted: they asked for revisions that history has forgotten."
+              summary: "n1 of kv is cancelling watches (lagging)"
+              description: "n1 has cancelled 12 watches in the last 15 minutes. The reason is `lagging` if the client reads too slowly, and `compacted` if the requested revisions are no longer in the history."
               runbook_url: "docs/runbooks/watches-cut-off.md"

@@ -18,8 +18,8 @@ tests:
         exp_alerts:
           - exp_labels: {job: kv, severity: critical}
             exp_annotations:
-              summary: "kv: no node answers Prometheus"
-              description: "No node of kv can be scraped for five minutes, and within the last day there was one. Either all nodes are down, or Prometheus does not find them."
+              summary: "kv: no node can be scraped"
+              description: "No node of kv has been scraped for 5 minutes, although one was in the last day. Either all nodes are down, or Prometheus cannot discover them."
               runbook_url: "docs/runbooks/not-scraped.md"
 
   - name: "KvorumGone: there never was a node"
@@ -36,11 +36,11 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations:
-              summary: "kvorum: no node answers Prometheus"
-              description: "Prometheus has these rules but scrapes no kvorum node. Either all nodes are down, or Prometheus does not find them."
+              summary: "kvorum: no node can be scraped"
+              description: "Prometheus has loaded these rules but scrapes no kvorum node. Either all nodes are down, or Prometheus cannot discover them."
               runbook_url: "docs/runbooks/not-scraped.md"
 
-  - name: "KvorumTargetDown: a node cannot be scraped though the leader hears it"
+  - name: "KvorumTargetDown: a node cannot be scraped although it responds to the leader"
     interval: 1m
     input_series:
       - series: 'kvorum_has_leader{job="kv", instance="n1"}'
@@ -99,7 +99,7 @@ tests:
           - exp_labels: {instance: n2, job: kv, severity: warning}
             exp_annotations:
               summary: "n2 of kv cannot be scraped"
-              description: "Prometheus gets no metrics of n2: alerts for this node cannot fire. If it leads, nor can those for silent voters: see `kvorum status`."
+              description: "Prometheus cannot scrape n2, so its alerts cannot fire. If it is the leader, alerts for failed voters cannot fire either. Check `kvorum status`."
               runbook_url: "docs/runbooks/not-scraped.md"
 
   - name: "KvorumMarginUnknown: of three nodes only a follower is scraped"
@@ -134,8 +134,8 @@ tests:
         exp_alerts:
           - exp_labels: {job: kv, severity: critical}
             exp_annotations:
-              summary: "kv: the next failure may stop all writes"
-              description: "Of the voters of kv, 1 can be scraped, and none of them leads. If all others but the leader are down, those that run are all needed for a majority: see `kvorum status`."
+              summary: "kv: one more failure may stop all writes"
+              description: "Only 1 voter(s) of kv can be scraped, and the leader is not among them. If the other followers are down, all remaining voters are needed for a quorum. Check `kvorum status`."
               runbook_url: "docs/runbooks/not-scraped.md"
 
   - name: "KvorumMarginUnknown: of five nodes the leader and a follower are not scraped"

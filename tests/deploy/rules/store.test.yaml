@@ -20,11 +20,11 @@ tests:
         exp_alerts:
           - exp_labels: {job: kv, severity: critical}
             exp_annotations:
-              summary: "kv: the store is full, writes are refused"
-              description: "kv answers 507 to writes that need space, until a tenth of the quota is free again and no alarm NOSPACE of etcd's API is raised. Deletes work."
+              summary: "kv: the store is full and rejects writes"
+              description: "kv returns 507 for writes that need space. Deletes still work. Writes resume when 10% of the quota is free and no etcd NOSPACE alarm is active."
               runbook_url: "docs/runbooks/store-quota.md"
 
-  - name: "KvorumStoreQuotaLow: 91 % used; without a quota nothing is"
+  - name: "KvorumStoreQuotaLow: 91 % used; no alert without a quota"
     interval: 1m
     input_series:
       - series: 'kvorum_store_bytes{job="kv", instance="n1"}'
@@ -45,7 +45,7 @@ tests:
           - exp_labels: {job: kv, severity: warning}
             exp_annotations:
               summary: "kv: 91% of the quota is used"
-              description: "The store of kv takes 91% of QUOTA_BYTES. When it is used up, writes are refused."
+              description: "The store of kv uses 91% of QUOTA_BYTES. Writes are rejected when the quota is reached."
               runbook_url: "docs/runbooks/store-quota.md"
 
   - name: "KvorumStoreFillsUp: 51 % and 10 % an hour more"
@@ -65,5 +65,5 @@ tests:
           - exp_labels: {job: kv, severity: warning}
             exp_annotations:
               summary: "kv: the store will reach its quota within 12 hours"
-              description: "57.1% of the quota of kv is used, and at the pace of the last six hours and of the last thirty minutes it will be used up within twelve."
+              description: "kv uses 57.1% of its quota. At the growth rate of both the last 6 hours and the last 30 minutes, it will be full within 12 hours."
               runbook_url: "docs/runbooks/store-quota.md"

@@ -26,7 +26,9 @@ window.fetch = (address, options) => {
 
 def put(store: httpx.Client, key: str, text: str) -> None:
     content = f'{{"value": {text}}}'
-    response = store.put(f"/key/{key}", content=content, headers={"Content-Type": "application/json"})
+    response = store.put(
+        f"/key/{key}", content=content, headers={"Content-Type": "application/json"}
+    )
     assert response.status_code == 200, response.text
 
 
@@ -53,9 +55,7 @@ def test_an_edit_changes_only_what_was_edited(page: ConsolePage, store: httpx.Cl
     page.sees("limits.burst 250 400", "created")
 
 
-def test_changes_to_different_fields_are_merged(
-    page: ConsolePage, store: httpx.Client
-) -> None:
+def test_changes_to_different_fields_are_merged(page: ConsolePage, store: httpx.Client) -> None:
     put(store, "edit/both", EXACT)
     page.open("keys", "edit/", key="edit/both")
     page.click("Edit")
@@ -67,9 +67,7 @@ def test_changes_to_different_fields_are_merged(
     assert raw(store, "edit/both") == EXACT.replace("250", "400").replace("100", "124")
 
 
-def test_the_user_resolves_conflicting_changes(
-    page: ConsolePage, store: httpx.Client
-) -> None:
+def test_the_user_resolves_conflicting_changes(page: ConsolePage, store: httpx.Client) -> None:
     put(store, "edit/touch", "[1]")
     page.open("keys", "edit/", key="edit/touch")
     page.click("Edit")

@@ -152,9 +152,7 @@ def test_a_value_from_before_the_history_is_restored(
     assert raw(store, "flow/old") == '"yesterday"'
 
 
-def test_a_compacted_revision_shows_an_error(
-    page: ConsolePage, store: httpx.Client
-) -> None:
+def test_a_compacted_revision_shows_an_error(page: ConsolePage, store: httpx.Client) -> None:
     for value in ("1", "2", "3"):
         put(store, "flow/gone", value)
     page.open("keys", "flow/", key="flow/gone", tab="history")

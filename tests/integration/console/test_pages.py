@@ -39,9 +39,7 @@ def _something_to_see(nodes: object) -> None:
 
 @pytest.mark.parametrize(("width", "is_dark"), [(1280, False), (390, True)])
 @pytest.mark.parametrize("name", PAGES)
-def test_a_page_is_accessible(
-    page: ConsolePage, name: str, width: int, is_dark: bool
-) -> None:
+def test_a_page_is_accessible(page: ConsolePage, name: str, width: int, is_dark: bool) -> None:
     place, query, texts = PAGES[name]
     # The Log tab shows the last 100 entries, and an active lease adds one per second.
     url = f"{page.origin}/key/latest"

@@ -1,15 +1,15 @@
-# Alerts on kvorum clusters, for Prometheus. The chart puts this file into a PrometheusRule;
-# without Kubernetes it is a rule file as it stands.
+# Prometheus alerting rules for kvorum. The chart wraps this file in a PrometheusRule. Outside
+# Kubernetes, load it as a plain rule file.
 #
-# A cluster is what shares the labels `namespace` and `job`; where there is no `namespace`, `job` alone
-# tells clusters apart. A node is an `instance`.
+# The labels `namespace` and `job` identify a cluster (`job` alone if there is no `namespace`).
+# `instance` identifies a node.
 #
-# severity: critical  clients are hurt, or one more failure would hurt them: wake somebody
-#           warning   something has to be done in working hours
+# severity: critical  clients are affected, or would be after one more failure: page an operator
+#           warning   needs attention during working hours
 #
-# `for` outlasts what is meant to happen: an election takes about half a second, a restart about ten, and
-# an upgrade one node after the other. Counts are compared with a half (6.5 for "more than 6"), because
-# `increase` extrapolates. docs/runbooks has a page for each alert, tests/deploy/rules a test.
+# Each `for` is longer than the expected disruption: an election takes about 0.5 s, a restart about
+# 10 s, and an upgrade restarts one node at a time. Count thresholds end in .5 (6.5 for "more than 6")
+# because `increase` extrapolates. Each alert has a page in docs/runbooks and a test in tests/deploy/rules.
 
 groups:
   - name: kvorum-availability
@@ -25,10 +25,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.job }}: too few voters run to elect a leader"
+          summary: "{{ $labels.job }}: quorum lost, too few voters are running"
           description: >-
-            {{ $labels.job }} has no leader and too few voters run to elect one: every write and every
-            linearizable read is refused with 503. No data is lost. Start any of the missing nodes.
+            {{ $labels.job }} has no leader because fewer than a majority of its voters are running. All
+            writes and linearizable reads fail with 503. No data is lost. Start any of the missing nodes.
           runbook_url: docs/runbooks/no-leader.md
 
       - alert: KvorumNoLeader
@@ -42,11 +42,11 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.job }}: no leader, though enough voters run"
+          summary: "{{ $labels.job }}: no leader, although enough voters are running"
           description: >-
-            No node of {{ $labels.job }} knows a leader, though a majority of the voters runs: every write
-            and every linearizable read is refused with 503. The voters cannot reach each other, or
-            their disks or event loops stand still.
+            {{ $labels.job }} has no leader although a majority of its voters are running. All writes and
+            linearizable reads fail with 503. Either the voters cannot reach each other, or their disks or
+            event loops are stalled.
           runbook_url: docs/runbooks/no-leader.md
 
       - alert: KvorumNotFormed
@@ -57,10 +57,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.job }}: a new cluster has elected no leader"
+          summary: "{{ $labels.job }}: the new cluster has not elected a leader"
           description: >-
-            The nodes of {{ $labels.job }} are new and have not found each other: a majority of those
-            that OTHER_NODES names must run and reach each other.
+            The nodes of {{ $labels.job }} have never formed a cluster. A majority of the nodes listed in
+            OTHER_NODES must be running and able to reach each other.
           runbook_url: docs/runbooks/not-formed.md
 
       - alert: KvorumNoQuorumMargin
@@ -71,10 +71,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.job }}: the next failure stops all writes"
+          summary: "{{ $labels.job }}: one more failure will stop all writes"
           description: >-
-            So many voters of {{ $labels.job }} are silent that all the others are needed for a majority
-            (margin {{ $value }}). Start or repair a silent voter.
+            So many voters of {{ $labels.job }} are down that all remaining voters are needed for a quorum
+            (margin {{ $value }}). Start or repair a failed voter.
           runbook_url: docs/runbooks/member-down.md
 
       - alert: KvorumMemberDown
@@ -85,10 +85,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.job }}: voters that do not answer the leader: {{ $value }}"
+          summary: "{{ $labels.job }}: {{ $value }} voter(s) not responding to the leader"
           description: >-
-            The leader of {{ $labels.job }} has not heard from {{ $value }} of its voters for five
-            minutes. `kvorum member list` shows who is silent.
+            The leader of {{ $labels.job }} has had no response from {{ $value }} of its voters for 5
+            minutes. `kvorum member list` shows them as silent.
           runbook_url: docs/runbooks/member-down.md
 
       - alert: KvorumNodeWithoutLeader
@@ -99,11 +99,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.job }} does not hear the leader"
+          summary: "{{ $labels.instance }} of {{ $labels.job }} has no leader"
           description: >-
-            {{ $labels.instance }} knows no leader for five minutes while others of {{ $labels.job }}
-            follow one: it answers 503. The network between it and the others is broken, or it is not a
-            member.
+            {{ $labels.instance }} has had no leader for 5 minutes and returns 503, while other nodes of
+            {{ $labels.job }} have a leader. Either it cannot reach them, or it is not a member.
           runbook_url: docs/runbooks/cut-off.md
 
       - alert: KvorumPeerLinkDown
@@ -118,9 +117,9 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.job }} cannot reach {{ $labels.peer }}"
           description: >-
-            {{ $labels.instance }} has no connection to {{ $labels.peer }} for ten minutes, though all
-            voters answer the leader: part of the network is broken, or a learner is down. If the
-            leader changed, the cluster might lose more than one node at once.
+            {{ $labels.instance }} has had no connection to {{ $labels.peer }} for 10 minutes, although all
+            voters respond to the leader. Either the network is partly down, or a learner is down. After a
+            leader change, the cluster could lose several nodes at once.
           runbook_url: docs/runbooks/cut-off.md
 
       - alert: KvorumManyLeaders
@@ -131,8 +130,8 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: {{ $value }} nodes are leaders"
           description: >-
-            {{ $value }} nodes of {{ $labels.job }} have been leaders for a minute. One cluster cannot
-            have two leaders: either two clusters are scraped under one job, or one cluster has become
+            {{ $value }} nodes of {{ $labels.job }} have been leaders for a minute, which is impossible in
+            one cluster. Either two clusters are scraped under the same job, or the cluster has split in
             two.
           runbook_url: docs/runbooks/many-leaders.md
 
@@ -144,8 +143,8 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.job }} has stopped serving"
           description: >-
-            {{ $labels.instance }} runs and refuses every request: it was removed from the cluster, or
-            its state differs from the others'. Its /readyz says which.
+            {{ $labels.instance }} is running but rejects all requests. Either it was removed from the
+            cluster, or its state differs from the other members. Its /readyz endpoint reports the reason.
           runbook_url: docs/runbooks/not-serving.md
 
       - alert: KvorumRestarting
@@ -155,9 +154,9 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.job }} restarts again and again"
+          summary: "{{ $labels.instance }} of {{ $labels.job }} is restarting repeatedly"
           description: >-
-            {{ $labels.instance }} has restarted {{ $value }} times within an hour.
+            {{ $labels.instance }} has restarted {{ $value }} times in the last hour.
           runbook_url: docs/runbooks/restarting.md
 
       - alert: KvorumVersionSkew
@@ -167,9 +166,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.job }}: {{ $value }} different releases are running"
+          summary: "{{ $labels.job }}: {{ $value }} different versions are running"
           description: >-
-            {{ $labels.job }} runs {{ $value }} releases for an hour: an upgrade stopped halfway.
+            {{ $labels.job }} has been running {{ $value }} different versions for an hour. An upgrade has
+            not completed.
           runbook_url: docs/runbooks/version-skew.md
 
       - alert: KvorumLearnerWaiting
@@ -186,10 +186,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.job }}: members that are still learners: {{ $value }}"
+          summary: "{{ $labels.job }}: {{ $value }} learner(s) not promoted"
           description: >-
-            Of the members of {{ $labels.job }}, {{ $value }} have been learners for an hour, not counting
-            read replicas that run. Learners have no vote and do not count in a majority.
+            {{ $value }} member(s) of {{ $labels.job }} have been learners for an hour, not counting running
+            read replicas. Learners do not vote and do not count towards the quorum.
           runbook_url: docs/runbooks/learner-waiting.md
 
   - name: kvorum-scraping
@@ -204,11 +204,11 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ or $labels.job `kvorum` }}: no node answers Prometheus"
+          summary: "{{ or $labels.job `kvorum` }}: no node can be scraped"
           description: >-
-            {{ if $labels.job }}No node of {{ $labels.job }} can be scraped for five minutes, and within
-            the last day there was one.{{ else }}Prometheus has these rules but scrapes no kvorum
-            node.{{ end }} Either all nodes are down, or Prometheus does not find them.
+            {{ if $labels.job }}No node of {{ $labels.job }} has been scraped for 5 minutes, although one
+            was in the last day.{{ else }}Prometheus has loaded these rules but scrapes no kvorum
+            node.{{ end }} Either all nodes are down, or Prometheus cannot discover them.
           runbook_url: docs/runbooks/not-scraped.md
 
       - alert: KvorumTargetDown
@@ -225,8 +225,8 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.job }} cannot be scraped"
           description: >-
-            Prometheus gets no metrics of {{ $labels.instance }}: alerts for this node cannot fire. If it
-            leads, nor can those for silent voters: see `kvorum status`.
+            Prometheus cannot scrape {{ $labels.instance }}, so its alerts cannot fire. If it is the leader,
+            alerts for failed voters cannot fire either. Check `kvorum status`.
           runbook_url: docs/runbooks/not-scraped.md
 
       - alert: KvorumMarginUnknown
@@ -241,10 +241,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.job }}: the next failure may stop all writes"
+          summary: "{{ $labels.job }}: one more failure may stop all writes"
           description: >-
-            Of the voters of {{ $labels.job }}, {{ $value }} can be scraped, and none of them leads. If all
-            others but the leader are down, those that run are all needed for a majority: see
+            Only {{ $value }} voter(s) of {{ $labels.job }} can be scraped, and the leader is not among
+            them. If the other followers are down, all remaining voters are needed for a quorum. Check
             `kvorum status`.
           runbook_url: docs/runbooks/not-scraped.md
 
@@ -258,11 +258,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.job }}: {{ $value | printf `%.0f` }} leader changes within an hour"
+          summary: "{{ $labels.job }}: {{ $value | printf `%.0f` }} leader changes in the last hour"
           description: >-
-            The leader of {{ $labels.job }} has changed {{ $value | printf `%.0f` }} times within an hour.
-            Each change holds up writes for about a second. A slow disk, an overloaded machine or a bad
-            network makes followers miss heartbeats.
+            The leader of {{ $labels.job }} has changed {{ $value | printf `%.0f` }} times in the last hour.
+            Each change delays writes by about a second. Followers miss heartbeats when a disk is slow, a
+            machine is overloaded or the network is unreliable.
           runbook_url: docs/runbooks/leader-changes.md
 
       - alert: KvorumStalls
@@ -270,10 +270,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.job }} stood still ({{ $labels.cause }})"
+          summary: "{{ $labels.instance }} of {{ $labels.job }} is stalling ({{ $labels.cause }})"
           description: >-
-            {{ $labels.instance }} has stood still for longer than an election timeout
-            {{ $value | printf `%.0f` }} times within an hour, because of: {{ $labels.cause }}.
+            {{ $labels.instance }} has stalled for longer than an election timeout
+            {{ $value | printf `%.0f` }} times in the last hour (cause: {{ $labels.cause }}).
           runbook_url: docs/runbooks/leader-changes.md
 
       - alert: KvorumWritesFailing
@@ -287,7 +287,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.job }}: {{ $value | humanizePercentage }} of the writes fail"
+          summary: "{{ $labels.job }}: {{ $value | humanizePercentage }} of writes are failing"
           description: >-
             {{ $value | humanizePercentage }} of the writes that {{ $labels.job }} accepted were not
             committed. kvorum_proposals_failed_total shows the reason for each node.
@@ -302,10 +302,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.job }}: a commit takes {{ $value | humanizeDuration }} (p99)"
+          summary: "{{ $labels.job }}: p99 commit latency is {{ $value | humanizeDuration }}"
           description: >-
-            From the append on the leader {{ $labels.instance }} until a majority has stored an entry,
-            {{ $value | humanizeDuration }} pass (p99). The disks or the network are slow.
+            The leader {{ $labels.instance }} needs {{ $value | humanizeDuration }} (p99) to replicate a log
+            entry to a majority. The disks or the network are slow.
           runbook_url: docs/runbooks/slow-commit.md
 
       - alert: KvorumPeerSlow
@@ -317,11 +317,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.job }}: {{ $labels.peer }} answers in {{ $value | humanizeDuration }} (p99)"
+          summary: "{{ $labels.job }}: p99 round trip to {{ $labels.peer }} is {{ $value | humanizeDuration }}"
           description: >-
-            The leader {{ $labels.instance }} waits {{ $value | humanizeDuration }} (p99) for the answers
-            of {{ $labels.peer }}, the sync of its disk included. While a majority is quicker, clients do
-            not notice.
+            The leader {{ $labels.instance }} waits {{ $value | humanizeDuration }} (p99) for responses from
+            {{ $labels.peer }}, including that peer's fsync. Clients are not affected while a majority is
+            faster.
           runbook_url: docs/runbooks/slow-commit.md
 
       - alert: KvorumFollowerLags
@@ -332,11 +332,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.job }}: {{ $labels.peer }} lags by {{ $value | humanize }} entries"
+          summary: "{{ $labels.job }}: {{ $labels.peer }} is {{ $value | humanize }} entries behind the leader"
           description: >-
-            {{ $labels.peer }} is connected and lacks {{ $value | humanize }} entries of the leader's log
-            for ten minutes: it is slower than the cluster writes, and does not help if another voter
-            fails.
+            {{ $labels.peer }} is connected but has been lagging for 10 minutes, and is now
+            {{ $value | humanize }} entries behind the leader. It cannot keep up with the write rate, so it
+            cannot stand in for another voter that fails.
           runbook_url: docs/runbooks/lagging-follower.md
 
       - alert: KvorumApplyLag
@@ -345,10 +345,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.job }} is {{ $value | humanize }} entries behind"
+          summary: "{{ $labels.instance }} of {{ $labels.job }} has {{ $value | humanize }} unapplied entries"
           description: >-
-            {{ $labels.instance }} has {{ $value | humanize }} committed entries to apply for five
-            minutes. It is not ready: /readyz answers 503 beyond 64.
+            {{ $labels.instance }} has had an apply backlog for 5 minutes, now {{ $value | humanize }}
+            committed entries. Above 64 entries the node is not ready, and /readyz returns 503.
           runbook_url: docs/runbooks/slow-apply.md
 
       - alert: KvorumApplySlow
@@ -360,10 +360,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.job }} applies an entry in {{ $value | humanizeDuration }} (p99)"
+          summary: "{{ $labels.instance }} of {{ $labels.job }}: p99 apply latency is {{ $value | humanizeDuration }}"
           description: >-
             Applying one log entry takes {{ $value | humanizeDuration }} (p99) on {{ $labels.instance }}.
-            Nothing else runs meanwhile, heartbeats included.
+            This blocks all other work on the node, including heartbeats.
           runbook_url: docs/runbooks/slow-apply.md
 
       - alert: KvorumStateMismatch
@@ -373,11 +373,11 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.job }}: the replicas hold different states"
+          summary: "{{ $labels.job }}: replica states differ"
           description: >-
-            {{ $labels.instance }} of {{ $labels.job }} found that a node's state differs from the others'
-            at the same entry: a defect of memory, disk or kvorum. A node that differs from a majority
-            has stopped serving; if no majority agrees, all go on.
+            {{ $labels.instance }} of {{ $labels.job }} detected that members have different states at the
+            same log index. The cause is faulty memory, a faulty disk or a bug in kvorum. A node that
+            differs from the majority stops serving. If no majority agrees, all nodes keep serving.
           runbook_url: docs/runbooks/state-mismatch.md
 
   - name: kvorum-requests
@@ -394,11 +394,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.job }}: {{ $value | humanizePercentage }} of the requests fail"
+          summary: "{{ $labels.job }}: {{ $value | humanizePercentage }} of HTTP requests are failing"
           description: >-
-            {{ $value | humanizePercentage }} of the HTTP requests to {{ $labels.job }} are answered with a
-            status of 500 or above. 503: no leader, or a node that does not serve; 504: the outcome is
-            unknown; 507: the quota is used up.
+            {{ $value | humanizePercentage }} of HTTP requests to {{ $labels.job }} return a 5xx status. 503
+            means that there is no leader or a node is not serving, 504 that the outcome is unknown, and 507
+            that the quota is exceeded.
           runbook_url: docs/runbooks/failing-requests.md
 
       - alert: KvorumHttpErrors
@@ -413,11 +413,11 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.job }}: {{ $value | humanizePercentage }} of the requests fail"
+          summary: "{{ $labels.job }}: {{ $value | humanizePercentage }} of HTTP requests are failing"
           description: >-
-            {{ $value | humanizePercentage }} of the HTTP requests to {{ $labels.job }} are answered with a
-            status of 500 or above. 503: no leader, or a node that does not serve; 504: the outcome is
-            unknown; 507: the quota is used up.
+            {{ $value | humanizePercentage }} of HTTP requests to {{ $labels.job }} return a 5xx status. 503
+            means that there is no leader or a node is not serving, 504 that the outcome is unknown, and 507
+            that the quota is exceeded.
           runbook_url: docs/runbooks/failing-requests.md
 
       - alert: KvorumGrpcErrors
@@ -432,10 +432,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.job }}: {{ $value | humanizePercentage }} of the calls of {{ $labels.method }} fail"
+          summary: "{{ $labels.job }}: {{ $value | humanizePercentage }} of {{ $labels.method }} calls are failing"
           description: >-
-            {{ $value | humanizePercentage }} of the gRPC calls of {{ $labels.method }} to
-            {{ $labels.job }} end with a server error.
+            {{ $value | humanizePercentage }} of gRPC calls to {{ $labels.method }} on {{ $labels.job }}
+            fail with a server error.
           runbook_url: docs/runbooks/failing-requests.md
 
       - alert: KvorumOverloaded
@@ -446,10 +446,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.job }} refuses {{ $value | humanizePercentage }} of its requests"
+          summary: "{{ $labels.instance }} of {{ $labels.job }} is rejecting {{ $value | humanizePercentage }} of requests"
           description: >-
-            {{ $labels.instance }} answers {{ $value | humanizePercentage }} of its requests with 429: more
-            writes, reads or watches wait than its limits allow.
+            {{ $labels.instance }} returns 429 for {{ $value | humanizePercentage }} of its requests,
+            because it has reached a limit on pending writes, pending reads or watches.
           runbook_url: docs/runbooks/overloaded.md
 
       - alert: KvorumRequestsSlow
@@ -465,10 +465,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.job }}: {{ $labels.method }}{{ with $labels.route }} {{ . }}{{ end }} takes {{ $value | humanizeDuration }} (p99)"
+          summary: "{{ $labels.job }}: p99 latency of {{ $labels.method }}{{ with $labels.route }} {{ . }}{{ end }} is {{ $value | humanizeDuration }}"
           description: >-
-            The slowest hundredth of {{ $labels.method }}{{ with $labels.route }} {{ . }}{{ end }} on
-            {{ $labels.job }} takes {{ $value | humanizeDuration }} or longer.
+            The slowest 1% of {{ $labels.method }}{{ with $labels.route }} {{ . }}{{ end }} requests to
+            {{ $labels.job }} take {{ $value | humanizeDuration }} or longer.
           runbook_url: docs/runbooks/slow-requests.md
 
       - alert: KvorumWatchesCutOff
@@ -479,11 +479,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.job }} cuts watches off ({{ $labels.reason }})"
+          summary: "{{ $labels.instance }} of {{ $labels.job }} is cancelling watches ({{ $labels.reason }})"
           description: >-
-            {{ $labels.instance }} has ended {{ $value | printf `%.0f` }} watches within a quarter of an
-            hour. lagging: their readers are too slow; compacted: they asked for revisions that history
-            has forgotten.
+            {{ $labels.instance }} has cancelled {{ $value | printf `%.0f` }} watches in the last 15
+            minutes. The reason is `lagging` if the client reads too slowly, and `compacted` if the
+            requested revisions are no longer in the history.
           runbook_url: docs/runbooks/watches-cut-off.md
 
   - name: kvorum-disk
@@ -497,10 +497,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.job }} syncs its log in {{ $value | humanizeDuration }} (p99)"
+          summary: "{{ $labels.instance }} of {{ $labels.job }}: p99 WAL fsync latency is {{ $value | humanizeDuration }}"
           description: >-
-            Making one batch of the log durable takes {{ $value | humanizeDuration }} (p99) on
-            {{ $labels.instance }}. Below 10 ms is normal. A write takes one or two syncs.
+            Syncing the write-ahead log takes {{ $value | humanizeDuration }} (p99) on
+            {{ $labels.instance }}. Normal latency is below 10 ms. Each write waits for one or two fsyncs.
           runbook_url: docs/runbooks/slow-disk.md
 
       - alert: KvorumFsyncSlow
@@ -512,10 +512,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.job }} syncs its log in {{ $value | humanizeDuration }} (p99)"
+          summary: "{{ $labels.instance }} of {{ $labels.job }}: p99 WAL fsync latency is {{ $value | humanizeDuration }}"
           description: >-
-            Making one batch of the log durable takes {{ $value | humanizeDuration }} (p99) on
-            {{ $labels.instance }}. Below 10 ms is normal. A write takes one or two syncs.
+            Syncing the write-ahead log takes {{ $value | humanizeDuration }} (p99) on
+            {{ $labels.instance }}. Normal latency is below 10 ms. Each write waits for one or two fsyncs.
           runbook_url: docs/runbooks/slow-disk.md
 
       - alert: KvorumDiskStalled
@@ -524,10 +524,11 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.job }}: the disk does not answer"
+          summary: "{{ $labels.instance }} of {{ $labels.job }}: the disk is stalled"
           description: >-
-            {{ $labels.instance }} has waited for its disk for five minutes. It still answers the leader and
-            counts in kvorum_quorum_margin, but it stores nothing: the next failure may stop all writes.
+            The disk of {{ $labels.instance }} has been stalled for 5 minutes. The node still responds to
+            the leader and counts in kvorum_quorum_margin, but it cannot store entries. One more failure may
+            stop all writes.
           runbook_url: docs/runbooks/slow-disk.md
 
       - alert: KvorumDiskSpaceLow
@@ -536,10 +537,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.job }}: {{ $value | humanizePercentage }} of the disk is free"
+          summary: "{{ $labels.instance }} of {{ $labels.job }}: {{ $value | humanizePercentage }} of disk space is free"
           description: >-
-            {{ $value | humanizePercentage }} of the file system that holds the data of
-            {{ $labels.instance }} is free. A node whose log cannot be written stops.
+            Only {{ $value | humanizePercentage }} of the data file system of {{ $labels.instance }} is
+            free. A node exits if it cannot write its log.
           runbook_url: docs/runbooks/disk-space.md
 
       - alert: KvorumDiskSpaceLow
@@ -548,10 +549,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.job }}: {{ $value | humanizePercentage }} of the disk is free"
+          summary: "{{ $labels.instance }} of {{ $labels.job }}: {{ $value | humanizePercentage }} of disk space is free"
           description: >-
-            {{ $value | humanizePercentage }} of the file system that holds the data of
-            {{ $labels.instance }} is free. A node whose log cannot be written stops.
+            Only {{ $value | humanizePercentage }} of the data file system of {{ $labels.instance }} is
+            free. A node exits if it cannot write its log.
           runbook_url: docs/runbooks/disk-space.md
 
       - alert: KvorumSnapshotFailures
@@ -560,10 +561,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.job }} fails to take or send snapshots"
+          summary: "{{ $labels.instance }} of {{ $labels.job }} is failing to take or send snapshots"
           description: >-
-            {{ $value | printf `%.0f` }} snapshots failed on {{ $labels.instance }} within a quarter of an
-            hour. The log grows until one succeeds.
+            {{ $value | printf `%.0f` }} snapshots failed on {{ $labels.instance }} in the last 15 minutes.
+            The log grows until a snapshot succeeds.
           runbook_url: docs/runbooks/snapshot-failures.md
 
       - alert: KvorumAuditLost
@@ -571,10 +572,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.job }} loses lines of its audit log"
+          summary: "{{ $labels.instance }} of {{ $labels.job }} is dropping audit log lines"
           description: >-
-            {{ $labels.instance }} could not write its audit log and has lost {{ $value | printf `%.0f` }}
-            lines within ten minutes. It goes on serving.
+            {{ $labels.instance }} could not write its audit log and dropped {{ $value | printf `%.0f` }}
+            lines in the last 10 minutes. It continues to serve requests.
           runbook_url: docs/runbooks/audit-log.md
 
   - name: kvorum-store
@@ -585,10 +586,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.job }}: the store is full, writes are refused"
+          summary: "{{ $labels.job }}: the store is full and rejects writes"
           description: >-
-            {{ $labels.job }} answers 507 to writes that need space, until a tenth of the quota is free
-            again and no alarm NOSPACE of etcd's API is raised. Deletes work.
+            {{ $labels.job }} returns 507 for writes that need space. Deletes still work. Writes resume when
+            10% of the quota is free and no etcd NOSPACE alarm is active.
           runbook_url: docs/runbooks/store-quota.md
 
       - alert: KvorumStoreQuotaLow
@@ -600,8 +601,8 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: {{ $value | humanizePercentage }} of the quota is used"
           description: >-
-            The store of {{ $labels.job }} takes {{ $value | humanizePercentage }} of QUOTA_BYTES. When it
-            is used up, writes are refused.
+            The store of {{ $labels.job }} uses {{ $value | humanizePercentage }} of QUOTA_BYTES. Writes are
+            rejected when the quota is reached.
           runbook_url: docs/runbooks/store-quota.md
 
       - alert: KvorumStoreFillsUp
@@ -617,8 +618,8 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: the store will reach its quota within 12 hours"
           description: >-
-            {{ $value | humanizePercentage }} of the quota of {{ $labels.job }} is used, and at the pace of
-            the last six hours and of the last thirty minutes it will be used up within twelve.
+            {{ $labels.job }} uses {{ $value | humanizePercentage }} of its quota. At the growth rate of
+            both the last 6 hours and the last 30 minutes, it will be full within 12 hours.
           runbook_url: docs/runbooks/store-quota.md
 
       - alert: KvorumBackupTooOld
@@ -645,11 +646,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.job }}: the event loop is {{ $value | humanizeDuration }} late (p99)"
+          summary: "{{ $labels.instance }} of {{ $labels.job }}: p99 event loop lag is {{ $value | humanizeDuration }}"
           description: >-
-            Everything on {{ $labels.instance }} waits {{ $value | humanizeDuration }} (p99) for the event
-            loop, heartbeats included. At an election timeout it is taken for dead. Too much work for
-            one core, too little CPU, or a machine that swaps.
+            All work on {{ $labels.instance }}, including heartbeats, is delayed by
+            {{ $value | humanizeDuration }} (p99). If the delay reaches the election timeout, the other
+            members treat the node as failed. The node is overloaded, short of CPU, or swapping.
           runbook_url: docs/runbooks/event-loop.md
 
       - alert: KvorumGcPauses
@@ -660,10 +661,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.job }} pauses for garbage collection"
+          summary: "{{ $labels.instance }} of {{ $labels.job }} has long garbage collection pauses"
           description: >-
-            Python's garbage collector has stopped {{ $labels.instance }} for more than a quarter of a second
-            {{ $value | printf `%.0f` }} times within a quarter of an hour.
+            Python's garbage collector has paused {{ $labels.instance }} for more than 250 ms
+            {{ $value | printf `%.0f` }} times in the last 15 minutes.
           runbook_url: docs/runbooks/event-loop.md
 
       - alert: KvorumFileDescriptors
@@ -676,8 +677,8 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.job }} uses {{ $value | humanizePercentage }} of its file descriptors"
           description: >-
-            {{ $labels.instance }} has {{ $value | humanizePercentage }} of the files and connections open
-            that its limit allows. Beyond the limit further clients are refused.
+            {{ $labels.instance }} has reached {{ $value | humanizePercentage }} of its limit on open files
+            and connections. At the limit, new clients are rejected.
           runbook_url: docs/runbooks/file-descriptors.md
 
       - alert: KvorumTooManyClients
@@ -687,10 +688,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.job }} has {{ $value | humanizePercentage }} of the clients that it can serve"
+          summary: "{{ $labels.instance }} of {{ $labels.job }} is at {{ $value | humanizePercentage }} of its connection limit"
           description: >-
-            Beyond the limit further clients at the port for {{ $labels.port }} are refused. Those that are
-            connected go on.
+            At the limit, new clients on the {{ $labels.port }} port are rejected. Existing connections are
+            not affected.
           runbook_url: docs/runbooks/file-descriptors.md
 
   - name: kvorum-certificates
@@ -703,11 +704,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.job }}: the certificate for {{ $labels.use }} ends in {{ $value | humanizeDuration }}"
+          summary: "{{ $labels.instance }} of {{ $labels.job }}: the certificate for {{ $labels.use }} expires in {{ $value | humanizeDuration }}"
           description: >-
-            The certificate that {{ $labels.instance }} shows to {{ $labels.use }}, or the authority that
-            signed it, ends in {{ $value | humanizeDuration }}, and nobody has renewed it. Once it has
-            ended, nobody connects any more.
+            The certificate that {{ $labels.instance }} presents to {{ $labels.use }}, or its CA
+            certificate, expires in {{ $value | humanizeDuration }} and has not been renewed. After it
+            expires, new connections fail.
           runbook_url: docs/runbooks/certificates.md
 
       - alert: KvorumCertificateEnds
@@ -718,11 +719,11 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.job }}: the certificate for {{ $labels.use }} ends in {{ $value | humanizeDuration }}"
+          summary: "{{ $labels.instance }} of {{ $labels.job }}: the certificate for {{ $labels.use }} expires in {{ $value | humanizeDuration }}"
           description: >-
-            The certificate that {{ $labels.instance }} shows to {{ $labels.use }}, or the authority that
-            signed it, ends in {{ $value | humanizeDuration }}, and nobody has renewed it. Once it has
-            ended, nobody connects any more.
+            The certificate that {{ $labels.instance }} presents to {{ $labels.use }}, or its CA
+            certificate, expires in {{ $value | humanizeDuration }} and has not been renewed. After it
+            expires, new connections fail.
           runbook_url: docs/runbooks/certificates.md
 
       - alert: KvorumCertificateRefused
@@ -734,8 +735,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.job }} cannot use the new certificate for {{ $labels.use }}"
+          summary: "{{ $labels.instance }} of {{ $labels.job }} cannot load the new certificate for {{ $labels.use }}"
           description: >-
-            {{ $labels.instance }} has found new files of its certificate for {{ $labels.use }}, but they do
-            not fit. The certificate before them stays in force until it ends.
+            {{ $labels.instance }} found new certificate files for {{ $labels.use }}, but they are invalid.
+            It uses the previous certificate until that expires.
           runbook_url: docs/runbooks/certificates.md
