@@ -149,9 +149,8 @@ class LatencyMonitor:
         return self._commit.age_s
 
     def is_slow(self) -> bool:
-        """Return whether the pending commit, or a recent commit or round trip, was slow."""
-        latency = self._latency
-        return self._commit.age_s > latency.normal_s_max or latency.extra_request_s() > 0
+        """Return whether the pending commit, or a recent one, exceeded the election timeout."""
+        return max(self.commit_wait_s, self.commit_s) > self._options.election_timeout_s_min
 
     def synced(self, seconds: float) -> None:
         self._last_sync_s = seconds

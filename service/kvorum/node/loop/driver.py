@@ -109,7 +109,7 @@ class Driver:
         self._written: Future[None] | None = None  # done when that is durable
         self._ticks_since_batch = 0  # or since the last save began
         self._queued_ticks = 0  # since a write was first waiting for a batch
-        self._is_slow = False  # commits or round trips, recently
+        self._is_slow = False  # recent commits
         self._is_cut_short = False  # the last turn
         self._is_removed = False  # whoever asked for that is answered first
         self._loaded: tuple[Snapshot, StateMachine, Future[None]] | None = None
