@@ -19,9 +19,9 @@ from prometheus_client import CollectorRegistry
 
 from kvorum.mvcc.format_level import FIRST_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.node.auth.login import Caller
 from kvorum.node.member import Member, Ports
-from kvorum.node.start_state import Origin
-from kvorum.node.users.sign_in import Caller
+from kvorum.node.ports import Origin
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import (
     AppendEntries,

@@ -5,14 +5,12 @@ from kvorum.mvcc.apply import Execution, Quota, Writes
 from kvorum.mvcc.leases import Leases
 from kvorum.mvcc.outcome_table import OutcomeTable
 from kvorum.mvcc.store import StoreReads
-from kvorum.node.apply.empty_batches import EmptyBatches
-from kvorum.node.apply.log_time import LogTime
-from kvorum.node.claims import queue
-from kvorum.node.claims.claims import Claims
-from kvorum.node.reads.read_service import ReadService
+from kvorum.node import lock_queue, txn_results
+from kvorum.node.locks import Claims
+from kvorum.node.log_time import EmptyBatches, LogTime
+from kvorum.node.reads import ReadService
 from kvorum.node.watches.fanout import Fanout
 from kvorum.node.watches.hub import WatchHub
-from kvorum.node.writes import txn_results as txn_reads
 from kvorum.raft import election
 from kvorum.transport.members import KnownDisks
 from tests.mutants.mutant import Edit, Mutant
@@ -134,13 +132,13 @@ NODES = (
         "transaction-reads-its-writes",
         "what a transaction reads is what it has written",
         ("simulator",),
-        (Edit(txn_reads, "revision_before", "outcome.revision - 1 if", "outcome.revision if"),),
+        (Edit(txn_results, "revision_before", "outcome.revision - 1 if", "outcome.revision if"),),
     ),
     Mutant(
         "queue-by-key",
         "whoever has the smallest lease id holds the lock",
         ("simulator",),
-        (Edit(queue, "_age", "record.create_revision, key", "0, key"),),
+        (Edit(lock_queue, "_age", "record.create_revision, key", "0, key"),),
     ),
     Mutant(
         "nobody-waits-for-a-lock",

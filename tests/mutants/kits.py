@@ -7,8 +7,8 @@ arranged here so that each can be run from a seed.
 from collections.abc import Callable, Mapping
 from unittest.mock import patch
 
-from kvorum.node.snapshots import sender
-from kvorum.node.watches import past_changes as watch_history
+from kvorum.node import snapshots as sender
+from kvorum.node.watches import feed as watch_history
 from kvorum.raft import progress
 from kvorum.testing.simulate import run_seed
 from tests.exploration.bounds import Bounds

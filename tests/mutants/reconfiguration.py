@@ -1,6 +1,6 @@
 """Mutants of memberships, transfers and snapshots between nodes."""
 
-from kvorum.node.snapshots.receiver import SnapshotReceiver
+from kvorum.node.snapshots import SnapshotReceiver
 from kvorum.raft import (
     core,
     election,

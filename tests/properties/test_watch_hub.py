@@ -16,9 +16,8 @@ from hypothesis import strategies as st
 from kvorum.errors import Compacted, WatchEnded
 from kvorum.mvcc.types import Event, KeyRange, prefix_range, single_key
 from kvorum.node.watches import fanout as watch_fanout
+from kvorum.node.watches import feed, index
 from kvorum.node.watches import feed as watch_feed
-from kvorum.node.watches import lookup_limits as watch_places
-from kvorum.node.watches import past_changes as watch_history
 from kvorum.node.watches.feed import Selector
 from tests.support.fake_history import HubKit
 
@@ -40,10 +39,10 @@ def small_steps(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(watch_fanout, "ROOM_WORK_MAX", 30)
     monkeypatch.setattr(watch_fanout, "COLLECT_EVENTS", 3)
     monkeypatch.setattr(watch_fanout, "WORK_MAX", 30)
-    monkeypatch.setattr(watch_places, "LENGTHS_MAX", 2)
-    monkeypatch.setattr(watch_history, "SLICE_EVENTS", 4)
-    monkeypatch.setattr(watch_history, "SLICES_MAX", 3)
-    monkeypatch.setattr(watch_history, "LOOKS_MAX", 2)
+    monkeypatch.setattr(index, "LENGTHS_MAX", 2)
+    monkeypatch.setattr(feed, "SLICE_EVENTS", 4)
+    monkeypatch.setattr(feed, "SLICES_MAX", 3)
+    monkeypatch.setattr(feed, "LOOKS_MAX", 2)
     monkeypatch.setattr("kvorum.node.watches.feed.TAKE_CHANGES_MAX", 3)
     monkeypatch.setattr("kvorum.node.watches.hub.WAKES_PER_TURN", 2)
     monkeypatch.setattr("kvorum.node.watches.hub.READS_PER_TURN", 1)

@@ -11,9 +11,9 @@ import pytest
 
 from kvorum.mvcc import state_machine
 from kvorum.mvcc.outcome_table import OutcomeTable
-from kvorum.node.reads.read_results import ReadResult
-from kvorum.node.reads.read_service import ReadService
-from kvorum.node.users.user_rights import UserRights
+from kvorum.node.auth.permissions import UserRights
+from kvorum.node.reads import ReadService
+from kvorum.node.types import ReadResult
 from kvorum.raft.state import State
 from kvorum.testing import simulate
 from kvorum.testing.memory_fs import MemoryFile

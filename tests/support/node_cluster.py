@@ -18,12 +18,11 @@ from prometheus_client import CollectorRegistry
 from kvorum.mvcc.format_level import FIRST_LEVEL, NEWEST_LEVEL
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.audit.telling import Audit
-from kvorum.node.member import Member, Ports
-from kvorum.node.metric_samples import show_member
+from kvorum.node.audit import Audit
+from kvorum.node.member import Member, Ports, show_member
 from kvorum.node.options import INCARNATION_BITS, NodeOptions
-from kvorum.node.start_state import Origin
-from kvorum.node.tracing.node_tracing import NodeTracing
+from kvorum.node.ports import Origin
+from kvorum.node.tracing import NodeTracing
 from kvorum.raft.membership import NOBODY, Membership
 from kvorum.raft.messages import Message
 from kvorum.raft.types import ORIGIN, Entry, EntryId, HardState, Index, NodeId

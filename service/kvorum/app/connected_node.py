@@ -8,17 +8,15 @@ from typing import Final
 
 from kvorum.errors import Unauthenticated
 from kvorum.mvcc.types import KeyRange
-from kvorum.node.audit.telling import Audit
-from kvorum.node.cluster.own_facts import Assignment, OwnFacts
-from kvorum.node.member import Member, Ports
-from kvorum.node.metric_samples import show_member
-from kvorum.node.monitoring.followers import labels_of
+from kvorum.node.audit import Audit
+from kvorum.node.auth.login import Caller
+from kvorum.node.member import Member, Ports, show_member
+from kvorum.node.monitoring import labels_of
 from kvorum.node.options import NodeOptions
-from kvorum.node.ports import HostSample, LogStore, SnapshotStore, StateMark
-from kvorum.node.start_state import Origin
-from kvorum.node.tracing.node_tracing import NodeTracing
-from kvorum.node.users.sign_in import Caller
-from kvorum.node.watches.beginning import reach_present
+from kvorum.node.ports import HostSample, LogStore, Origin, SnapshotStore, StateMark
+from kvorum.node.status import Assignment, OwnFacts
+from kvorum.node.tracing import NodeTracing
+from kvorum.node.types import reach_present
 from kvorum.node.watches.watch import Watch
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
 from kvorum.telemetry.spans import Spans

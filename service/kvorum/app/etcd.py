@@ -19,7 +19,7 @@ from kvorum.etcd.metrics import CallCounts
 from kvorum.etcd.server import services
 from kvorum.http2.calls import Handlers
 from kvorum.http2.server import Handshakes, RejectingProtocol, Server
-from kvorum.node.health.availability import Serving
+from kvorum.node.health import Serving
 from kvorum.rest.http.asgi import ASGIApp, HTTPScope
 from kvorum.settings import Settings
 from kvorum.storage.datadir import Identity

@@ -17,7 +17,7 @@ from uvicorn.protocols.http.httptools_impl import RequestResponseCycle
 from kvorum.app.http_limits import ExplainingProtocol, Room, UpgradeOffers, refusal
 from kvorum.app.security import without_certificate
 from kvorum.compiling import mypyc_attr
-from kvorum.node.users.sign_in import Caller
+from kvorum.node.auth.login import Caller
 from kvorum.rest.direct.dispatcher import Direct
 from kvorum.rest.http.asgi import ASGIApp
 from kvorum.rest.http.callers import ORIGIN

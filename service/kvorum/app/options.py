@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from kvorum.addresses import is_wildcard, split_address
-from kvorum.node.apply.log_time import REPEATED_MS
+from kvorum.node.log_time import REPEATED_MS
 from kvorum.node.options import INCARNATION_BITS, NodeOptions
 from kvorum.raft.types import NodeId
 from kvorum.rest.http.browser_rules import BrowserRules, rules

@@ -43,11 +43,10 @@ from kvorum.compiling import is_compiled
 from kvorum.errors import StartError
 from kvorum.etcd.gateway import EtcdAliasRegistry
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.audit.telling import Audit
-from kvorum.node.cluster.own_facts import Assignment
-from kvorum.node.ports import HostSample
-from kvorum.node.snapshots.loader import load_state
-from kvorum.node.start_state import Origin, origin_of
+from kvorum.node.audit import Audit
+from kvorum.node.ports import HostSample, Origin, origin_of
+from kvorum.node.snapshots import load_state
+from kvorum.node.status import Assignment
 from kvorum.rest.app import FrontEnd, create_app
 from kvorum.rest.direct.dispatcher import Direct
 from kvorum.rest.http.options import RestOptions

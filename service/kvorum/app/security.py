@@ -26,8 +26,8 @@ from kvorum.health_issues import ANONYMOUS_ACCESS
 from kvorum.mvcc.auth import BACKUP, OPERATOR, ROOT
 from kvorum.mvcc.commands import Access, GrantPermission, Mode, Permission
 from kvorum.mvcc.types import prefix_range
-from kvorum.node.guard import Guard
-from kvorum.node.users.administration import NewUser
+from kvorum.node.auth.admin import NewUser
+from kvorum.node.authenticator import Guard
 from kvorum.rest.http.asgi import ASGIApp, HTTPScope, Receive, Scope, Send
 from kvorum.security import PASSWORD_CHARACTERS_MIN, check_password, check_user_name
 from kvorum.settings import Settings

@@ -36,10 +36,10 @@ from kvorum.http2.calls import (
     host_of,
 )
 from kvorum.mvcc.types import Record
-from kvorum.node.cluster.members_list import MemberView
-from kvorum.node.guard import Guard
+from kvorum.node.auth.login import Caller
+from kvorum.node.authenticator import Guard
 from kvorum.node.service import KvService
-from kvorum.node.users.sign_in import Caller
+from kvorum.node.status import MemberView
 
 # --- methods
 

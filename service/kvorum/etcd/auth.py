@@ -38,9 +38,9 @@ from kvorum.mvcc.commands import (
     SetPassword,
 )
 from kvorum.mvcc.types import EVERYTHING, KeyRange, single_key
-from kvorum.node.asked import Asked
-from kvorum.node.guard import Guard
+from kvorum.node.authenticator import Guard
 from kvorum.node.service import KvService
+from kvorum.node.types import Asked
 from kvorum.security import NAME_CHARACTERS_MAX
 
 # --- users:

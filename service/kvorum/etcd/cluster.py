@@ -24,9 +24,9 @@ from kvorum.etcd.errors import EtcdError
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import Handlers, UnaryCall
 from kvorum.mvcc.auth import OPERATOR
-from kvorum.node.asked import Asked
-from kvorum.node.cluster.members_list import MembersView, MemberView
 from kvorum.node.service import KvService
+from kvorum.node.status import MembersView, MemberView
+from kvorum.node.types import Asked
 from kvorum.raft.membership import AddLearner, Promote, Remove
 from kvorum.raft.types import NodeId
 

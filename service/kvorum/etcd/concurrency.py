@@ -19,10 +19,8 @@ from kvorum.http2.calls import CallFailed, Handlers, Status, StreamCall, StreamH
 from kvorum.mvcc.commands import Access, Compare, DeleteOp, Field, PutOp, Relation
 from kvorum.mvcc.types import KeyRange, Outcome, Record, prefix_range, single_key
 from kvorum.mvcc.types import Status as WriteStatus
-from kvorum.node.claims.leader_watch import LeaderWatch
-from kvorum.node.claims.new_lease import Renewal, insist_on_withdrawal, revoke
-from kvorum.node.claims.queue import ClaimQueue, Item, until_gone
-from kvorum.node.claims.queues import ClaimQueues
+from kvorum.node.lock_queue import ClaimQueue, ClaimQueues, Item, until_gone
+from kvorum.node.locks import LeaderWatch, Renewal, insist_on_withdrawal, revoke
 from kvorum.node.service import KvService
 
 # --- candidates

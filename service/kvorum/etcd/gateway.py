@@ -34,7 +34,7 @@ from kvorum.etcd.slicing import TIME_SLICE_S
 from kvorum.etcd.txn import ALL_OPERATIONS_MAX
 from kvorum.http2.calls import CallFailed, Handlers, Status
 from kvorum.http2.server_calls import read_timeout
-from kvorum.node.guard import Guard
+from kvorum.node.authenticator import Guard
 from kvorum.node.service import KvService
 from kvorum.tls.peer_certificate import certificate_in
 

@@ -48,12 +48,10 @@ from kvorum.http2.calls import Handlers, UnaryCall, UnaryHandler
 from kvorum.mvcc.auth import OPERATOR
 from kvorum.mvcc.commands import Compare
 from kvorum.mvcc.types import Outcome, Record, Status
-from kvorum.node.asked import Asked
 from kvorum.node.options import TXN_OPS_MAX
-from kvorum.node.reads.read_results import LeaseView, ReadResult
 from kvorum.node.service import KvService
-from kvorum.node.watches.beginning import is_present, reach_present
-from kvorum.node.writes.txn_results import revision_before
+from kvorum.node.txn_results import revision_before
+from kvorum.node.types import Asked, LeaseView, ReadResult, is_present, reach_present
 
 # --- lines:
 # Lines in which transactions wait that have lost a race for a key.

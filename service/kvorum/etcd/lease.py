@@ -15,9 +15,9 @@ from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import Handlers, StreamCall, UnaryCall
 from kvorum.mvcc.leases import Lease
 from kvorum.mvcc.types import Outcome, Status
-from kvorum.node.reads.read_results import LeaseView
 from kvorum.node.service import KvService
-from kvorum.node.writes.write_checks import TTL_MS_MAX
+from kvorum.node.types import LeaseView
+from kvorum.node.writes import TTL_MS_MAX
 
 # --- known_leases:
 # Leases by the numbers that clients know, whichever front end granted them.

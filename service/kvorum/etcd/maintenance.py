@@ -24,9 +24,8 @@ from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed, Handlers, Status, UnaryCall
 from kvorum.mvcc.auth import OPERATOR
 from kvorum.mvcc.types import KeyRange, Record
-from kvorum.node.asked import Asked
 from kvorum.node.service import KvService
-from kvorum.node.watches.beginning import is_present
+from kvorum.node.types import Asked, is_present
 from kvorum.raft.types import NodeId
 
 # --- key_hash:

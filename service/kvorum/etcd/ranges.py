@@ -15,7 +15,7 @@ from kvorum.etcd.lease import LeaseIndex
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.etcd.slicing import Building, Reservation
 from kvorum.mvcc.types import KeyRange, Record
-from kvorum.node.reads.read_service import RANGE_BYTES_MAX
+from kvorum.node.reads import RANGE_BYTES_MAX
 from kvorum.node.service import KvService
 
 # --- local_state:

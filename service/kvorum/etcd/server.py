@@ -16,7 +16,7 @@ from kvorum.etcd.lease import KeepAlives, LeaseIndex, Leases
 from kvorum.etcd.maintenance import Health, Maintenance
 from kvorum.etcd.watch import Watches
 from kvorum.http2.calls import Handlers, StreamCall, StreamHandler, UnaryCall, UnaryHandler
-from kvorum.node.guard import SERVICES_MAX, Guard
+from kvorum.node.authenticator import SERVICES_MAX, Guard
 from kvorum.node.service import KvService
 
 # --- guarded_calls:
@@ -95,7 +95,7 @@ class PerCallerHandlers:
 # --- first_revision:
 # Clients take revision 0 for an error, so nobody is served before there is a first one.
 #
-# The node sees to that (:mod:`kvorum.node.cluster.first_revision`) before it is ready. It cannot
+# The node sees to that (:mod:`kvorum.node.housekeeping`) before it is ready. It cannot
 # where a member is missing, or runs an older release: then whoever comes first writes a key and
 # deletes it.
 

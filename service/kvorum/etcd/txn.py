@@ -25,7 +25,7 @@ from kvorum.etcd.ranges import SLICE_KEYS, LocalState, Part, Ranges, check_range
 from kvorum.etcd.slicing import Building, Reservation, Steps
 from kvorum.mvcc.commands import Access, Compare, DeleteOp, Field, PutOp, Relation, WriteOp
 from kvorum.mvcc.types import KeyRange, Record, single_key
-from kvorum.node.writes.txn_results import RESULTS_BYTES_MAX
+from kvorum.node.txn_results import RESULTS_BYTES_MAX
 
 # --- txn_checks
 

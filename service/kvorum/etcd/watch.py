@@ -26,12 +26,9 @@ from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.etcd.slicing import TIME_SLICE_S
 from kvorum.http2.calls import CallFailed, Handlers, Status, host_of
 from kvorum.mvcc.types import Event, KeyRange
-from kvorum.node.asked import ADDRESS
 from kvorum.node.service import KvService
-from kvorum.node.watches.beginning import is_present, reach_present
-from kvorum.node.watches.feed import Change, Changes
-from kvorum.node.watches.frames import Frames, are_kept
-from kvorum.node.watches.resuming import Resuming
+from kvorum.node.types import ADDRESS, is_present, reach_present
+from kvorum.node.watches.feed import Change, Changes, Frames, Resuming, are_kept
 from kvorum.node.watches.watch import Watch
 
 # --- client_watch:

@@ -8,69 +8,56 @@ import logging
 from asyncio import TaskGroup
 from collections.abc import Callable, Sequence
 
+import msgspec
 from msgspec import Struct
 
 from kvorum.errors import Conflict, Rejected, Stopped
-from kvorum.node.apply.applier import Applier
-from kvorum.node.apply.empty_batches import EmptyBatches
-from kvorum.node.apply.log_memory import LogMemory
-from kvorum.node.apply.log_time import LeaseGrace, LogTime, Stamps
-from kvorum.node.audit.telling import Audit
-from kvorum.node.cluster.first_revision import FirstRevision
-from kvorum.node.cluster.format_level import FormatLevel
-from kvorum.node.cluster.leader_handover import LeaderHandover
-from kvorum.node.cluster.membership_changes import MembershipChanges
-from kvorum.node.cluster.self_introduction import SelfIntroduction
-from kvorum.node.guard import Guard
-from kvorum.node.health.availability import Availability
-from kvorum.node.health.drain import Drain
-from kvorum.node.health.fence import Fence
-from kvorum.node.health.fitness import Fitness
-from kvorum.node.health.full_store import FullStore
-from kvorum.node.health.known_leader import KnownLeader
-from kvorum.node.health.latency import LatencyMonitor
-from kvorum.node.health.stall_detector import StallDetector
-from kvorum.node.health.state_comparison import StateComparison
-from kvorum.node.loop.driver import Driver
-from kvorum.node.loop.gathering import Gathering
-from kvorum.node.loop.periodic_work import PeriodicWork
-from kvorum.node.loop.turns import Turns
-from kvorum.node.monitoring.core_events import NodeObserver
-from kvorum.node.monitoring.wait_times import WaitTimes
+from kvorum.mvcc.state_machine import StateMachine
+from kvorum.node.applier import Applier, LogMemory
+from kvorum.node.audit import Audit
+from kvorum.node.auth.tracking import Narrowing, TokenUses
+from kvorum.node.authenticator import Guard
+from kvorum.node.context import ServiceParts
+from kvorum.node.driver import Driver, Gathering, Turns
+from kvorum.node.health import Availability, Drain, FullStore, StateComparison
+from kvorum.node.housekeeping import FirstRevision, FormatLevel, PeriodicWork, SelfIntroduction
+from kvorum.node.latency import LatencyMonitor, StallDetector
+from kvorum.node.leader import Fence, Fitness, KnownLeader
+from kvorum.node.linearizable import LinearizableReads, RoundPause
+from kvorum.node.log_time import EmptyBatches, LeaseGrace, LogTime, Stamps
+from kvorum.node.membership import LeaderHandover, MembershipChanges
+from kvorum.node.monitoring import (
+    NodeObserver,
+    WaitTimes,
+    active_voters,
+    quorum_margin,
+    replication_sample,
+)
 from kvorum.node.options import NodeOptions
-from kvorum.node.overview.member_report import OwnReport
-from kvorum.node.overview.reports import Reports
-from kvorum.node.overview.role_history import RoleHistory
-from kvorum.node.ports import Clock, HostSample, LogStore, Peers, SnapshotStore, StateMark
-from kvorum.node.reads.linearizable import LinearizableReads
-from kvorum.node.reads.round_pause import RoundPause
-from kvorum.node.service_parts import ServiceParts
+from kvorum.node.overview import OwnReport, Reports, RoleHistory
+from kvorum.node.ports import Clock, HostSample, LogStore, Origin, Peers, SnapshotStore, StateMark
+from kvorum.node.proposals import Proposals
 from kvorum.node.services import Services
-from kvorum.node.snapshots.backup import Backups
-from kvorum.node.snapshots.receiver import SnapshotReceiver
-from kvorum.node.snapshots.sender import SnapshotSender
-from kvorum.node.snapshots.taker import SnapshotTaker
-from kvorum.node.start_state import Origin
-from kvorum.node.tracing.node_tracing import NodeTracing
-from kvorum.node.tracing.traced_parts import (
+from kvorum.node.snapshots import Backups, SnapshotReceiver, SnapshotSender, SnapshotTaker
+from kvorum.node.tracing import (
+    NodeTracing,
     TracedApplier,
     TracedProposals,
     TracedReads,
     either,
     log_store,
 )
-from kvorum.node.users.narrowing import Narrowing
-from kvorum.node.users.token_uses import TokenUses
-from kvorum.node.watches.cut_off import CutOff
-from kvorum.node.watches.hub import WatchHub
-from kvorum.node.watches.user_watches import UserWatches
-from kvorum.node.writes.proposals import Proposals
+from kvorum.node.watches.hub import CutOff, UserWatches, WatchHub
 from kvorum.raft.config import CoreOptions, RandomTicks
 from kvorum.raft.core import Core
 from kvorum.raft.messages import Message
 from kvorum.raft.snapshot import Snapshot
 from kvorum.raft.types import Index, NodeId, Role
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
+from kvorum.telemetry.metrics.raft import NodeSample
+from kvorum.telemetry.metrics.store import BackupSample, StoreSample
+
+# --- member
 
 _log = logging.getLogger("kvorum.node")
 
@@ -424,3 +411,79 @@ def core_options(options: NodeOptions, *, has_run: bool = False) -> CoreOptions:
         election_ticks_max=options.election_ticks_max,
         has_run=has_run,
     )
+
+
+# --- metric_samples:
+# Where a member stands at the moment of a scrape.
+
+BACKUP_KEY = b"_backups/last"
+"""An ordinary key, where whoever makes backups notes the last one."""
+
+_backup_decoder = msgspec.json.Decoder(BackupSample)
+
+
+def show_member(member: Member, metrics: MemberMetrics, name_of: Callable[[str], str]) -> None:
+    """Let a scrape read what ``member`` knows; ``name_of``: SELF_ID of a member, or its id."""
+    metrics.node.sample_from(lambda: _node_sample(member, name_of))
+    metrics.store.sample_from(lambda: _store_sample(member))
+    metrics.replication.sample_from(lambda: replication_sample(member.core.state, name_of))
+
+
+def _node_sample(member: Member, name_of: Callable[[str], str]) -> NodeSample:
+    state, leadership = member.core.state, member.leadership
+    membership, leader = member.core.membership, leadership.leader
+    options, latency = member.options, leadership.latency
+    return NodeSample(
+        term=state.term,
+        commit_index=state.log.commit,
+        applied_index=member.machine.applied_index,
+        first_index=state.log.first_index,
+        last_index=state.log.last_index,
+        log_memory_bytes=state.log.memory_bytes,
+        leader="" if leader is None else name_of(leader),
+        is_leader=leadership.is_leader,
+        is_learner=state.node in membership.learners,
+        is_read_replica=member.options.is_read_replica,
+        has_leader=leader is not None,
+        is_serving=member.fence.reason is None,
+        is_disk_stalled=member.stall.is_disk_stalled,
+        election_timeout_seconds=options.election_timeout_s_max
+        + max(latency.extra_silence_s(), latency.extra_election_s()),
+        request_timeout_seconds=options.request_timeout_s + latency.extra_request_s(),
+        voters=len(membership.voters),
+        learners=len(membership.learners),
+        active_voters=active_voters(state),
+        quorum_margin=quorum_margin(state),
+        proposals_pending=member.proposals.pending,
+        reads_pending=member.reads.pending,
+        users_mode=member.machine.users.mode,
+    )
+
+
+def _store_sample(member: Member) -> StoreSample:
+    machine = member.machine
+    return StoreSample(
+        keys=machine.key_count,
+        store_bytes=machine.size_bytes,
+        revision=machine.revision,
+        outcomes=machine.outcome_count,
+        store_is_full=machine.is_full,
+        store_quota_bytes=member.options.quota_bytes,
+        leases=machine.lease_count,
+        compacted_revision=machine.compacted_revision,
+        history_revisions=machine.history_revisions,
+        history_bytes=machine.history_bytes,
+        format_level=machine.level,
+        backup=last_backup(machine),
+    )
+
+
+def last_backup(machine: StateMachine) -> BackupSample | None:
+    """None without one, and for what is no such note: any client may write there."""
+    record = machine.get(BACKUP_KEY)
+    if record is None or record.content_type:
+        return None
+    try:
+        return _backup_decoder.decode(record.value)
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):  # the last: nested too deep
+        return None

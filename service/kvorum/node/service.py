@@ -7,21 +7,29 @@ from kvorum.errors import Conflict, KvorumError, NoLeader
 from kvorum.mvcc.auth import BACKUP, OPERATOR, ROOT
 from kvorum.mvcc.commands import LeaseKeepAlive
 from kvorum.mvcc.types import KeyRange
-from kvorum.node.asked import Asked, member_change
-from kvorum.node.claims.claims import Claims
-from kvorum.node.claims.queues import ClaimQueues
-from kvorum.node.cluster.log_pages import LogPage, log_page
-from kvorum.node.cluster.members_list import MembersView, members_view
-from kvorum.node.cluster.status import ClusterInfo, Leadership, StoreInfo, cluster_info, store_info
-from kvorum.node.health.readiness import Readiness
-from kvorum.node.overview.overview import Overviews
-from kvorum.node.reads.read_service import ReadService
-from kvorum.node.rights import Need, Rights
-from kvorum.node.service_parts import ServiceParts
-from kvorum.node.snapshots.backup import Backup
-from kvorum.node.users.administration import Users
+from kvorum.node.access import Need, Rights
+from kvorum.node.auth.admin import Users
+from kvorum.node.context import ServiceParts
+from kvorum.node.health import Readiness
+from kvorum.node.lock_queue import ClaimQueues
+from kvorum.node.locks import Claims
+from kvorum.node.overview import Overviews
+from kvorum.node.reads import ReadService
+from kvorum.node.snapshots import Backup
+from kvorum.node.status import (
+    ClusterInfo,
+    Leadership,
+    LogPage,
+    MembersView,
+    StoreInfo,
+    cluster_info,
+    log_page,
+    members_view,
+    store_info,
+)
+from kvorum.node.types import Asked, member_change
 from kvorum.node.watches.watch import Watch
-from kvorum.node.writes.write_service import WriteService
+from kvorum.node.writes import WriteService
 from kvorum.raft.membership import Change
 from kvorum.raft.types import NodeId
 
@@ -30,10 +38,10 @@ from kvorum.raft.types import NodeId
 class KvService:
     """The node as REST and gRPC front ends see it; nothing here starts a task.
 
-    Front ends get one from :class:`~kvorum.node.guard.Guard` for each caller. Whatever that one
+    Front ends get one from ``Guard`` for each caller. Whatever that one
     may not do raises ``PermissionDenied``, or ``Unauthenticated`` once the credentials have ended.
-    Writes and reads are those of :class:`~kvorum.node.writes.write_service.WriteService` and
-    :class:`~kvorum.node.reads.read_service.ReadService`.
+    Writes and reads are those of :class:`~kvorum.node.writes.WriteService` and
+    :class:`~kvorum.node.reads.ReadService`.
     """
 
     def __init__(

@@ -3,22 +3,16 @@
 from functools import partial
 from itertools import count
 
-from kvorum.node.audit.audited_reads import AuditedReads
-from kvorum.node.audit.audited_service import AuditedService
-from kvorum.node.audit.audited_writes import AuditedWrites
-from kvorum.node.audit.telling import Audit, Telling
-from kvorum.node.claims.queues import ClaimQueues
-from kvorum.node.health.first_users import FirstUsers
-from kvorum.node.health.readiness import Readiness
-from kvorum.node.reads.answered_reads import AnsweredReads
-from kvorum.node.reads.read_service import ReadService
-from kvorum.node.rights import NODE, Rights
+from kvorum.node.access import NODE, Rights
+from kvorum.node.audit import Audit, AuditedReads, AuditedService, AuditedWrites, Telling
+from kvorum.node.auth.admin import Users, UsersParts, obstacle
+from kvorum.node.auth.login import Passwords
+from kvorum.node.context import ServiceParts
+from kvorum.node.health import FirstUsers, Readiness
+from kvorum.node.lock_queue import ClaimQueues
+from kvorum.node.reads import AnsweredReads, ReadService
 from kvorum.node.service import KvService
-from kvorum.node.service_parts import ServiceParts
-from kvorum.node.users.administration import Users, UsersParts
-from kvorum.node.users.obstacle import obstacle
-from kvorum.node.users.passwords import Passwords
-from kvorum.node.writes.write_service import WriteService
+from kvorum.node.writes import WriteService
 
 
 class Services:

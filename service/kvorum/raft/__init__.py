@@ -17,7 +17,7 @@ then does what ``ready()`` hands out, in this order::
         for entry in ready.committed:
             machine.apply(entry)
 
-A node does the same while its disk works on the last save (``kvorum.node.loop.driver``). Each rule
+A node does the same while its disk works on the last save (``kvorum.node.driver``). Each rule
 has its file: ``election``, ``replication`` (leader), ``following`` (follower), ``read_rounds``,
 ``reconfiguration``, ``transfer``, ``sending_snapshots``. Sections (§) refer to Ongaro's thesis
 "Consensus: Bridging Theory and Practice".

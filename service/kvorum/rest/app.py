@@ -7,7 +7,7 @@ from time import perf_counter
 
 from prometheus_client import CollectorRegistry
 
-from kvorum.node.guard import Guard
+from kvorum.node.authenticator import Guard
 from kvorum.rest.asgi_routes import HotPaths, streaming_routes
 from kvorum.rest.http.answer import send_answer
 from kvorum.rest.http.asgi import ASGIApp, HTTPScope, Message, Receive, Scope, Send, is_http

@@ -7,7 +7,7 @@ share would be more than half of their time.
 from collections.abc import Mapping
 from time import perf_counter
 
-from kvorum.node.guard import Guard
+from kvorum.node.authenticator import Guard
 from kvorum.rest.claims.observe_api import open_observation
 from kvorum.rest.cluster.maintenance import open_snapshot
 from kvorum.rest.http.answer import send_answer

@@ -3,7 +3,7 @@
 from litestar import Litestar
 from prometheus_client import CollectorRegistry
 
-from kvorum.node.guard import Guard
+from kvorum.node.authenticator import Guard
 from kvorum.rest.claims.claim_api import ClaimApi
 from kvorum.rest.cluster.maintenance import COMPACT_ROUTES
 from kvorum.rest.cluster.member_api import MEMBER_ROUTES

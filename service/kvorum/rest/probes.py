@@ -6,7 +6,7 @@ from typing import Final
 from prometheus_client import CollectorRegistry
 from prometheus_client.exposition import choose_encoder
 
-from kvorum.node.guard import Guard
+from kvorum.node.authenticator import Guard
 from kvorum.node.service import KvService
 from kvorum.rest.http.answer import TEXT_TYPE, Answer
 from kvorum.rest.http.query import Query

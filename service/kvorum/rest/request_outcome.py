@@ -5,7 +5,7 @@ from typing import Annotated
 from msgspec import UNSET, Meta, Raw, Struct, UnsetType
 
 from kvorum.mvcc.types import READ_MISSING_MESSAGE, SUCCESS_MESSAGE, Outcome
-from kvorum.node.reads.read_results import ReadResult
+from kvorum.node.types import ReadResult
 from kvorum.rest.http.answer import Answer, json_answer
 from kvorum.rest.http.common_schemas import (
     CommonAnswer,

@@ -7,9 +7,9 @@ from msgspec import Struct
 
 from kvorum.app.options import bootstrap_cluster_id
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.cluster.own_facts import Assignment
-from kvorum.node.snapshots.loader import load_state
-from kvorum.node.start_state import Origin, origin_of
+from kvorum.node.ports import Origin, origin_of
+from kvorum.node.snapshots import load_state
+from kvorum.node.status import Assignment
 from kvorum.raft.types import ORIGIN
 from kvorum.storage.datadir import DataDirectory, Identity, Storage, open_storage
 from kvorum.storage.recovery import recover

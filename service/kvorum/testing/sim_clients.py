@@ -15,9 +15,9 @@ from msgspec import Struct
 
 from kvorum.errors import KvorumError, OutcomeUnknown, Rejected
 from kvorum.mvcc.types import Outcome
-from kvorum.node.guard import Guard
-from kvorum.node.reads.read_results import ReadResult
+from kvorum.node.authenticator import Guard
 from kvorum.node.service import KvService
+from kvorum.node.types import ReadResult
 from kvorum.testing.history import ANSWERS, History, Read
 from kvorum.testing.linearizability import Answer, Kind, Operation
 from kvorum.testing.trace import Trace

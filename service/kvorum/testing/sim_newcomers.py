@@ -10,10 +10,10 @@ from collections.abc import Sequence
 from random import Random
 
 from kvorum.errors import KvorumError, OutcomeUnknown
-from kvorum.node.claims.new_lease import lease_of_request
-from kvorum.node.claims.queue import Claim
-from kvorum.node.reads.read_results import ReadResult
+from kvorum.node.lock_queue import Claim
+from kvorum.node.locks import lease_of_request
 from kvorum.node.service import KvService
+from kvorum.node.types import ReadResult
 from kvorum.testing.sim_clients import Actor, Line, Machine
 from kvorum.testing.told import Absent, Claimed, Told
 

@@ -8,9 +8,9 @@ removal are noticed here, as they are by the real transport.
 from collections.abc import Callable, Sequence
 from functools import partial
 
-from kvorum.node.cluster.own_facts import Assignment, OwnFacts
 from kvorum.node.member import Member
 from kvorum.node.ports import Clock
+from kvorum.node.status import Assignment, OwnFacts
 from kvorum.raft.membership import address_of
 from kvorum.raft.messages import Message
 from kvorum.raft.types import Index, NodeId

@@ -31,11 +31,11 @@ from kvorum.mvcc.commands import (
     SetMode,
 )
 from kvorum.mvcc.types import Outcome, prefix_range
-from kvorum.node.guard import Guard
-from kvorum.node.reads.read_results import ReadResult
+from kvorum.node.auth.login import Caller
+from kvorum.node.auth.permissions import prefix_of
+from kvorum.node.authenticator import Guard
 from kvorum.node.service import KvService
-from kvorum.node.users.sign_in import Caller
-from kvorum.node.users.user_rights import prefix_of
+from kvorum.node.types import ReadResult
 from kvorum.security import ID_BYTES, SECRET_BYTES, digest_of, token_text
 from kvorum.testing.sim_clients import Actor, Line, Machine
 from kvorum.testing.told import Told, Write

@@ -13,7 +13,7 @@ blocks the sender, and never ends because of what a peer does.
 Who that is, ``handshake`` decides: by the node's configuration, by the membership
 (``known_members``), and by the data directories that introduced themselves in the log
 (``known_disks``, ``member_rules``). ``reply_effects`` tells the node, an
-:class:`~kvorum.node.cluster.own_facts.OwnFacts`, what follows from a peer's answer: that it
+:class:`~kvorum.node.status.OwnFacts`, what follows from a peer's answer: that it
 was given another id or removed, or that the peer's disk is lost.
 
 A connection that begins with the stream of a peer is served by ``kvorum.http2``, which costs less

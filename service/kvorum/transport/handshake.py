@@ -9,7 +9,7 @@ protection against malice.
 from msgspec.structs import replace
 
 from kvorum.addresses import split_address
-from kvorum.node.cluster.own_facts import Assignment, OwnFacts
+from kvorum.node.status import Assignment, OwnFacts
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import Index, NodeId
 from kvorum.transport.codec import REASON_CHARACTERS_MAX, MalformedMessage, member_id, shown

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from kvorum.http2.calls import CallFailed, Metadata
 from kvorum.http2.client import Client
 from kvorum.http2.client_calls import ClientCall
-from kvorum.node.cluster.lasting import Lasting
+from kvorum.node.membership import Lasting
 from kvorum.raft.membership import address_of
 from kvorum.raft.messages import Message
 from kvorum.raft.types import NodeId

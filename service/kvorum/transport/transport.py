@@ -8,7 +8,7 @@ from itertools import islice
 from random import Random
 
 from kvorum.http2.calls import StreamHandler
-from kvorum.node.cluster.own_facts import OwnFacts
+from kvorum.node.status import OwnFacts
 from kvorum.raft.messages import Message
 from kvorum.raft.types import Index, NodeId
 from kvorum.telemetry.spans import FrameTraces

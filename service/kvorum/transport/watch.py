@@ -23,9 +23,8 @@ from kvorum.errors import (
 )
 from kvorum.http2.calls import CallFailed, Metadata, Status, StreamCall, host_of
 from kvorum.mvcc.types import Event, KeyRange, Record, prefix_range, single_key
-from kvorum.node.users.sign_in import Caller
-from kvorum.node.watches.feed import Change, event_bytes
-from kvorum.node.watches.frames import Frames
+from kvorum.node.auth.login import Caller
+from kvorum.node.watches.feed import Change, Frames, event_bytes
 from kvorum.node.watches.watch import Watch
 from kvorum.transport.codec import NUMBER_MAX, MalformedMessage, malformed, parse
 from kvorum.transport.grpcio_bridge import CODES, Context

@@ -15,7 +15,7 @@ from prometheus_client import CollectorRegistry
 from kvorum.app.connected_node import Node
 from kvorum.mvcc.commands import Put, Stamp, encode_batch, encode_command
 from kvorum.mvcc.types import prefix_range
-from kvorum.node.users.sign_in import Caller
+from kvorum.node.auth.login import Caller
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import Entry, EntryKind, HardState, Index, Term
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics

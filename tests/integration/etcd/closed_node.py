@@ -18,8 +18,8 @@ from kvorum.mvcc.commands import (
     SetMode,
 )
 from kvorum.mvcc.format_level import USERS_LEVEL
-from kvorum.node.audit.telling import Audit
-from kvorum.node.guard import Guard
+from kvorum.node.audit import Audit
+from kvorum.node.authenticator import Guard
 from tests.support.node_cluster import cluster_of
 from tests.unit.etcd.fake_calls import FakeStreamCall, FakeUnaryCall
 from tests.unit.etcd.node_services import guarded_services

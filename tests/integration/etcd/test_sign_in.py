@@ -19,10 +19,10 @@ from kvorum.mvcc.commands import (
     SetMode,
 )
 from kvorum.mvcc.types import EVERYTHING, prefix_range, single_key
-from kvorum.node.asked import ADDRESS
-from kvorum.node.audit.telling import TOLD_KEY_BYTES_MAX, Audit
-from kvorum.node.guard import Guard
-from kvorum.node.users.views import NewToken
+from kvorum.node.audit import TOLD_KEY_BYTES_MAX, Audit
+from kvorum.node.auth.admin import NewToken
+from kvorum.node.authenticator import Guard
+from kvorum.node.types import ADDRESS
 from kvorum.security import NAME_CHARACTERS_MAX
 from kvorum.telemetry.audit import Event
 from tests.integration.etcd.closed_node import LEASE, ClosedNode, closed_node

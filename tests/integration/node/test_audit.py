@@ -12,11 +12,11 @@ import pytest
 from kvorum.errors import InvalidRequest, OutcomeUnknown, PermissionDenied, Rejected, WatchEnded
 from kvorum.mvcc.commands import Access, AddUser, DeleteUser, Mode, RevokePermission
 from kvorum.mvcc.types import prefix_range, single_key
-from kvorum.node.asked import ADDRESS
-from kvorum.node.audit.telling import Audit
+from kvorum.node.audit import Audit
+from kvorum.node.auth.admin import NewUser
+from kvorum.node.auth.login import Caller
 from kvorum.node.service import KvService
-from kvorum.node.users.administration import NewUser
-from kvorum.node.users.sign_in import Caller
+from kvorum.node.types import ADDRESS
 from kvorum.raft.membership import AddLearner
 from kvorum.raft.types import NodeId
 from kvorum.telemetry.audit import Event, Kind

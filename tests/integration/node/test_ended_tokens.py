@@ -11,9 +11,9 @@ import pytest
 from kvorum.errors import PermissionDenied, Unauthenticated, WatchEnded
 from kvorum.mvcc.commands import Access, AddUser, DeleteUser, RevokeRole, RevokeTokens
 from kvorum.mvcc.types import KeyRange, prefix_range
+from kvorum.node.auth.login import Caller
+from kvorum.node.auth.permissions import UserRights
 from kvorum.node.service import KvService
-from kvorum.node.users.sign_in import Caller
-from kvorum.node.users.user_rights import UserRights
 from kvorum.security import MergedRoles
 from tests.integration.node.users_bench import ANN, ROOT, Bench, bench_of
 from tests.support.virtual_time import in_virtual_time

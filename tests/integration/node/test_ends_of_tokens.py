@@ -8,8 +8,8 @@ import asyncio
 import pytest
 
 from kvorum.errors import Unauthenticated
-from kvorum.node.apply.empty_batches import TOKENS_CHECKPOINT_MS
-from kvorum.node.users.sign_in import Caller
+from kvorum.node.auth.login import Caller
+from kvorum.node.log_time import TOKENS_CHECKPOINT_MS
 from tests.integration.node.users_bench import ANN, bench_of
 from tests.support.virtual_time import in_virtual_time
 

@@ -20,10 +20,10 @@ from kvorum.mvcc.commands import (
     PutOp,
 )
 from kvorum.mvcc.types import EVERYTHING, single_key
-from kvorum.node.asked import Asked
+from kvorum.node.auth.login import Caller
 from kvorum.node.service import KvService
-from kvorum.node.users.sign_in import Caller
-from kvorum.node.writes.txn_results import Get
+from kvorum.node.txn_results import Get
+from kvorum.node.types import Asked
 from kvorum.raft.membership import AddLearner
 from kvorum.raft.types import NodeId
 from kvorum.tls.peer_certificate import PeerCertificate

@@ -3,7 +3,7 @@
 import asyncio
 
 from kvorum.mvcc.format_level import USERS_LEVEL
-from kvorum.node.cluster.first_revision import PATIENCE_S
+from kvorum.node.housekeeping import PATIENCE_S
 from tests.integration.node.clients import assert_same_state, write
 from tests.support.node_cluster import cluster_of
 from tests.support.virtual_time import in_virtual_time

@@ -19,11 +19,10 @@ from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed, Status
 from kvorum.mvcc.commands import Mode
 from kvorum.mvcc.format_level import FIRST_LEVEL, USERS_LEVEL
-from kvorum.node.cluster.first_revision import PATIENCE_S
-from kvorum.node.users import administration
-from kvorum.node.users.administration import NewUser
-from kvorum.node.users.passwords import Passwords
-from kvorum.node.users.sign_in import Caller
+from kvorum.node.auth import admin
+from kvorum.node.auth.admin import NewUser
+from kvorum.node.auth.login import Caller, Passwords
+from kvorum.node.housekeeping import PATIENCE_S
 from kvorum.rest.app import create_app
 from kvorum.rest.http.options import RestOptions
 from tests.integration.etcd.closed_node import ClosedNode
@@ -67,7 +66,7 @@ async def setting_up(cluster: NodeCluster) -> AsyncIterator[None]:
 async def test_a_store_in_use_that_holds_no_key_goes_on_serving_everybody(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(administration, "_USE_MS", 2000)
+    monkeypatch.setattr(admin, "_USE_MS", 2000)
     async with cluster_of(3) as cluster:
         await cluster.leader()
         one = cluster.ids[0]

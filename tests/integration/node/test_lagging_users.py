@@ -29,9 +29,9 @@ from kvorum.mvcc.commands import (
     SetMode,
 )
 from kvorum.mvcc.types import Outcome, Status, prefix_range, single_key
+from kvorum.node.auth.login import Caller
 from kvorum.node.service import KvService
-from kvorum.node.users.sign_in import Caller
-from kvorum.node.writes.txn_results import Get
+from kvorum.node.txn_results import Get
 from kvorum.raft.membership import AddLearner
 from kvorum.raft.messages import AppendEntries, InstallSnapshot, Message
 from kvorum.raft.types import NodeId

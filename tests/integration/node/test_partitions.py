@@ -6,7 +6,7 @@ from asyncio import Future
 import pytest
 
 from kvorum.errors import NoLeader, OutcomeUnknown
-from kvorum.node.reads.read_results import ReadResult
+from kvorum.node.types import ReadResult
 from kvorum.raft.messages import AppendEntries, Propose, ReadIndexResponse
 from kvorum.raft.types import NodeId
 from tests.integration.node.clients import assert_same_state, value, write

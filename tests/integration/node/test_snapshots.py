@@ -8,8 +8,8 @@ import errno
 
 import pytest
 
-from kvorum.node.snapshots import sender
-from kvorum.node.snapshots.taker import QUIET_S
+from kvorum.node import snapshots as sender
+from kvorum.node.snapshots import QUIET_S
 from kvorum.raft import progress
 from kvorum.raft.messages import InstallSnapshot
 from kvorum.raft.types import NodeId

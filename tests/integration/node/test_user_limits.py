@@ -7,7 +7,7 @@ import pytest
 from kvorum.errors import UserLimited
 from kvorum.mvcc.commands import Mode, SetMode
 from kvorum.mvcc.types import prefix_range
-from kvorum.node.users.sign_in import Caller
+from kvorum.node.auth.login import Caller
 from tests.integration.node.users_bench import ANN, ROOT, Bench, bench_of
 from tests.support.virtual_time import in_virtual_time
 

@@ -42,10 +42,8 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.format_level import OUTCOMES_BYTES_LEVEL, USERS_LEVEL
 from kvorum.mvcc.types import EVERYTHING, KeyRange, Status, prefix_range, single_key
-from kvorum.node.users.administration import NewUser
-from kvorum.node.users.passwords import STRANGERS_MAX
-from kvorum.node.users.sign_in import Caller
-from kvorum.node.users.views import UsersStatus
+from kvorum.node.auth.admin import NewUser, UsersStatus
+from kvorum.node.auth.login import STRANGERS_MAX, Caller
 from kvorum.raft.membership import AddLearner
 from kvorum.security import MergedRanges
 from kvorum.tls.peer_certificate import PeerCertificate

@@ -13,8 +13,8 @@ import pytest
 
 from kvorum.errors import NoLeader, OutcomeUnknown, Rejected, WatchEnded
 from kvorum.mvcc.types import Event, KeyRange, prefix_range, single_key
-from kvorum.node.watches.beginning import reach_present
-from kvorum.node.watches.cut_off import AFTER_S
+from kvorum.node.types import reach_present
+from kvorum.node.watches.hub import AFTER_S
 from kvorum.node.watches.watch import Watch
 from kvorum.raft.messages import AppendEntries
 from kvorum.raft.types import NodeId

@@ -15,9 +15,9 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.format_level import USERS_LEVEL
 from kvorum.mvcc.types import Status, prefix_range
-from kvorum.node.audit.telling import Audit
+from kvorum.node.audit import Audit
+from kvorum.node.auth.login import Caller
 from kvorum.node.service import KvService
-from kvorum.node.users.sign_in import Caller
 from kvorum.raft.messages import Message, ProposeResponse, ReadIndexResponse
 from kvorum.raft.types import NodeId
 from kvorum.tls.peer_certificate import PeerCertificate

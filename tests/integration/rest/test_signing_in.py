@@ -15,9 +15,10 @@ from prometheus_client import CollectorRegistry
 from kvorum.errors import Overloaded, Unauthenticated
 from kvorum.mvcc.auth import Role, User
 from kvorum.mvcc.format_level import USERS_LEVEL
-from kvorum.node import guard as guards
-from kvorum.node.users import administration, failed_logins
-from kvorum.node.users.sign_in import Caller
+from kvorum.node import authenticator
+from kvorum.node.auth import admin
+from kvorum.node.auth import login as failed_logins
+from kvorum.node.auth.login import Caller
 from kvorum.rest.app import create_app
 from kvorum.rest.http.options import RestOptions
 from kvorum.rest.users import user_api
@@ -33,7 +34,7 @@ Header = tuple[bytes, bytes]
 @pytest.fixture(autouse=True)
 def nothing_is_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
     """Hashing takes real time, in which many minutes of the virtual one pass."""
-    monkeypatch.setattr(guards, "REMEMBERED_S", inf)
+    monkeypatch.setattr(authenticator, "REMEMBERED_S", inf)
     monkeypatch.setattr(failed_logins, "FORGOTTEN_S", inf)
 
 
@@ -233,7 +234,7 @@ async def test_tokens_of_programs() -> None:
 
 @in_virtual_time
 async def test_a_revocation_tells_how_many_tokens_ended(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(administration, "token_view", None)  # nobody lists tokens to count them
+    monkeypatch.setattr(admin, "token_view", None)  # nobody lists tokens to count them
     async with cluster_of(1) as cluster:
         ask = await client_of(cluster)
         root = await close(ask)
@@ -449,7 +450,7 @@ async def test_long_lists_of_roles_and_users_leave_turns_to_others(
 
         monkeypatch.setattr(module, name, noted)
 
-    note(administration, f"{kind}_view")
+    note(admin, f"{kind}_view")
     note(user_api, f"_{kind}_item")
     async with cluster_of(1) as cluster:
         ask = await client_of(cluster)

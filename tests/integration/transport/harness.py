@@ -10,7 +10,7 @@ from random import Random
 import msgspec
 
 from kvorum.mvcc.types import KeyRange
-from kvorum.node.users.sign_in import Caller
+from kvorum.node.auth.login import Caller
 from kvorum.node.watches.watch import Watch
 from kvorum.raft.messages import AppendEntries, AppendResponse, Message
 from kvorum.raft.types import Entry, EntryId, EntryKind, Index, NodeId, Term

@@ -5,7 +5,7 @@ import asyncio
 import msgspec
 import pytest
 
-from kvorum.node.cluster.own_facts import Assignment
+from kvorum.node.status import Assignment
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import InstallSnapshot, InstallSnapshotResponse, Message
 from kvorum.raft.snapshot import Snapshot

@@ -16,7 +16,7 @@ from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed
 from kvorum.http2.client import connect
 from kvorum.http2.frames import PREFACE
-from kvorum.node.health.availability import Serving
+from kvorum.node.health import Serving
 from kvorum.settings.load import load_settings
 from kvorum.telemetry.metrics.requests import GrpcMetrics
 from tests.support.wait import soon

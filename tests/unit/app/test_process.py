@@ -14,8 +14,8 @@ import pytest
 from kvorum.app import process
 from kvorum.app.process import DiskUsage, _stop
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.cluster.own_facts import Assignment
-from kvorum.node.snapshots.loader import load_state
+from kvorum.node.snapshots import load_state
+from kvorum.node.status import Assignment
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import EntryId, Index, NodeId, Term
 from kvorum.settings import Settings, load_settings

@@ -21,7 +21,7 @@ from kvorum.app.restore_backup import (
 from kvorum.errors import DataDirectoryError, SnapshotDamaged
 from kvorum.mvcc.commands import Mode, Put, Stamp, encode_batch, encode_command
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.snapshots.loader import load_state
+from kvorum.node.snapshots import load_state
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import NodeId
 from kvorum.storage.datadir import DataDirectory, open_storage

@@ -3,7 +3,7 @@
 from kvorum.etcd.cluster import Promotions
 from kvorum.etcd.server import services
 from kvorum.http2.calls import Handlers
-from kvorum.node.guard import Guard
+from kvorum.node.authenticator import Guard
 from kvorum.node.service import KvService
 from tests.unit.rest.fake_guard import guarding
 

@@ -12,7 +12,7 @@ from kvorum.etcd.api import member_number
 from kvorum.etcd.cluster import POLLS_MAX, Promotions
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed
-from kvorum.node.cluster.members_list import MembersView
+from kvorum.node.status import MembersView
 from kvorum.raft.membership import AddLearner, Change, Promote
 from tests.support.wait import soon
 from tests.unit.etcd.fake_calls import ask

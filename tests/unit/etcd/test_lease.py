@@ -12,7 +12,7 @@ from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed
 from kvorum.mvcc.commands import LeaseGrant, LeaseRevoke, Put
 from kvorum.mvcc.leases import NEWEST_MAX
-from kvorum.node.reads.read_results import LeaseView
+from kvorum.node.types import LeaseView
 from tests.support.wait import soon
 from tests.unit.etcd.fake_calls import FakeStreamCall, ask
 from tests.unit.etcd.node_services import node_services

@@ -17,11 +17,10 @@ from kvorum.mvcc.format_level import FIRST_LEVEL
 from kvorum.mvcc.members import Introduction
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import Outcome, Status
-from kvorum.node.health.known_leader import KnownLeader
+from kvorum.node.leader import KnownLeader
+from kvorum.node.linearizable import LinearizableReads, RoundPause
 from kvorum.node.options import NodeOptions
-from kvorum.node.reads.linearizable import LinearizableReads
-from kvorum.node.reads.round_pause import RoundPause
-from kvorum.node.writes.proposals import Proposals
+from kvorum.node.proposals import Proposals
 from kvorum.raft.messages import Message
 from kvorum.raft.types import Entry, EntryId, EntryKind, HardState, Index, NodeId, Term
 from kvorum.telemetry.metrics.raft import RaftMetrics

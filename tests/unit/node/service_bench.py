@@ -7,7 +7,7 @@ from prometheus_client import CollectorRegistry
 from kvorum.mvcc.commands import Command, decode_batch
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.member import Member, Ports
-from kvorum.node.start_state import Origin
+from kvorum.node.ports import Origin
 from kvorum.raft.membership import Membership
 from kvorum.raft.ready import ReadState
 from kvorum.raft.types import Entry, HardState, Index, Term

@@ -6,7 +6,7 @@ import pytest
 
 from kvorum.mvcc.commands import Delete, Put, encode_batch, encode_command
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.metric_samples import BACKUP_KEY, last_backup
+from kvorum.node.member import BACKUP_KEY, last_backup
 from kvorum.telemetry.metrics.store import BackupSample
 from tests.support.node_cluster import cluster_of
 from tests.support.virtual_time import in_virtual_time

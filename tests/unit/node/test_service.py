@@ -8,8 +8,8 @@ from kvorum.errors import Forbidden, Rejected, TooLarge
 from kvorum.mvcc.commands import CompareAndSet, Delete, LeaseKeepAlive, Put
 from kvorum.mvcc.store import Record
 from kvorum.mvcc.types import Outcome, Status
-from kvorum.node.cluster.status import Leadership
-from kvorum.node.reads.read_results import ReadResult, Staleness
+from kvorum.node.status import Leadership
+from kvorum.node.types import ReadResult, Staleness
 from kvorum.raft.ready import ReadState
 from kvorum.raft.types import Index, Term
 from tests.unit.node.fakes import SELF, STAMP, THIRD, batch, entry

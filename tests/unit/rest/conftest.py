@@ -7,7 +7,7 @@ import pytest
 from litestar.types import ASGIApp
 from prometheus_client import CollectorRegistry
 
-from kvorum.node.guard import Guard
+from kvorum.node.authenticator import Guard
 from kvorum.rest.app import create_app
 from kvorum.rest.framework_app import framework_app
 from kvorum.rest.http.options import RestOptions

@@ -2,9 +2,9 @@
 
 from typing import cast
 
-from kvorum.node.guard import Guard
+from kvorum.node.auth.login import Caller
+from kvorum.node.authenticator import Guard
 from kvorum.node.service import KvService
-from kvorum.node.users.sign_in import Caller
 
 
 class OpenGuard:

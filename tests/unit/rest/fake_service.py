@@ -19,18 +19,22 @@ from kvorum.health_issues import HealthIssue
 from kvorum.mvcc.commands import Command, encode_batch, encode_command
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Outcome
-from kvorum.node.cluster.log_pages import LogEntry, LogPage
-from kvorum.node.cluster.members_list import MembersView, MemberView
-from kvorum.node.cluster.status import ClusterInfo, Leadership, PeerProgress
+from kvorum.node.access import Waiter
+from kvorum.node.linearizable import Read
 from kvorum.node.member import Member, Ports
-from kvorum.node.overview.member_report import MemberReport
-from kvorum.node.overview.overview import MemberStatus, Overview, Overviews
-from kvorum.node.overview.role_history import RoleChange
-from kvorum.node.reads.linearizable import Read
-from kvorum.node.reads.read_results import Staleness
+from kvorum.node.overview import MemberReport, MemberStatus, Overview, Overviews, RoleChange
+from kvorum.node.ports import Origin
 from kvorum.node.service import KvService
-from kvorum.node.start_state import Origin
-from kvorum.node.waiter import Waiter
+from kvorum.node.status import (
+    ClusterInfo,
+    Leadership,
+    LogEntry,
+    LogPage,
+    MembersView,
+    MemberView,
+    PeerProgress,
+)
+from kvorum.node.types import Staleness
 from kvorum.node.watches.watch import Watch
 from kvorum.raft.membership import Change, ChangeRefused, Membership, address_of, begin, leave_joint
 from kvorum.raft.types import Entry, EntryId, HardState, Index, NodeId, Ticket

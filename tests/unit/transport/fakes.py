@@ -1,7 +1,7 @@
 """The node that a transport under test believes to serve."""
 
 from kvorum.mvcc.format_level import FIRST_LEVEL
-from kvorum.node.cluster.own_facts import Assignment, OwnFacts
+from kvorum.node.status import Assignment, OwnFacts
 from kvorum.raft.types import Index, NodeId
 from kvorum.transport.members import generation
 

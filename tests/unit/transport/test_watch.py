@@ -6,7 +6,7 @@ from contextlib import suppress
 import pytest
 
 from kvorum.mvcc.types import Event, Record
-from kvorum.node.users.sign_in import Caller
+from kvorum.node.auth.login import Caller
 from kvorum.node.watches.feed import Change
 from kvorum.node.watches.watch import Watch
 from kvorum.transport.pb import kvorum_pb2 as pb

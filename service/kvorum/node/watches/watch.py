@@ -10,7 +10,7 @@ from asyncio import AbstractEventLoop, Future, TimerHandle
 from typing import Literal, Protocol
 
 from kvorum.errors import WatchEnded
-from kvorum.node.rights import NODE, Rights
+from kvorum.node.access import NODE, Rights
 from kvorum.node.watches.feed import Change, Changes, Feed, Link, Portion, Selector
 
 EndReason = Literal["compacted", "lagging", "stopping", "forbidden", "closed"]

@@ -1,6 +1,6 @@
 """``/locks…`` and ``/elections…``: claims, the queues that they stand in, and who holds.
 
-Both are the same thing told in two ways (see :mod:`kvorum.node.claims.claims`).
+Both are the same thing told in two ways (see :mod:`kvorum.node.locks`).
 """
 
 from collections.abc import Callable, Coroutine
@@ -11,8 +11,8 @@ from msgspec import UNSET, Raw, Struct
 from kvorum.errors import Conflict, Full, InvalidRequest
 from kvorum.mvcc.commands import Access
 from kvorum.mvcc.types import prefix_range
-from kvorum.node.claims.claims import Claims
-from kvorum.node.claims.queue import Claim
+from kvorum.node.lock_queue import Claim
+from kvorum.node.locks import Claims
 from kvorum.node.service import KvService
 from kvorum.rest.claims.names_in_paths import parse_name
 from kvorum.rest.claims.schemas import (

@@ -5,8 +5,8 @@ from collections.abc import AsyncGenerator
 import msgspec
 
 from kvorum.errors import WatchEnded
-from kvorum.node.claims.leader_watch import LeaderWatch
-from kvorum.node.claims.queue import Claim
+from kvorum.node.lock_queue import Claim
+from kvorum.node.locks import LeaderWatch
 from kvorum.node.service import KvService
 from kvorum.rest.claims.claim_api import claim_item
 from kvorum.rest.claims.names_in_paths import parse_name

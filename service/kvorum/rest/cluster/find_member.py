@@ -8,7 +8,7 @@ from collections.abc import Sequence
 
 from kvorum.addresses import canonical_address
 from kvorum.errors import Conflict
-from kvorum.node.cluster.members_list import MembersView, MemberView
+from kvorum.node.status import MembersView, MemberView
 from kvorum.rest.http.request_errors import UnknownMember
 
 _SHOWN_MAX = 80  # characters of what the client sent

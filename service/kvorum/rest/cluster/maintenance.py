@@ -7,9 +7,9 @@ from msgspec import UNSET
 from kvorum.errors import Compacted, InvalidRequest
 from kvorum.mvcc.auth import OPERATOR
 from kvorum.mvcc.types import Status
-from kvorum.node.asked import Asked
 from kvorum.node.service import KvService
-from kvorum.node.snapshots.backup import Backup
+from kvorum.node.snapshots import Backup
+from kvorum.node.types import Asked
 from kvorum.rest.cluster.schemas import CompactAnswer, CompactBody
 from kvorum.rest.http.answer import Answer, Headers, json_answer, replay_headers
 from kvorum.rest.http.asgi import HTTPScope

@@ -12,7 +12,7 @@ from msgspec import UNSET
 
 from kvorum.addresses import peer_address
 from kvorum.errors import InvalidRequest, OutcomeUnknown
-from kvorum.node.cluster.members_list import MembersView, MemberView
+from kvorum.node.status import MembersView, MemberView
 from kvorum.raft.membership import AddLearner, Promote, Remove
 from kvorum.raft.types import NodeId
 from kvorum.rest.cluster.find_member import find_member

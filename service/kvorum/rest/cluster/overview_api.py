@@ -2,7 +2,7 @@
 
 from msgspec import convert
 
-from kvorum.node.overview.overview import MemberStatus
+from kvorum.node.overview import MemberStatus
 from kvorum.rest.cluster.overview_schemas import (
     ClusterStatusAnswer,
     FindingItem,

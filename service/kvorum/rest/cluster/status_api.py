@@ -5,8 +5,7 @@ from collections.abc import Iterator
 from msgspec import UNSET, UnsetType, convert
 
 from kvorum.mvcc.commands import Command
-from kvorum.node.cluster.log_pages import LogEntry, LogPage
-from kvorum.node.cluster.status import ClusterInfo
+from kvorum.node.status import ClusterInfo, LogEntry, LogPage
 from kvorum.rest.cluster.log_commands import log_command
 from kvorum.rest.cluster.schemas import (
     ClusterInfoAnswer,

@@ -10,8 +10,8 @@ from http import HTTPStatus
 import msgspec
 
 from kvorum.mvcc.types import SUCCESS_MESSAGE, Outcome
-from kvorum.node.cluster.status import Leadership
-from kvorum.node.reads.read_results import ReadResult, Staleness
+from kvorum.node.status import Leadership
+from kvorum.node.types import ReadResult, Staleness
 from kvorum.rest.http.answer import JSON_TYPE, UNCACHED, Answer, Headers, header_list
 from kvorum.rest.http.common_schemas import CommonAnswer
 from kvorum.rest.keys.answers import read_answer, write_answer

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from kvorum.compiling import mypyc_attr
 from kvorum.errors import Overloaded
-from kvorum.node.guard import Guard
+from kvorum.node.authenticator import Guard
 from kvorum.rest.direct.answer_forms import AnswerForms, is_last
 from kvorum.rest.direct.keys import DirectKeys
 from kvorum.rest.direct.pending_request import Connection, DirectRequest

@@ -3,8 +3,8 @@
 from typing import Final
 
 from kvorum.mvcc.types import Outcome, Status
-from kvorum.node.reads.read_results import ReadResult
 from kvorum.node.service import KvService
+from kvorum.node.types import ReadResult
 from kvorum.rest.direct.answer_forms import AnswerForms
 from kvorum.rest.direct.pending_request import DirectRequest
 from kvorum.rest.direct.plain_request import PlainRequest

@@ -8,8 +8,8 @@ from collections.abc import Callable, Sequence
 from time import perf_counter
 from typing import ClassVar, Generic, Protocol, TypeVar
 
+from kvorum.node.auth.login import Caller
 from kvorum.node.service import KvService
-from kvorum.node.users.sign_in import Caller
 from kvorum.rest.direct.answer_forms import AnswerForms
 from kvorum.rest.http.answer import Answer
 from kvorum.rest.http.paths import shown_path

@@ -1,7 +1,7 @@
 """Pages of ``/keys`` that are not long."""
 
-from kvorum.node.reads.read_results import KeyRead
 from kvorum.node.service import KvService
+from kvorum.node.types import KeyRead
 from kvorum.rest.direct.pending_request import DirectRequest
 from kvorum.rest.direct.plain_request import PlainRequest
 from kvorum.rest.http.answer import Answer

@@ -3,7 +3,7 @@
 from kvorum.mvcc.commands import WriteOp
 from kvorum.mvcc.types import Outcome, Status
 from kvorum.node.service import KvService
-from kvorum.node.writes.txn_results import is_light
+from kvorum.node.txn_results import is_light
 from kvorum.rest.direct.pending_request import DirectRequest
 from kvorum.rest.direct.plain_request import PlainRequest
 from kvorum.rest.http.answer import Answer

@@ -1,7 +1,7 @@
 """Where requests of browsers are let in or refused, before any route."""
 
 from kvorum.errors import InvalidRequest
-from kvorum.node.guard import Guard
+from kvorum.node.authenticator import Guard
 from kvorum.rest.http.answer import Answer
 from kvorum.rest.http.asgi import HTTPScope, Message, Send
 from kvorum.rest.http.browser_rules import BrowserRules, cors_headers, preflight

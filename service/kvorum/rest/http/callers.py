@@ -7,10 +7,10 @@ from typing import Final, cast
 
 from msgspec.structs import replace
 
-from kvorum.node.cluster.status import Leadership
-from kvorum.node.guard import Guard
+from kvorum.node.auth.login import Caller
+from kvorum.node.authenticator import Guard
 from kvorum.node.service import KvService
-from kvorum.node.users.sign_in import Caller
+from kvorum.node.status import Leadership
 from kvorum.rest.http.asgi import HTTPScope
 from kvorum.rest.http.login_cookie import token_of
 from kvorum.rest.http.paths import shown_path

@@ -5,9 +5,9 @@ from typing import Final
 from msgspec.structs import replace
 
 from kvorum.errors import InvalidRequest, Rejected, Unauthenticated
-from kvorum.node.guard import Guard
+from kvorum.node.auth.login import Caller
+from kvorum.node.authenticator import Guard
 from kvorum.node.service import KvService
-from kvorum.node.users.sign_in import Caller
 from kvorum.rest.http.answer import Answer
 from kvorum.rest.http.asgi import HTTPScope
 from kvorum.rest.http.callers import caller_of, context_of, serve_with

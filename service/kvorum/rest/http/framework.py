@@ -9,7 +9,7 @@ from litestar.exceptions import HTTPException
 from litestar.handlers import HTTPRouteHandler
 
 from kvorum.errors import InvalidRequest
-from kvorum.node.guard import Guard
+from kvorum.node.authenticator import Guard
 from kvorum.rest.http.answer import BODILESS, Answer
 from kvorum.rest.http.callers import context_of
 from kvorum.rest.http.problems import Context, problem_of

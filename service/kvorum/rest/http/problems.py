@@ -30,7 +30,7 @@ from kvorum.errors import (
     UsersCountNow,
 )
 from kvorum.mvcc.types import Outcome, Status
-from kvorum.node.cluster.status import Leadership
+from kvorum.node.status import Leadership
 from kvorum.rest.http.answer import PROBLEM_TYPE, Answer, Headers, replay_headers
 from kvorum.rest.http.common_schemas import Problem
 from kvorum.rest.http.paths import command_location

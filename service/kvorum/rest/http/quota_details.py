@@ -3,8 +3,8 @@
 from kvorum.errors import Full
 from kvorum.mvcc.apply import RELIEF_PERCENT
 from kvorum.mvcc.types import FULL_MESSAGE, Outcome, Status
-from kvorum.node.cluster.status import StoreInfo
-from kvorum.node.health.full_store import ALARM_RAISED, LEADERS_IS_SMALLER, is_leaders_smaller
+from kvorum.node.health import ALARM_RAISED, LEADERS_IS_SMALLER, is_leaders_smaller
+from kvorum.node.status import StoreInfo
 
 _UNITS = ((1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB"))
 _SHOWN_MIN = 10  # of a unit; below it too much would be rounded away

@@ -11,9 +11,9 @@ from typing import TypedDict
 from msgspec import Struct
 from msgspec.structs import replace
 
-from kvorum.node.guard import Guard
+from kvorum.node.auth.login import Caller
+from kvorum.node.authenticator import Guard
 from kvorum.node.service import KvService
-from kvorum.node.users.sign_in import Caller
 from kvorum.rest.http.answer import Answer
 from kvorum.rest.http.asgi import HTTPScope, Method, Receive
 from kvorum.rest.http.body_reader import BodyReader

@@ -10,7 +10,7 @@ from types import MappingProxyType
 from typing import Final
 
 from kvorum.errors import InvalidRequest
-from kvorum.node.guard import Guard
+from kvorum.node.authenticator import Guard
 from kvorum.rest.http.answer import Answer
 from kvorum.rest.http.asgi import HTTPScope
 from kvorum.rest.http.callers import context_of

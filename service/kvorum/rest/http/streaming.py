@@ -11,7 +11,7 @@ from time import perf_counter
 
 from msgspec import Struct
 
-from kvorum.node.guard import Guard
+from kvorum.node.authenticator import Guard
 from kvorum.node.service import KvService
 from kvorum.rest.http.answer import Headers, send_answer
 from kvorum.rest.http.asgi import (

@@ -14,8 +14,8 @@ from kvorum.mvcc.types import (
     Record,
     missing_key_message,
 )
-from kvorum.node.cluster.status import Leadership
-from kvorum.node.reads.read_results import ReadResult, Staleness
+from kvorum.node.status import Leadership
+from kvorum.node.types import ReadResult, Staleness
 from kvorum.rest.http.answer import JSON_TYPE, Answer, Headers, replay_headers
 from kvorum.rest.http.paths import KEY_PREFIX, command_location
 from kvorum.rest.http.problems import (

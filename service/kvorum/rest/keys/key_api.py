@@ -17,7 +17,7 @@ from msgspec.structs import replace
 from kvorum.errors import Compacted
 from kvorum.mvcc.commands import Access, Compare, DeleteOp, Field, PutOp, Relation
 from kvorum.mvcc.types import Outcome, Record, Status, single_key
-from kvorum.node.reads.read_results import ReadResult
+from kvorum.node.types import ReadResult
 from kvorum.rest.http.answer import JSON_TYPE, Answer
 from kvorum.rest.http.asgi import Method
 from kvorum.rest.http.headers import is_raw, prefers_async, prefers_raw

@@ -3,8 +3,8 @@
 from msgspec import UNSET
 
 from kvorum.mvcc.types import Status
-from kvorum.node.claims.new_lease import lease_of_request
-from kvorum.node.reads.read_results import LeaseView
+from kvorum.node.locks import lease_of_request
+from kvorum.node.types import LeaseView
 from kvorum.rest.http.answer import Answer, json_answer, replay_headers
 from kvorum.rest.http.json_body import Shape, decoded
 from kvorum.rest.http.problems import refusal_of

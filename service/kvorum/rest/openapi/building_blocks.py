@@ -10,7 +10,7 @@ from typing import Any
 from msgspec import Struct
 
 from kvorum.errors import PermissionDenied, Unauthenticated
-from kvorum.node.users.strangers import SIGN_IN
+from kvorum.node.auth.permissions import SIGN_IN
 from kvorum.rest.http.common_schemas import Problem
 from kvorum.rest.http.problems import INTERNAL, KINDS, OUTCOME_KINDS, UNEXPECTED_DETAIL, Kind
 

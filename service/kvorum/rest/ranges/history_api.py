@@ -4,8 +4,8 @@ from collections.abc import Sequence
 
 from kvorum.errors import InvalidRequest, TooLarge
 from kvorum.mvcc.types import Change
-from kvorum.node.reads.read_results import KeyHistory
-from kvorum.node.reads.read_service import RANGE_BYTES_MAX
+from kvorum.node.reads import RANGE_BYTES_MAX
+from kvorum.node.types import KeyHistory
 from kvorum.rest.http.answer import Answer, json_answer
 from kvorum.rest.http.query import REVISION_MAX, Query
 from kvorum.rest.http.request_handler import Exchange, Routes

@@ -9,8 +9,8 @@ from msgspec import UNSET, UnsetType
 from kvorum.errors import PermissionDenied, Rejected
 from kvorum.mvcc.commands import DELETE_KEYS_MAX, DeleteOp
 from kvorum.mvcc.types import KeyRange, Outcome, Record, Status
-from kvorum.node.cluster.status import Leadership
-from kvorum.node.reads.read_results import KeyCount, KeyRead, LevelRead
+from kvorum.node.status import Leadership
+from kvorum.node.types import KeyCount, KeyRead, LevelRead
 from kvorum.rest.http.answer import Answer, replay_headers
 from kvorum.rest.http.problems import refusal_of
 from kvorum.rest.http.request_handler import Exchange, Routes

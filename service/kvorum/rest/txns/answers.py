@@ -7,9 +7,9 @@ import msgspec
 from msgspec import UNSET
 
 from kvorum.mvcc.types import Outcome, RangePage, Status
-from kvorum.node.cluster.status import Leadership, StoreInfo
-from kvorum.node.writes.txn_results import Deleted
-from kvorum.node.writes.txn_results import TxnOpResult as OpResult
+from kvorum.node.status import Leadership, StoreInfo
+from kvorum.node.txn_results import Deleted
+from kvorum.node.txn_results import TxnOpResult as OpResult
 from kvorum.rest.http.answer import Answer, replay_headers
 from kvorum.rest.http.problems import Context, refusal_of
 from kvorum.rest.http.quota_details import full_detail

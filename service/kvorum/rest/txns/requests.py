@@ -11,8 +11,8 @@ from kvorum.errors import InvalidRequest, TooLarge
 from kvorum.mvcc.commands import DELETE_KEYS_MAX, Compare, DeleteOp, Field, PutOp, Relation, WriteOp
 from kvorum.mvcc.json_compare import check_nesting
 from kvorum.node.options import RANGE_KEYS_MAX, TXN_OPS_MAX
-from kvorum.node.writes.txn_results import Get, TxnOp
-from kvorum.node.writes.write_checks import overlap
+from kvorum.node.txn_results import Get, TxnOp
+from kvorum.node.writes import overlap
 from kvorum.rest.http.json_body import checked_json, decoded
 from kvorum.rest.http.key_selection import select_fields
 from kvorum.rest.http.options import RestOptions

@@ -3,7 +3,7 @@
 from msgspec import Struct
 
 from kvorum.mvcc.commands import Compare
-from kvorum.node.writes.txn_results import TxnOp
+from kvorum.node.txn_results import TxnOp
 
 
 class TxnRequest(Struct, frozen=True, gc=False):

@@ -8,8 +8,8 @@ from kvorum.errors import InvalidRequest, Unauthenticated
 from kvorum.mvcc.auth import ROOT
 from kvorum.mvcc.commands import Access, Mode, Permission, SetMode
 from kvorum.mvcc.types import EVERYTHING
+from kvorum.node.auth.tracking import Seen
 from kvorum.node.service import KvService
-from kvorum.node.users.visitors import Seen
 from kvorum.rest.http.answer import Answer, json_answer
 from kvorum.rest.http.json_body import Shape, decoded
 from kvorum.rest.http.login_cookie import new_cookie

@@ -4,7 +4,7 @@ from msgspec import UNSET, UnsetType
 
 from kvorum.errors import InvalidRequest
 from kvorum.mvcc.commands import RevokeAllTokens, RevokeTokens
-from kvorum.node.users.views import NewToken, TokenView, in_turns
+from kvorum.node.auth.admin import NewToken, TokenView, in_turns
 from kvorum.rest.http.answer import Answer, json_answer
 from kvorum.rest.http.json_body import Shape, decoded
 from kvorum.rest.http.request_handler import Exchange, Routes

@@ -13,7 +13,7 @@ from kvorum.mvcc.commands import (
     RevokePermission,
     RevokeRole,
 )
-from kvorum.node.users.views import ROLES_PER_TURN, RoleView, UserView, in_turns
+from kvorum.node.auth.admin import ROLES_PER_TURN, RoleView, UserView, in_turns
 from kvorum.rest.http.answer import Answer, json_answer
 from kvorum.rest.http.json_body import Shape, decoded
 from kvorum.rest.http.key_selection import SelectionFields, select_fields

@@ -7,8 +7,7 @@ import msgspec
 from msgspec import UNSET, Struct, UnsetType
 
 from kvorum.mvcc.types import Event
-from kvorum.node.watches.feed import Change, Changes
-from kvorum.node.watches.frames import Frames, are_kept, joined
+from kvorum.node.watches.feed import Change, Changes, Frames, are_kept, joined
 from kvorum.rest.http import event_stream as sse
 from kvorum.rest.keys.schemas import KeyValue
 from kvorum.rest.keys.shown_value import (

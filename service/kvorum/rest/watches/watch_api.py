@@ -12,9 +12,8 @@ from msgspec import Struct
 from kvorum.errors import FutureRevision, InvalidRequest, WatchEnded
 from kvorum.mvcc.types import KeyRange
 from kvorum.node.service import KvService
-from kvorum.node.watches.beginning import reach_present
-from kvorum.node.watches.feed import Changes
-from kvorum.node.watches.resuming import Resuming
+from kvorum.node.types import reach_present
+from kvorum.node.watches.feed import Changes, Resuming
 from kvorum.rest.http import event_stream as sse
 from kvorum.rest.http.asgi import HTTPScope
 from kvorum.rest.http.options import RestOptions

@@ -4,8 +4,8 @@ import pytest
 
 from kvorum.mvcc.commands import encode_batch
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.apply.applier import Applier
-from kvorum.node.apply.log_time import LogTime
+from kvorum.node.applier import Applier
+from kvorum.node.log_time import LogTime
 from kvorum.raft.ready import Receipt
 from kvorum.raft.types import Entry, EntryKind, Index, Term
 from tests.unit.node.fakes import (

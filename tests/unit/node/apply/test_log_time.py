@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 import pytest
 
-from kvorum.node.apply.log_time import LogTime
+from kvorum.node.log_time import LogTime
 from kvorum.raft.types import Index
 from kvorum.testing.history import WrongAnswer
 from kvorum.testing.log_clock import Stamped, check_log_clock

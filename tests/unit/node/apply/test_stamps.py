@@ -4,7 +4,7 @@ from msgspec.structs import replace
 
 from kvorum.mvcc.commands import Put, Stamp, encode_batch, encode_command
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.apply.log_time import (
+from kvorum.node.log_time import (
     FORGOTTEN_MAX,
     OUTCOMES_FACTOR,
     REPEATED_MS,

@@ -1,6 +1,6 @@
 """What comes again and again for a minute lasts; what paused begins anew."""
 
-from kvorum.node.cluster.lasting import BREAK_S, KEYS_MAX, LONG_S, Lasting
+from kvorum.node.membership import BREAK_S, KEYS_MAX, LONG_S, Lasting
 
 
 class Clock:

@@ -7,11 +7,11 @@ from prometheus_client import CollectorRegistry
 
 from kvorum.mvcc.commands import encode_batch
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.cluster import log_pages
-from kvorum.node.cluster.log_pages import LogEntry, LogPage, log_page
+from kvorum.node import status
 from kvorum.node.member import Member, Ports
+from kvorum.node.ports import Origin
 from kvorum.node.service import KvService
-from kvorum.node.start_state import Origin
+from kvorum.node.status import LogEntry, LogPage, log_page
 from kvorum.raft.membership import Membership, encode_membership
 from kvorum.raft.messages import AppendEntries
 from kvorum.raft.types import Entry, EntryKind, HardState, Index, Term
@@ -122,11 +122,11 @@ async def test_large_entries_make_short_pages_but_never_empty_ones(
     large = encode_batch([put_command("a", b"x" * 600)], STAMP)
     log = [entry(1, index, large) for index in range(1, 4)]
     service = ServiceBench(log).service
-    monkeypatch.setattr(log_pages, "PAGE_BYTES_MAX", 2 * len(large))
+    monkeypatch.setattr(status, "PAGE_BYTES_MAX", 2 * len(large))
     page = page_of(service, 1, 10)
     assert [shown.index for shown in page.entries] == [1, 2]
     assert page.next_index == 3
-    monkeypatch.setattr(log_pages, "PAGE_BYTES_MAX", 10)
+    monkeypatch.setattr(status, "PAGE_BYTES_MAX", 10)
     page = page_of(service, 1, 10)
     assert [shown.index for shown in page.entries] == [1]
     assert page.next_index == 2

@@ -1,7 +1,6 @@
 """A node leads only while nothing speaks against it."""
 
-from kvorum.node.health.fence import Fence
-from kvorum.node.health.fitness import Fitness
+from kvorum.node.leader import Fence, Fitness
 from kvorum.raft.core import Core
 from kvorum.raft.types import Role
 from tests.support.raft_cores import make_core, time_out

@@ -1,6 +1,6 @@
 """How old a node's state may be."""
 
-from kvorum.node.health.freshness import Freshness
+from kvorum.node.leader import Freshness
 from kvorum.raft.log import RaftLog
 from kvorum.raft.ready import ReadState
 from kvorum.raft.types import Index, Term, Ticket

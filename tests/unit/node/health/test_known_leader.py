@@ -1,6 +1,6 @@
 """Who leads, and whether it is worth waiting for one."""
 
-from kvorum.node.health.known_leader import KnownLeader
+from kvorum.node.leader import KnownLeader
 from kvorum.raft.log import RaftLog
 from kvorum.raft.ready import ReadState
 from kvorum.raft.types import Index, NodeId, Term

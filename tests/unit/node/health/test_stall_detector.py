@@ -2,8 +2,7 @@
 
 from prometheus_client import CollectorRegistry
 
-from kvorum.node.health.latency import Latency, LatencyMonitor
-from kvorum.node.health.stall_detector import HUNG_S, StallDetector
+from kvorum.node.latency import HUNG_S, Latency, LatencyMonitor, StallDetector
 from kvorum.node.member import core_options
 from kvorum.raft.core import Core
 from kvorum.raft.membership import Membership

@@ -8,8 +8,8 @@ from prometheus_client import CollectorRegistry
 
 from kvorum.mvcc.commands import Put, Stamp, encode_batch, encode_command
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.health.fence import Fence
-from kvorum.node.health.state_comparison import CHECKS_KEPT_MAX, StateComparison
+from kvorum.node.health import CHECKS_KEPT_MAX, StateComparison
+from kvorum.node.leader import Fence
 from kvorum.raft.config import CoreOptions
 from kvorum.raft.core import Core
 from kvorum.raft.membership import Membership

@@ -10,7 +10,7 @@ from prometheus_client import CollectorRegistry
 from kvorum.mvcc.types import Outcome
 from kvorum.node.member import Member, Ports
 from kvorum.node.options import NodeOptions
-from kvorum.node.start_state import Origin
+from kvorum.node.ports import Origin
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import (
     AppendEntries,

@@ -8,7 +8,7 @@ from kvorum.errors import NoLeader, OutcomeUnknown
 from kvorum.mvcc.commands import UNSTAMPED, Stamp, decode_batch, encode_batch
 from kvorum.mvcc.format_level import NEWEST_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.apply.applier import APPLY_TURN_S
+from kvorum.node.applier import APPLY_TURN_S
 from kvorum.node.options import NodeOptions
 from kvorum.raft.core import COMMITTED_MAX
 from kvorum.raft.messages import (

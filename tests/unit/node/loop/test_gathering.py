@@ -2,7 +2,7 @@
 
 import asyncio
 
-from kvorum.node.loop.gathering import PATIENCE, WAIT_S_MAX, Gathering
+from kvorum.node.driver import PATIENCE, WAIT_S_MAX, Gathering
 from tests.support.virtual_time import in_virtual_time
 from tests.unit.node.fakes import OTHER, settle
 from tests.unit.node.loop.driver_bench import DriverBench

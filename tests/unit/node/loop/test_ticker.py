@@ -1,6 +1,6 @@
 """Real time into ticks."""
 
-from kvorum.node.loop.ticker import Ticker
+from kvorum.node.driver import Ticker
 from tests.unit.node.fakes import FakeClock
 
 TICK_S = 0.125  # exact in binary, so that sums of it are

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from kvorum.node.loop.turns import Step, Turns
+from kvorum.node.driver import Step, Turns
 from kvorum.raft.messages import AppendEntries
 from tests.support.virtual_time import in_virtual_time
 from tests.unit.node.fakes import OTHER, put_command, settle

@@ -5,7 +5,7 @@ import logging
 import pytest
 from prometheus_client import CollectorRegistry
 
-from kvorum.node.monitoring.core_events import NodeObserver
+from kvorum.node.monitoring import NodeObserver
 from kvorum.raft.ready import Event, EventKind
 from kvorum.raft.types import Term
 from kvorum.telemetry.metrics.raft import RaftMetrics

@@ -1,6 +1,6 @@
 """What a leader tells of its voters and peers, and under which names."""
 
-from kvorum.node.monitoring.followers import (
+from kvorum.node.monitoring import (
     active_voters,
     labels_of,
     quorum_margin,

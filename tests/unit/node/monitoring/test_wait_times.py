@@ -3,7 +3,7 @@
 import pytest
 from prometheus_client import CollectorRegistry
 
-from kvorum.node.monitoring.wait_times import CommitTimes, RoundTrips
+from kvorum.node.monitoring import CommitTimes, RoundTrips
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import AppendEntries, AppendResponse
 from kvorum.raft.types import EntryId, Index, NodeId, Role, Term

@@ -8,10 +8,15 @@ import msgspec
 import pytest
 
 from kvorum.health_issues import Kind
-from kvorum.node.overview.member_report import FollowerReport, MemberReport, StoreReport
-from kvorum.node.overview.overview import MemberStatus, Overview
-from kvorum.node.overview.reports import ROUND_S
-from kvorum.node.overview.role_history import RoleChange
+from kvorum.node.overview import (
+    ROUND_S,
+    FollowerReport,
+    MemberReport,
+    MemberStatus,
+    Overview,
+    RoleChange,
+    StoreReport,
+)
 from kvorum.raft.messages import StatusNote
 from kvorum.raft.types import NodeId, Term
 from tests.unit.node.fakes import OTHER, SELF, THIRD, settle

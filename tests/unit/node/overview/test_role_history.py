@@ -1,6 +1,6 @@
 """The last changes of a node's role, as ages."""
 
-from kvorum.node.overview.role_history import CHANGES_KEPT, RoleChange, RoleHistory
+from kvorum.node.overview import CHANGES_KEPT, RoleChange, RoleHistory
 from kvorum.raft.state import State
 from kvorum.raft.types import Role, Term
 from tests.unit.node.fakes import FakeClock

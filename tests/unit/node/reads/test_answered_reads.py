@@ -1,8 +1,8 @@
 """Reads that can still be told: bounded in number and bytes."""
 
 from kvorum.mvcc.store import Record
-from kvorum.node.reads.answered_reads import AnsweredReads
-from kvorum.node.reads.read_results import ReadResult
+from kvorum.node.reads import AnsweredReads
+from kvorum.node.types import ReadResult
 
 
 def result(request_id: str, size_bytes: int = 1) -> ReadResult:

@@ -10,8 +10,8 @@ from kvorum.errors import Compacted, FutureRevision, Overloaded
 from kvorum.mvcc import store
 from kvorum.mvcc.commands import Command, Compact, Delete, Put, Stamp, encode_batch, encode_command
 from kvorum.mvcc.types import EVERYTHING
-from kvorum.node.reads import long_counts
-from kvorum.node.reads.read_results import KeyCount
+from kvorum.node import linearizable
+from kvorum.node.types import KeyCount
 from tests.unit.node.fakes import entry
 from tests.unit.node.service_bench import ServiceBench
 
@@ -69,7 +69,7 @@ async def test_only_so_many_long_counts_wait(
     bench: ServiceBench, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Those whose clients have gone away do not count."""
-    monkeypatch.setattr(long_counts, "LONG_COUNTS_MAX", 2)
+    monkeypatch.setattr(linearizable, "LONG_COUNTS_MAX", 2)
 
     def ask() -> asyncio.Task[KeyCount]:
         return asyncio.create_task(long_count(bench))

@@ -5,7 +5,7 @@ from asyncio import Future, get_running_loop
 import pytest
 
 from kvorum.errors import NoLeader, Overloaded, Rejected
-from kvorum.node.reads.linearizable import PENDING_WEIGHT_FACTOR, SERVED_WEIGHT_MAX
+from kvorum.node.linearizable import PENDING_WEIGHT_FACTOR, SERVED_WEIGHT_MAX
 from kvorum.raft.ready import ReadState
 from kvorum.raft.types import Index, Ticket
 from tests.unit.node.fakes import OTHER, Bench, options

@@ -1,6 +1,6 @@
 """When the next round for reads waits for those who were just answered, and for how long."""
 
-from kvorum.node.reads.round_pause import ENOUGH, SKIPPED_MAX, WAIT_S, RoundPause
+from kvorum.node.linearizable import ENOUGH, SKIPPED_MAX, WAIT_S, RoundPause
 from tests.unit.node.fakes import FakeTimers
 
 

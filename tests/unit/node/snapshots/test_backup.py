@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager
 import pytest
 
 from kvorum.errors import Rejected
-from kvorum.node.snapshots.backup import Backups
+from kvorum.node.snapshots import Backups
 from tests.unit.node.fakes import settle
 from tests.unit.node.loop.driver_bench import DriverBench
 

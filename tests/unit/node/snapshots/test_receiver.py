@@ -13,9 +13,7 @@ from kvorum.mvcc.commands import Put, Stamp, encode_batch, encode_command
 from kvorum.mvcc.format_level import NEWEST_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.member import core_options
-from kvorum.node.snapshots.loader import load_state
-from kvorum.node.snapshots.receiver import RETRY_S, SnapshotReceiver
-from kvorum.node.snapshots.sender import CHUNK_BYTES
+from kvorum.node.snapshots import CHUNK_BYTES, RETRY_S, SnapshotReceiver, load_state
 from kvorum.raft.core import Core
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import AppendEntries, InstallSnapshot, InstallSnapshotResponse

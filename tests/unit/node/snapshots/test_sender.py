@@ -6,7 +6,7 @@ from asyncio import Future
 import pytest
 from prometheus_client import CollectorRegistry
 
-from kvorum.node.snapshots.sender import SnapshotSender
+from kvorum.node.snapshots import SnapshotSender
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import InstallSnapshot
 from kvorum.raft.ready import ChunkWanted
@@ -70,7 +70,7 @@ async def test_a_snapshot_that_could_not_be_checked_for_lack_of_room_is_sent_lat
 
 
 async def test_a_chunk_is_as_large_as_the_core_wants(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("kvorum.node.snapshots.sender.CHUNK_BYTES", 1)
+    monkeypatch.setattr("kvorum.node.snapshots.CHUNK_BYTES", 1)
     store, peers = CheckedDuringATick(), RecordingPeers()
     sender = store.sender = sender_of(store, peers)
     await sender._send(ChunkWanted(OTHER, Term(1), SNAPSHOT, 0, parts=2))

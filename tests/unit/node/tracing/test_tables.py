@@ -5,12 +5,16 @@ from asyncio import Future
 
 import pytest
 
-from kvorum.node.tracing.entry_spans import EntryTraces
-from kvorum.node.tracing.node_tracing import NodeTracing
-from kvorum.node.tracing.read_spans import ConfirmTraces
-from kvorum.node.tracing.replication_spans import ReplicationTraces
-from kvorum.node.tracing.span_limits import AGE_NS_MAX, NOTES_MAX, OPEN_MAX
-from kvorum.node.tracing.write_spans import WriteTraces
+from kvorum.node.tracing import (
+    AGE_NS_MAX,
+    NOTES_MAX,
+    OPEN_MAX,
+    ConfirmTraces,
+    EntryTraces,
+    NodeTracing,
+    ReplicationTraces,
+    WriteTraces,
+)
 from kvorum.raft.messages import AppendEntries, AppendResponse, Propose
 from kvorum.raft.types import Entry, EntryId, EntryKind, Index, NodeId, Term, Ticket
 from kvorum.telemetry.spans import LINKS_MAX, Subject, TraceNote

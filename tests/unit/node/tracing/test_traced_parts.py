@@ -1,9 +1,8 @@
 """Parts that tell of sampled requests do what the plain ones do."""
 
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.apply.log_time import LogTime
-from kvorum.node.tracing.node_tracing import NodeTracing
-from kvorum.node.tracing.traced_parts import TracedApplier, TracedLog, log_store
+from kvorum.node.log_time import LogTime
+from kvorum.node.tracing import NodeTracing, TracedApplier, TracedLog, log_store
 from kvorum.raft.types import EntryId, HardState, Index, Term
 from tests.support.recorded_spans import RecordedSpans
 from tests.unit.node.fakes import Bench, ManualLog, batch, entry, settle

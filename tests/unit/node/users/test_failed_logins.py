@@ -3,8 +3,8 @@
 import pytest
 
 from kvorum.errors import Overloaded
-from kvorum.node.users import failed_logins as module
-from kvorum.node.users.failed_logins import FORGOTTEN_S, FailedLogins, block_of
+from kvorum.node.auth import login
+from kvorum.node.auth.login import FORGOTTEN_S, FailedLogins, block_of
 from tests.unit.node.fakes import FakeClock
 
 
@@ -37,7 +37,7 @@ def test_nobody_else_has_to_wait() -> None:
 
 
 def test_failures_are_forgotten_in_time_and_in_number(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(module, "KEPT_MAX", 2)
+    monkeypatch.setattr(login, "KEPT_MAX", 2)
     clock = FakeClock()
     failures = FailedLogins(clock)
     for user in ("ann", "bob", "eve"):

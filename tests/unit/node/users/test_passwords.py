@@ -7,8 +7,8 @@ import pytest
 from argon2 import PasswordHasher
 
 from kvorum.errors import Overloaded
-from kvorum.node.users import passwords as module
-from kvorum.node.users.passwords import Passwords
+from kvorum.node.auth import login
+from kvorum.node.auth.login import Passwords
 
 QUICK = PasswordHasher(time_cost=1, memory_cost=8, parallelism=1)
 
@@ -30,7 +30,7 @@ async def test_the_hash_is_as_costly_as_owasp_wants() -> None:
 
 
 async def test_one_more_than_may_wait_is_refused_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(module, "WAITING_MAX", 2)
+    monkeypatch.setattr(login, "WAITING_MAX", 2)
     passwords, gate = Passwords(QUICK), threading.Event()
     held = asyncio.ensure_future(passwords._run(gate.wait))
     waiting = asyncio.ensure_future(passwords.hash("one"))

@@ -8,10 +8,18 @@ import pytest
 
 from kvorum.errors import Overloaded, Unauthenticated
 from kvorum.mvcc.commands import AddToken, AddUser, DeleteUser, SetPassword
-from kvorum.node.users.failed_logins import FORGOTTEN_S, FREE, FREE_FOR_TRUSTED
-from kvorum.node.users.identity import Identity
-from kvorum.node.users.passwords import FROM_ONE_PLACE_MAX, Passwords, Places
-from kvorum.node.users.sign_in import REMEMBERED_S, Caller, SignIn
+from kvorum.node.auth.login import (
+    FORGOTTEN_S,
+    FREE,
+    FREE_FOR_TRUSTED,
+    FROM_ONE_PLACE_MAX,
+    REMEMBERED_S,
+    Caller,
+    Passwords,
+    Places,
+    SignIn,
+)
+from kvorum.node.types import Identity
 from kvorum.security import digest_of, token_text
 from kvorum.tls.peer_certificate import PeerCertificate
 from tests.unit.mvcc.users_bench import UsersBench

@@ -6,9 +6,9 @@ from typing import cast
 from kvorum.mvcc.auth import change_users
 from kvorum.mvcc.commands import AddToken, AddUser, ChangeUsers, UseTokens, decode_batch
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.users.identity import Identity
-from kvorum.node.users.token_uses import INTERVAL_S, PAUSE_S, TOLD_MAX, TokenUses
-from kvorum.node.users.user_rights import UserRights
+from kvorum.node.auth.permissions import UserRights
+from kvorum.node.auth.tracking import INTERVAL_S, PAUSE_S, TOLD_MAX, TokenUses
+from kvorum.node.types import Identity
 from tests.support.fake_history import HubKit
 from tests.unit.node.fakes import STAMP, Bench
 

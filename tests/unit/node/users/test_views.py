@@ -2,7 +2,7 @@
 
 import asyncio
 
-from kvorum.node.users.views import in_turns
+from kvorum.node.auth.admin import in_turns
 
 
 async def test_a_long_list_is_made_in_order_and_leaves_turns_to_others() -> None:

@@ -1,6 +1,6 @@
 """Who would be refused if users counted."""
 
-from kvorum.node.users.visitors import FORGOTTEN_S, OTHERS, VISITORS_MAX, Visitors
+from kvorum.node.auth.tracking import FORGOTTEN_S, OTHERS, VISITORS_MAX, Visitors
 from tests.unit.node.fakes import FakeClock
 
 

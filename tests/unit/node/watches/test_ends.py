@@ -137,7 +137,7 @@ class TestEnds:
     async def test_a_reader_that_was_woken_has_a_little_time(
         self, monkeypatch: pytest.MonkeyPatch, *, has_taken: bool
     ) -> None:
-        monkeypatch.setattr("kvorum.node.watches.slow_readers.PROMPT_S", LONG_S)
+        monkeypatch.setattr("kvorum.node.watches.fanout.PROMPT_S", LONG_S)
         kit = HubKit(buffer_bytes_max=100_000)
         watch, other = kit.hub.open(prefix_range(b"a")), kit.hub.open(prefix_range(b"b"))
         woken = watch.ready()
@@ -157,7 +157,7 @@ class TestEnds:
     async def test_a_reader_that_was_woken_long_ago_is_slow(
         self, monkeypatch: pytest.MonkeyPatch
     ) -> None:
-        monkeypatch.setattr("kvorum.node.watches.slow_readers.PROMPT_S", 0)
+        monkeypatch.setattr("kvorum.node.watches.fanout.PROMPT_S", 0)
         kit = HubKit(buffer_bytes_max=100_000)
         watch = kit.hub.open(ALL)
         woken = watch.ready()

@@ -9,11 +9,11 @@ import pytest
 from kvorum.errors import Overloaded, WatchEnded
 from kvorum.mvcc.types import Event, KeyRange, prefix_range, single_key
 from kvorum.node.watches import fanout as watch_fanout
-from kvorum.node.watches import feed_index as watch_ranges
 from kvorum.node.watches import hub as watch_hub
-from kvorum.node.watches import lookup_limits as watch_places
+from kvorum.node.watches import index as watch_places
+from kvorum.node.watches import index as watch_ranges
 from kvorum.node.watches.feed import Change, Selector
-from kvorum.node.watches.feed_index import FeedIndex
+from kvorum.node.watches.index import FeedIndex
 from kvorum.node.watches.watch import Watch
 from tests.support.fake_history import HubKit
 

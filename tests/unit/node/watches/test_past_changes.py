@@ -6,8 +6,7 @@ import pytest
 
 from kvorum.errors import Compacted
 from kvorum.mvcc.types import prefix_range, single_key
-from kvorum.node.watches.feed import Change, Selector
-from kvorum.node.watches.past_changes import SLICE_EVENTS, SLICES_MAX, PastChanges
+from kvorum.node.watches.feed import SLICE_EVENTS, SLICES_MAX, Change, PastChanges, Selector
 from tests.support.fake_history import FakeHistory
 
 ALL = Selector(prefix_range(b""))

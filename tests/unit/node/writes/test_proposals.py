@@ -6,8 +6,8 @@ import pytest
 
 from kvorum.errors import NoLeader, Overloaded, Unauthenticated
 from kvorum.mvcc.commands import Command, decode_batch
-from kvorum.node.rights import Rights
-from kvorum.node.writes.proposals import (
+from kvorum.node.access import Rights
+from kvorum.node.proposals import (
     BATCH_BYTES_MAX,
     BATCH_WEIGHT_MAX,
     HANDED_OVER_BYTES_MAX,

@@ -9,7 +9,7 @@ import pytest
 from kvorum.errors import NoLeader, OutcomeUnknown, Overloaded, Rejected
 from kvorum.mvcc.commands import decode_batch
 from kvorum.mvcc.types import Outcome
-from kvorum.node.writes import waiting_clients
+from kvorum.node import proposals
 from kvorum.raft.ready import Receipt
 from kvorum.raft.types import Index, Ticket
 from tests.unit.node.fakes import STAMP, Bench, batch, eid, entry, options, outcome, put_command
@@ -406,8 +406,8 @@ async def test_a_repetition_is_refused_once_the_outcome_of_the_first_is_known() 
 
 
 async def test_only_so_many_doubts_are_remembered(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(waiting_clients, "IN_DOUBT_MIN", 2)
-    monkeypatch.setattr(waiting_clients, "IN_DOUBT_FACTOR", 0)
+    monkeypatch.setattr(proposals, "IN_DOUBT_MIN", 2)
+    monkeypatch.setattr(proposals, "IN_DOUBT_FACTOR", 0)
     bench = Bench()
     for request_id in ("a", "b", "c"):
         _ = bench.proposals.submit(request_id, put_command(request_id))

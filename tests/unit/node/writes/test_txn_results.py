@@ -22,7 +22,7 @@ from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.store import PASSED_OVER_MAX as LOOKED_AT_MAX
 from kvorum.mvcc.types import KeyRange, Outcome, RangePage, Status, prefix_range, single_key
 from kvorum.node.options import TXN_OPS_MAX
-from kvorum.node.writes.txn_results import (
+from kvorum.node.txn_results import (
     ITEMS_PER_TURN,
     LIGHT_MAX,
     PASSED_OVER_MAX,

@@ -5,7 +5,7 @@ import pytest
 from kvorum.errors import TooLarge
 from kvorum.mvcc.commands import UNSTAMPED, encode_batch
 from kvorum.node.options import COMMAND_BYTES_MAX
-from kvorum.node.writes.write_checks import WriteChecks
+from kvorum.node.writes import WriteChecks
 from kvorum.raft.messages import AppendEntries
 from kvorum.raft.types import Index, Term
 from kvorum.transport.codec import message_bytes

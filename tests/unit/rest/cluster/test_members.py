@@ -5,8 +5,7 @@ from litestar.types import ASGIApp
 from msgspec.structs import replace
 
 from kvorum.errors import Conflict, NoLeader, OutcomeUnknown, Rejected
-from kvorum.node.cluster.members_list import MembersView, MemberView
-from kvorum.node.cluster.status import Leadership
+from kvorum.node.status import Leadership, MembersView, MemberView
 from kvorum.raft.membership import Change, Membership
 from kvorum.raft.types import NodeId
 from kvorum.rest.cluster.find_member import find_member

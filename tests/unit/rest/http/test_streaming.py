@@ -9,8 +9,7 @@ from httpx_sse import EventSource
 from litestar.types import Message, ReceiveMessage
 
 from kvorum.mvcc.types import Event, Record
-from kvorum.node.watches.feed import Change
-from kvorum.node.watches.frames import Frames
+from kvorum.node.watches.feed import Change, Frames
 from kvorum.rest.http import event_stream as sse
 from kvorum.rest.http.client_presence import while_connected
 from kvorum.rest.http.route_rules import route_label

@@ -156,7 +156,7 @@ async def test_values_are_shown_by_their_beginnings(app: ASGIApp) -> None:
 async def test_large_values_do_not_end_a_page_of_beginnings(
     app: ASGIApp, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("kvorum.node.reads.read_service.RANGE_BYTES_MAX", 600)
+    monkeypatch.setattr("kvorum.node.reads.RANGE_BYTES_MAX", 600)
     for key in (b"a", b"b", b"c"):
         body = b'{"value":"' + b"x" * 500 + b'"}'
         await call(app, "PUT", b"/key/" + key, headers=[JSON], body=body)

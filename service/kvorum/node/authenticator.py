@@ -1,0 +1,287 @@
+"""Who gets which service: all that front ends have of the node's insides.
+
+A service belongs to a caller and refuses what that one may not do. So no route can forget a
+check, and there is no other way to the store.
+"""
+
+import asyncio
+import hmac
+import secrets
+from functools import partial
+from math import inf
+from typing import Final
+
+from msgspec import Struct
+
+from kvorum.errors import (
+    Conflict,
+    Overloaded,
+    PasswordsWait,
+    Rejected,
+    Unauthenticated,
+    UserLimited,
+)
+from kvorum.mvcc.auth import ROOT, User
+from kvorum.mvcc.commands import AddToken, Mode, RevokeTokens
+from kvorum.node.access import NODE, Rights
+from kvorum.node.audit import GuardTelling, followed
+from kvorum.node.auth.admin import NewToken, new_secret
+from kvorum.node.auth.login import REMEMBERED_S, Caller, SignIn, claimed_by
+from kvorum.node.auth.permissions import SIGN_IN, StrangersRights, UserRights, prefix_of
+from kvorum.node.auth.tracking import Crowding, RequestRates, TokenUses, Visitors
+from kvorum.node.service import KvService
+from kvorum.node.services import Services
+from kvorum.node.types import ADDRESS, Identity
+from kvorum.security import MergedRoles, token_text
+from kvorum.telemetry.metrics.requests import UserMetrics
+from kvorum.tls.peer_certificate import PeerCertificate
+
+SERVICES_MAX: Final = 4096
+"""Of callers that are remembered; one more, and the one who came first has to be looked up anew."""
+LOGIN_SLACK_MS: Final = 120_000
+"""Uses of tokens enter the log together, so a login lasts a little longer."""
+_USERS_FIRST: Final = "this cluster gets its users first (AUTH_SETUP_DIR); try again"
+_OFF: Final = Mode.OFF  # fetching a member of an enum costs more than a name
+
+
+_Mark = bytes | tuple[bytes, PeerCertificate | None]
+"""By which a caller is found again: the header itself if it is a token."""
+
+
+class _Known(Struct, frozen=True, gc=False):
+    service: KvService
+    rights: UserRights
+    until_s: float
+
+    @property
+    def user(self) -> int:
+        return self.rights.identity.user
+
+
+class Guard:
+    def __init__(self, services: Services, uses: TokenUses, metrics: UserMetrics) -> None:
+        machine, clock = services.parts.machine, services.parts.clock
+        self.own = services.make(NODE)
+        """For what a front end does by itself, such as answering probes; never for a caller."""
+        self.open = services.make(StrangersRights(machine))
+        """For everybody while users do not count. Refuses everything once they do."""
+        self._tolerated = services.make(StrangersRights(machine, Mode.OPTIONAL))
+        self.founder = services.make(Rights(via="AUTH_SETUP_DIR"))
+        """Makes the users that a new cluster begins with."""
+        self.visitors = Visitors(clock)
+        self._uses = uses
+        self._owners = services.make(Rights(prefix_of(0), ROOT, "owner"))
+        self._machine = machine
+        self._merged = MergedRoles()
+        self._make = services.make
+        self._clock = clock
+        self._is_audited = services.audit is not None
+        self._telling = GuardTelling(services.audit)
+        self._options = services.parts.options
+        self.cluster_id = self._options.cluster_id
+        per_s = self._options.user_requests_per_s_max
+        self._rates = RequestRates(per_s, clock) if per_s else None
+        self._metrics = metrics
+        self.first_users = services.first_users
+        self._begins_with_users = self._options.begins_with_users
+        self._sign_in = SignIn(machine, services.passwords, clock, self.own.catch_up)
+        self._crowding = Crowding(machine, services.parts.log_time.now_ms)
+        self._known: dict[_Mark, _Known] = {}
+        self._key = secrets.token_bytes(32)
+
+    @property
+    def ignores_callers(self) -> bool:
+        """Whatever one sends along, the service is ``open``, and nobody is told of the address."""
+        if self._is_audited or self._machine.users.counters.mode is not _OFF:
+            return False
+        return not (self._begins_with_users and self.awaits_users)
+
+    @property
+    def awaits_users(self) -> bool:
+        """Nobody is served until a new cluster has them."""
+        return self.first_users.are_awaited
+
+    @property
+    def has_users(self) -> bool:
+        return bool(self._machine.users.users)
+
+    @property
+    def has_open_peers(self) -> bool:
+        """Whoever reaches the nodes' own port is taken for one, and gets around users."""
+        return self._options.has_open_peers
+
+    @property
+    def serves_strangers(self) -> bool:
+        """Whether whoever does not say who they are may do anything."""
+        return self._machine.users.counters.mode is not Mode.ON
+
+    def known(self, caller: Caller) -> KvService | None:
+        """The caller's service, if that takes no time; else ask :meth:`service_for`.
+
+        While users do not count everybody gets the same one, whatever they send along. Ask again
+        for each request, also on a connection or stream that goes on.
+        """
+        if self._is_audited:
+            ADDRESS.set(caller.address)
+        if self._machine.users.counters.mode is _OFF:
+            return None if self._begins_with_users and self.awaits_users else self.open
+        if caller.is_owner:
+            return self._owners
+        if not caller.authorization and caller.certificate is None:
+            return self._tolerate(caller, SIGN_IN)
+        known = self._remembered(caller)
+        if known is None or (self._rates is not None and self._rates.take(known.user)):
+            return None
+        return known.service
+
+    async def service_for(self, caller: Caller, *, is_patient: bool = False) -> KvService:
+        """Raises ``Unauthenticated``; ``Overloaded`` if too many passwords are checked, or wrong.
+
+        ``Rejected`` while a new cluster gets its users. ``UserLimited`` if the user sends too many
+        requests; whoever ``is_patient`` is served later instead.
+
+        While users are optional everybody is served, and noted in ``visitors`` if that would end;
+        but a password that has to wait is ``Overloaded`` then, too.
+        """
+        known = self.known(caller)
+        if known is not None:
+            return known
+        if self.awaits_users:
+            raise Rejected(_USERS_FIRST)
+        found = self._remembered(caller)  # and has sent too many, or is new
+        try:
+            found = found or await self._look_up(caller)
+        except (Unauthenticated, Overloaded) as error:
+            # A repeated write of a user would be another one if it came from a stranger.
+            waits = isinstance(error, PasswordsWait)
+            tolerated = None if waits else self._tolerate(caller, str(error))
+            if tolerated is None:
+                self._telling.stranger(claimed_by(caller), caller.address, error)
+                raise
+            return tolerated
+        if self._rates is not None:
+            await self._limit(self._rates, found, caller.address, is_patient=is_patient)
+        return found.service
+
+    async def _limit(
+        self, rates: RequestRates, known: _Known, address: str, *, is_patient: bool
+    ) -> None:
+        if is_patient and self._machine.users.mode is Mode.ON:
+            await asyncio.sleep(rates.book(known.user))
+            return
+        wait_s = rates.take(known.user)
+        if not wait_s:
+            return
+        reason = (
+            f"user {known.rights.user!r} sends more than {self._options.user_requests_per_s_max} "
+            "requests a second to this node (USER_REQUESTS_PER_S_MAX); send fewer, or several "
+            "writes as one batch"
+        )
+        if self._machine.users.mode is not Mode.ON:
+            self.visitors.note(known.rights.user, address, reason)
+            return
+        self._metrics.limited.inc("requests")
+        raise UserLimited(reason, retry_after_s=wait_s)
+
+    def _remembered(self, caller: Caller) -> _Known | None:
+        """Unless the credentials have ended."""
+        mark: _Mark = caller.authorization
+        known = self._known.get(mark)
+        if known is None:
+            mark = self._mark_of(caller)
+            known = self._known.get(mark)
+            if known is None:
+                return None
+        try:
+            known.rights.refresh()
+        except Unauthenticated:
+            del self._known[mark]
+            return None
+        if known.until_s is not inf and known.until_s < self._clock.monotonic_s():
+            del self._known[mark]
+            return None
+        self._uses.note(known.rights)
+        return known
+
+    def _tolerate(self, caller: Caller, reason: str) -> KvService | None:
+        """The service for everybody, if users are optional; the caller is noted."""
+        if self._machine.users.mode is Mode.ON:
+            return None
+        self.visitors.note(claimed_by(caller).user, caller.address, reason)
+        return self._tolerated
+
+    async def login(
+        self, user: str, password: str, *, name: str = "", address: str = ""
+    ) -> NewToken:
+        """A token that ends some time after its last use; ``name`` says where it is used.
+
+        ``address`` is where the request came from. Raises as :meth:`service_for`.
+        """
+        found = await self._user_of(user, password, address)
+        self._crowding.look(found)
+        token_id, secret, digest = new_secret()
+        idle_ms = self._options.token_ttl_s * 1000 + LOGIN_SLACK_MS
+        token = AddToken(token_id, user, digest, name, 0, idle_ms, found.generation)
+        ended = partial(self._telling.login, user, address, token_id)
+        await followed(self.own.users.change(token), ended)
+        return NewToken(token_id, token_text(token_id, self._machine.applied_index, secret))
+
+    async def by_password(self, user: str, password: str, address: str) -> KvService:
+        """The user's service, as if this request had come by the password alone.
+
+        For what a token is not enough for. Raises ``Unauthenticated`` unless it is the user's
+        password; ``Overloaded`` as for a login.
+        """
+        found = await self._user_of(user, password, address)
+        return self._make(self._rights_of(Identity(found.number, found.generation), address))
+
+    async def _user_of(self, user: str, password: str, address: str) -> User:
+        if self.awaits_users:
+            raise Rejected(_USERS_FIRST)
+        try:
+            return await self._sign_in.check_password(user, password, address)
+        except (Unauthenticated, Rejected) as error:
+            self._telling.login(user, address, "", error)
+            raise
+
+    async def logout(self, caller: Caller) -> None:
+        """The token that the caller came with ends. Raises ``Conflict`` if it was none."""
+        identity = await self._sign_in.identify(caller)
+        if not identity.token:
+            raise Conflict("nothing has to be ended: this request came without a token")
+        service = self._make(self._rights_of(identity, caller.address))
+        await service.users.change(RevokeTokens((identity.token,)))
+
+    async def _look_up(self, caller: Caller) -> _Known:
+        identity = await self._sign_in.identify(caller)
+        rights = self._rights_of(identity, caller.address)
+        if len(self._known) >= SERVICES_MAX:
+            del self._known[next(iter(self._known))]
+        until_s = self._clock.monotonic_s() + REMEMBERED_S if identity.generation else inf
+        known = _Known(self._make(rights), rights, until_s)
+        self._known[self._mark_of(caller)] = known
+        self._uses.note(rights)
+        return known
+
+    def _rights_of(self, identity: Identity, address: str) -> UserRights:
+        return UserRights(
+            identity,
+            self._machine,
+            self._merged,
+            stale_ms_max=self._options.stale_rights_s_max * 1000,
+            tolerated=lambda user, reason: self.visitors.note(user, address, reason),
+            refused=self._telling.refused,
+        )
+
+    def _mark_of(self, caller: Caller) -> _Mark:
+        """Of a password no more than a keyed hash is kept.
+
+        It is one of the address, too: guesses from elsewhere have to wait after some wrong ones.
+        """
+        authorization = caller.authorization
+        if not authorization:
+            return b"", caller.certificate
+        if authorization[:6].lower() == b"basic ":
+            message = b"%b %b" % (caller.address.encode(), authorization)  # an address has no space
+            return hmac.digest(self._key, message, "sha256"), None
+        return authorization

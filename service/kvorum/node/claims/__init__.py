@@ -1,1 +1,0 @@
-"""Locks and elections: queues of keys that are bound to leases."""

@@ -1,0 +1,607 @@
+"""The only owner of the core: inputs in, ``Ready`` out to disk, network and applier.
+
+One turn handles everything that is waiting: messages, then time, then requests.
+The disk works beside the loop, one batch at a time; while it does, messages are
+still handled, and new writes gather for the next batch (group commit without a
+timer: an idle node never waits).
+"""
+
+import asyncio
+import logging
+from asyncio import Future, Handle, TimerHandle
+from collections.abc import Callable, Sequence
+from contextvars import copy_context
+from functools import partial
+from typing import Final
+
+import msgspec
+
+from kvorum.mvcc.commands import decode_batch, encode_batch, stamped
+from kvorum.mvcc.format_level import decode_level
+from kvorum.mvcc.state_machine import StateMachine
+from kvorum.node.applier import Applier, apply_for_a_turn
+from kvorum.node.health import StateComparison
+from kvorum.node.housekeeping import PeriodicWork
+from kvorum.node.leader import Fence, KnownLeader
+from kvorum.node.linearizable import LinearizableReads
+from kvorum.node.log_time import NOBODY_WAITS, Stamps
+from kvorum.node.monitoring import NodeObserver, WaitTimes
+from kvorum.node.options import NodeOptions
+from kvorum.node.ports import Clock, LogStore, Peers
+from kvorum.node.proposals import SMALL_BATCH_BYTES, Proposals
+from kvorum.node.snapshots import SnapshotReceiver
+from kvorum.node.tracing import NodeTracing
+from kvorum.raft.core import Core
+from kvorum.raft.messages import (
+    AppendEntries,
+    InstallSnapshot,
+    Message,
+    Propose,
+    ProposeResponse,
+    RequestVote,
+    StateHash,
+    StatusNote,
+    VoteResponse,
+)
+from kvorum.raft.quiet_time import quiet_ticks
+from kvorum.raft.ready import EventKind, Ready, Save
+from kvorum.raft.snapshot import Snapshot
+from kvorum.raft.types import EntryKind, Index, NodeId, Role, Term
+
+# --- turns:
+# When the driver takes a turn: in the next iteration of the loop, once for all who ask.
+#
+# A turn costs about as much as some requests do. So what cannot be done before something else
+# has ended asks for none: whatever ends that takes a turn itself.
+
+Step = Callable[[], None]
+
+
+class Turns:
+    """Make it inside the event loop that runs the driver.
+
+    ``is_batch_out`` is the driver's to set: new writes have to wait for the end of a save
+    or for a leader's receipt, and gather until then. So is ``rest_ticks``: how many ticks may
+    pass before the next turn if nobody asks for one.
+    """
+
+    def __init__(self) -> None:
+        self._loop = asyncio.get_running_loop()
+        self._turn: Step | None = None
+        self._ended: Future[None] = self._loop.create_future()
+        self._context = copy_context()
+        self._scheduled: Handle | None = None
+        self._timer: TimerHandle | None = None
+        self._tick_s = 0.0
+        self._is_due = False  # since before there was somebody to take it
+        self.is_batch_out = False
+        self.rest_ticks = 1
+        self._resting_ticks = 1  # for which the timer was set
+        self._taken_s = 0.0  # the last turn, by the clock of the loop
+
+    async def run(self, turn: Step, tick_s: float) -> None:
+        """Take turns, asked for or not, until cancelled; raises what one raises.
+
+        All run in the context of whoever calls this.
+        """
+        self._turn, self._context, self._tick_s = turn, copy_context(), tick_s
+        self._taken_s = self._loop.time()
+        self._start_timer()
+        if self._is_due:
+            self.ask()
+        try:
+            await self._ended
+        finally:
+            self._end()
+
+    def ask(self) -> None:
+        """There is something to do."""
+        if self._scheduled is not None:
+            return
+        if self._turn is None:
+            self._is_due = True
+        else:
+            self._scheduled = self._loop.call_soon(self.take, context=self._context)
+
+    def ask_to_write(self) -> None:
+        """There is something to propose."""
+        if not self.is_batch_out:
+            self.ask()
+
+    def now_s(self) -> float:
+        """By the clock of the loop, which may count whole milliseconds."""
+        return self._loop.time()
+
+    def soon(self, step: Step) -> None:
+        """No turn but ``step``, in the next iteration of the loop."""
+        self._loop.call_soon(step, context=self._context)
+
+    def later(self, delay_s: float, step: Step) -> TimerHandle:
+        """No turn but ``step``, which may ask for one."""
+        return self._loop.call_later(delay_s, step)
+
+    def take(self) -> None:
+        """The turn, now: whatever it was asked for is part of it."""
+        if self._scheduled is not None:
+            self._scheduled.cancel()
+            self._scheduled = None
+        if self._turn is None or self._ended.done():
+            return
+        try:
+            self._turn()
+        except Exception as error:  # noqa: BLE001 - ``run`` raises it
+            self._ended.set_exception(error)
+        self._taken_s = self._loop.time()
+        if self.rest_ticks < self._resting_ticks and self._timer is not None:
+            self._timer.cancel()
+            self._start_timer()
+
+    def _start_timer(self) -> None:
+        """For the rest that began with the last turn."""
+        self._resting_ticks = self.rest_ticks
+        self._timer = self._loop.call_later(self._left_s(), self._on_timer)
+
+    def _left_s(self) -> float:
+        return self._taken_s + self.rest_ticks * self._tick_s - self._loop.time()
+
+    def _on_timer(self) -> None:
+        if self._left_s() >= self._tick_s:  # somebody asked for a turn meanwhile
+            self._start_timer()
+            return
+        self._resting_ticks = 0
+        self.take()
+        if self._turn is not None:
+            self._start_timer()
+
+    def _end(self) -> None:
+        self._turn = None
+        for waiting in (self._scheduled, self._timer):
+            if waiting is not None:
+                waiting.cancel()
+        self._scheduled = self._timer = None
+
+
+# --- gathering:
+# When the writes that wait leave as a batch: at once, unless more are about to come.
+#
+# A batch takes the leader and its followers as much work as some thirty writes do. Clients that
+# were just answered often write again: they get a moment to come back, and share one batch.
+
+PATIENCE: Final = 16
+"""Iterations of the event loop without another write, some 50 µs in all. Each reads all sockets."""
+WAIT_S_MAX: Final = 0.001
+"""For the first of them; a loop that has other work takes longer for an iteration."""
+
+
+class Gathering:
+    """Asks for the driver's turns on behalf of writes."""
+
+    def __init__(self, turns: Turns) -> None:
+        self._turns = turns
+        self._coming = 0  # clients that were answered and did not write again
+        self._patience = 0
+        self._over_s = 0.0
+        self._is_looking = False
+        self.is_on = False
+        """Nothing is to be proposed yet."""
+
+    def answered(self, clients: int) -> None:
+        """So many may write again."""
+        self._coming += clients
+
+    def came(self) -> None:
+        """There is something to propose."""
+        if self._coming:
+            self._coming -= 1
+        if self._turns.is_batch_out:
+            return
+        if not self._coming:
+            self._end()
+            return
+        if not self.is_on:
+            self.is_on = True
+            self._over_s = self._turns.now_s() + WAIT_S_MAX
+        self._patience = PATIENCE
+        if not self._is_looking:
+            self._is_looking = True
+            self._turns.soon(self._look)
+
+    def _look(self) -> None:
+        """Every iteration, until nobody came for long enough."""
+        self._patience -= 1
+        if self.is_on and self._patience and self._turns.now_s() <= self._over_s:
+            self._turns.soon(self._look)
+            return
+        self._is_looking = False
+        if self.is_on:
+            self._coming = 0
+            self._end()
+
+    def _end(self) -> None:
+        self.is_on = False
+        self._turns.ask_to_write()
+
+
+# --- ticker:
+# Real time into ticks.
+
+
+class Ticker:
+    """Counts the ticks that are due, at most ``catch_up_max`` after a pause.
+
+    The cap keeps a stalled event loop from starting an election: messages that
+    waited meanwhile must be heard before time is said to have passed.
+    """
+
+    def __init__(self, clock: Clock, tick_s: float, catch_up_max: int) -> None:
+        self._clock = clock
+        self._tick_s = tick_s
+        self._catch_up_max = catch_up_max
+        self._next_s = clock.monotonic_s() + tick_s
+        self.late_s = 0.0  # by how much the last ticks came later than was meant
+
+    def take_due(self, rest_ticks: int = 1) -> int:
+        """How many ticks passed since the last call; ``rest_ticks`` were meant to."""
+        late_s = self._clock.monotonic_s() - self._next_s
+        if late_s < 0:
+            return 0
+        self.late_s = max(0.0, late_s - (rest_ticks - 1) * self._tick_s)
+        due = int(late_s / self._tick_s) + 1
+        self._next_s += due * self._tick_s
+        return min(due, self._catch_up_max)
+
+
+# --- driver
+
+_SLOW_GATHER_TICKS = 4
+"""While commits are slow, writes wait this long for others: missing a batch costs a whole sync."""
+
+_log = logging.getLogger("kvorum.node")
+
+
+class Driver:
+    def __init__(
+        self,
+        options: NodeOptions,
+        core: Core,
+        *,
+        log: LogStore,
+        peers: Peers,
+        applier: Applier,
+        proposals: Proposals,
+        reads: LinearizableReads,
+        leadership: KnownLeader,
+        collector: SnapshotReceiver,
+        state_check: StateComparison,
+        periodic: PeriodicWork,
+        fence: Fence,
+        observer: NodeObserver,
+        timing: WaitTimes,
+        clock: Clock,
+        stamps: Stamps,
+        turns: Turns,
+        gathering: Gathering,
+        tracing: NodeTracing | None,
+    ) -> None:
+        """``turns`` are asked for by whoever has something for the driver."""
+        self._options = options
+        self._core = core
+        self._log = log
+        self._peers = peers
+        self._applier = applier
+        self._proposals = proposals
+        self._reads = reads
+        self._leadership = leadership
+        self._collector = collector
+        self._state_check = state_check
+        self._periodic = periodic
+        self._fence = fence
+        self._observer = observer
+        self._timing = timing
+        self._stamps = stamps
+        self._tracing = tracing
+        self._turns = turns
+        self._gathering = gathering
+        self._apply = partial(apply_for_a_turn, core, applier, clock, timing.applies)
+        self._ticker = Ticker(clock, options.tick_s, options.heartbeat_ticks)
+        self._loop = asyncio.get_running_loop()
+        self._inbox: list[Message] = []
+        self._saving: Save | None = None
+        self._written: Future[None] | None = None  # done when that is durable
+        self._ticks_since_batch = 0  # or since the last save began
+        self._queued_ticks = 0  # since a write was first waiting for a batch
+        self._is_slow = False  # recent commits
+        self._is_cut_short = False  # the last turn
+        self._is_removed = False  # whoever asked for that is answered first
+        self._loaded: tuple[Snapshot, StateMachine, Future[None]] | None = None
+        self._offered: tuple[Snapshot, Index] | None = None
+        self._term_and_leader: tuple[Term, NodeId | None] = (Term(0), None)
+
+    def deliver(self, messages: Sequence[Message]) -> None:
+        """Messages from peers; those that do not fit are dropped, Raft repeats what matters."""
+        room = self._options.inbox_max - len(self._inbox)
+        self._inbox.extend(messages[:room])
+        self._turns.ask()
+        if len(messages) > room:
+            self._observer.inbox_full(len(messages) - room)
+
+    async def run(self) -> None:
+        """Until cancelled. Any exception is final: Raft recovers from the disk, not from here."""
+        try:
+            await self._turns.run(self._turn, self._options.tick_s)
+        finally:
+            self._proposals.close()
+            self._reads.close()
+            self._periodic.close()
+
+    def install(self, snapshot: Snapshot, machine: StateMachine) -> "Future[None]":
+        """A snapshot from the leader is loaded: take it over at the next turn.
+
+        Done when that has happened, or the snapshot turned out to be old; whatever is not
+        needed any more is then in ``machine``.
+        """
+        done: Future[None] = self._loop.create_future()
+        self._loaded = (snapshot, machine, done)
+        self._turns.ask()
+        return done
+
+    def offer(self, snapshot: Snapshot, keep_from: Index) -> None:
+        """A snapshot of our own is durable: the log before ``keep_from`` may go (§5.1)."""
+        self._offered = (snapshot, keep_from)
+        self._turns.ask()
+
+    # --- one turn ----------------------------------------------------------------------
+
+    def _turn(self) -> None:
+        self._turns.is_batch_out = False  # what is done in here may change that
+        self._finish_save()
+        self._take_snapshots()
+        self._step_messages()
+        is_alone = self._proposals.pending == 1 and _has_one_due(self._core)
+        self._is_cut_short = is_alone and not self._is_cut_short  # never twice in succession
+        if self._is_cut_short:
+            # Somebody waits alone: the answer leaves before the rest, which is the next turn.
+            self._apply()
+            self._turns.ask()
+            return
+        self._tick()
+        self._note_leadership()
+        self._propose()
+        self._timing.look()
+        self._process(self._core.ready(committed_max=0))
+        self._periodic.note_membership()
+        self._periodic.settle()
+        if self._is_removed and not self._core.has_more():
+            self._fence.raise_for("it was removed from the cluster")
+        if self._core.has_more() and not self._applies_later():
+            self._turns.ask()
+        if self._saving is not None and self._written is None:
+            self._start_save(self._saving)
+        self._turns.is_batch_out = self._is_batch_out()
+        self._turns.rest_ticks = self._rest_ticks()
+
+    def _is_batch_out(self) -> bool:
+        """Return whether new writes must wait: for the leader's disk, or for its receipt.
+
+        During a slow write a leader still proposes once per heartbeat interval. Followers can
+        then store and commit those entries without waiting for the leader's disk. A distant
+        follower forwards small writes at the same rate.
+        """
+        is_overdue = self._ticks_since_batch > self._options.heartbeat_ticks
+        if self._leadership.is_leader:
+            return self._saving is not None and not (is_overdue and self._core.state.electors)
+        return self._proposals.awaits_receipt and not (
+            is_overdue and self._is_slow and self._proposals.writes.size_bytes < SMALL_BATCH_BYTES
+        )
+
+    def _rest_ticks(self) -> int:
+        """While nobody waits for anything, time passes in longer steps: that costs less.
+
+        No more than may be made up at once; by so much leases end late at most.
+        """
+        if self._proposals.pending or self._reads.pending:
+            return 1
+        return min(quiet_ticks(self._core.state), self._options.heartbeat_ticks)
+
+    def _step_messages(self) -> None:
+        if not self._inbox:
+            return
+        messages, self._inbox = self._inbox, []
+        step = self._core.step
+        for message in messages:
+            match message:
+                case Propose(kind=EntryKind.COMMANDS):
+                    self._step_proposal(message)
+                case StateHash():
+                    self._state_check.heard(message)
+                case AppendEntries() | InstallSnapshot() if message.term >= self._core.state.term:
+                    self._leadership.heard(message.term)
+                    step(message)
+                    if type(message) is AppendEntries:
+                        log = self._core.state.log
+                        self._leadership.freshness.heard(log, message.commit, message.term)
+                case StatusNote():
+                    self._periodic.reports.heard(message)
+                case RequestVote() | VoteResponse():
+                    self._periodic.monitor.received(message)
+                    step(message)
+                case _:
+                    step(message)
+        self._timing.heard(messages)
+
+    def _step_proposal(self, proposal: Propose) -> None:
+        """A follower's batch, under our stamp: time and retention in the log are the leader's.
+
+        What this release cannot read must not reach the log, where it would stop every
+        node that applies it.
+        """
+        try:
+            decode_batch(proposal.data)
+        except ValueError as error:
+            _log.error(
+                "refused a batch that this release cannot read",
+                extra={"peer": proposal.sender, "why": str(error)},
+            )
+            self._peers.send((_refusal_of(proposal, self._core.state.term),))
+            return
+        data = stamped(proposal.data, self._stamps.now())
+        self._core.step(msgspec.structs.replace(proposal, data=data))
+
+    def _tick(self) -> None:
+        due = self._ticker.take_due(self._turns.rest_ticks)
+        self._ticks_since_batch += due
+        for _ in range(due):
+            self._core.tick()
+        state = self._core.state
+        if due and state.role is Role.LEADER and state.heartbeat_elapsed < due:
+            self._ask_how_old()  # with a heartbeat, which is answered in any case
+        if due:
+            self._queued_ticks = self._queued_ticks + 1 if self._proposals.has_queued else 0
+            self._proposals.expire()
+            self._reads.expire()
+            self._periodic.tick(self._ticker.late_s)
+            self._is_slow = self._periodic.monitor.is_slow()
+
+    def _ask_how_old(self) -> None:
+        """Until when this node certainly had everything (:mod:`kvorum.node.leader`)."""
+        ticket = self._leadership.freshness.ask()
+        if ticket is not None:
+            self._core.read_index(ticket)
+
+    def _propose(self) -> None:
+        """Hand over what is waiting, unless the last batch is not through, or more is to come."""
+        if self._leadership.leader is None:
+            return
+        if self._leadership.freshness.is_doubtful:
+            self._ask_how_old()
+        if not (self._is_batch_out() or self._gathering.is_on):
+            self._propose_batches()
+        ticket_or_none = self._reads.take_ticket()
+        if ticket_or_none is not None:
+            self._core.read_index(ticket_or_none)
+
+    def _propose_batches(self) -> None:
+        empty_batches = self._periodic.empty_batches
+        if not (self._proposals.pending or empty_batches.is_due):
+            return
+        if self._is_slow and self._queued_ticks < _SLOW_GATHER_TICKS and self._proposals.has_queued:
+            return
+        self._ticks_since_batch = 0
+        stamp = self._stamps.now()
+        batches = self._proposals.take_batches(stamp)
+        for ticket, data in batches:
+            self._core.propose(ticket, data)
+        if empty_batches.is_due:  # what others append brings the time along
+            if not batches:
+                self._core.propose(NOBODY_WAITS, encode_batch((), stamp))
+            empty_batches.proposed(self._core.state.log.last_index)
+
+    def _process(self, ready: Ready) -> None:
+        if self._tracing is not None:
+            self._tracing.ready(ready, self._core.state)
+        if ready.messages:
+            self._peers.send(ready.messages)  # overlaps the sync (§10.2.1)
+            self._timing.sent(ready.messages)
+            self._periodic.monitor.sent(ready.messages)
+        if ready.save is not None:
+            self._saving = ready.save
+        for event in ready.events:
+            self._observer.event(event)
+            self._is_removed = self._is_removed or event.kind is EventKind.REMOVED
+        for receipt in ready.receipts:
+            self._proposals.on_receipt(receipt, self._applier.applied)
+            self._periodic.changes.on_receipt(receipt)
+        if ready.chunks:
+            self._collector.collect(ready.chunks[-1])
+        for wanted in ready.chunks_wanted:
+            self._periodic.sender.want(wanted)
+        for read in ready.read_states:
+            self._reads.on_read_state(read)
+            self._leadership.freshness.answered(self._core.state.log, read, self._core.state.term)
+        if self._core.has_more() and not self._applies_later():
+            self._apply()
+        self._reads.serve(self._applier.applied)
+
+    def _applies_later(self) -> bool:
+        """Whether the disk comes first: the end of a save takes a turn in any case.
+
+        So a follower acknowledges a write before it applies the one before it, unless somebody
+        writes or reads here. Watches hear of that one a sync later.
+        """
+        return (
+            self._saving is not None
+            and self._written is None
+            and _has_one_due(self._core)
+            and not (self._proposals.pending or self._reads.pending)
+        )
+
+    # --- disk --------------------------------------------------------------------------
+
+    def _take_snapshots(self) -> None:
+        """The core and the state machine go over to a leader's snapshot in one step."""
+        if self._loaded is not None:
+            (snapshot, machine, done), self._loaded = self._loaded, None
+            if self._core.install(snapshot):
+                self._applier.replace_state(machine)
+            done.set_result(None)
+        if self._offered is not None:
+            (snapshot, keep_from), self._offered = self._offered, None
+            self._core.offer(snapshot, keep_from)
+
+    def _start_save(self, save: Save) -> None:
+        """At the end of a turn, when what it sends has left.
+
+        The log's thread would contend for the interpreter with the rest of it, and delay the
+        messages: the way to others and back is longer than that to the disk.
+        """
+        for entry in save.entries:
+            if entry.kind is EntryKind.LEVEL:
+                # A failure shows at once: the append fails the same way.
+                used = self._log.use_level(decode_level(entry.data))
+                used.add_done_callback(lambda done: done.cancelled() or done.exception())
+        self._written = self._log.append(save.hard_state, save.entries, save.base)
+        self._ticks_since_batch = 0
+        self._periodic.stall.write_began()
+        self._written.add_done_callback(lambda _: self._turns.take())
+
+    def _finish_save(self) -> None:
+        """A failed write raises here and ends the node: it is never retried."""
+        save, written = self._saving, self._written
+        if save is None or written is None or not written.done():
+            return
+        self._saving = self._written = None
+        self._periodic.stall.write_ended()
+        written.result()
+        self._core.advance(save)  # only now do our promises leave (§3.8)
+        promises = self._core.state.take_messages()
+        if promises:
+            if self._tracing is not None:
+                self._tracing.sending(promises)
+            self._peers.send(promises)
+            self._periodic.monitor.sent(promises)
+
+    # --- who leads -----------------------------------------------------------------------
+
+    def _note_leadership(self) -> None:
+        state = self._core.state
+        term_and_leader = (state.term, state.leader)
+        if term_and_leader == self._term_and_leader:
+            return
+        if state.leader != self._term_and_leader[1]:
+            self._observer.leader_changed(state.term, state.leader)
+        self._term_and_leader = term_and_leader
+        self._leadership.report(state.leader)
+        if state.leader is not None:
+            self._proposals.on_new_leader()
+
+
+def _has_one_due(core: Core) -> bool:
+    """Whether a single committed entry is to be applied."""
+    log = core.state.log
+    return log.applied + 1 == log.commit
+
+
+def _refusal_of(proposal: Propose, term: Term) -> ProposeResponse:
+    return ProposeResponse(
+        to=proposal.sender, sender=proposal.to, term=term, ticket=proposal.ticket, entry=None
+    )

@@ -1,1 +1,0 @@
-"""Who leads, and whether this node may serve or lead."""

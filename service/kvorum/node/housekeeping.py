@@ -1,0 +1,313 @@
+"""What a node looks after between requests, tick by tick and turn by turn."""
+
+import logging
+from asyncio import Event, Future
+from collections.abc import Callable
+from itertools import count
+from typing import Final
+
+from msgspec import Struct
+
+from kvorum.errors import KvorumError
+from kvorum.mvcc.commands import Advertise, Begin, Command, Introduce, encode_command
+from kvorum.mvcc.format_level import BEGIN_LEVEL, CLIENT_ADDRESSES_LEVEL, decode_level, encode_level
+from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.types import Outcome
+from kvorum.node.auth.tracking import TokenUses
+from kvorum.node.health import Availability, FullStore
+from kvorum.node.latency import LatencyMonitor, StallDetector
+from kvorum.node.leader import Fence, KnownLeader
+from kvorum.node.log_time import NOBODY_WAITS, EmptyBatches, LeaseGrace
+from kvorum.node.membership import LeaderHandover, MembershipChanges
+from kvorum.node.options import NodeOptions
+from kvorum.node.overview import Reports, RoleHistory
+from kvorum.node.ports import Clock, Peers
+from kvorum.node.proposals import Proposals
+from kvorum.node.snapshots import SnapshotSender
+from kvorum.node.watches.hub import CutOff
+from kvorum.raft.core import Core
+from kvorum.raft.log import RaftLog
+from kvorum.raft.membership import Membership
+from kvorum.raft.types import EntryKind, Role
+
+# --- own_writes:
+# What a node writes for its own sake, not for a client.
+
+_log = logging.getLogger("kvorum.node")
+
+
+class OwnWrites:
+    """Whatever goes wrong is seen at a later tick, and then tried again."""
+
+    def __init__(self, kind: str, options: NodeOptions, proposals: Proposals) -> None:
+        """``kind`` begins the ids of the requests."""
+        self._kind = kind
+        self._incarnation = options.incarnation
+        self._numbers = count(1)
+        self._proposals = proposals
+
+    def write(self, command_of: Callable[[str], Command]) -> None:
+        """``command_of`` makes it for a request id."""
+        request_id = f"{self._kind}-{self._incarnation:x}-{next(self._numbers):x}"
+        try:
+            future = self._proposals.submit(request_id, encode_command(command_of(request_id)))
+        except KvorumError as error:
+            self._failed(error)
+        else:
+            future.add_done_callback(self._on_done)
+
+    def _on_done(self, future: "Future[Outcome]") -> None:
+        error = None if future.cancelled() else future.exception()
+        if error is not None:
+            self._failed(error)
+
+    def _failed(self, error: BaseException) -> None:
+        _log.debug("not written yet: %s: %s", self._kind, error)
+
+
+# --- first_revision:
+# Clients of etcd take revision 0 for an error, so a store that they can reach begins at 1.
+#
+# Whoever serves them proposes that as soon as it may, and is not ready before. So the first write
+# makes revision 2, as in etcd, whoever it comes from.
+
+PATIENCE_S: Final = 2.0
+"""Once there is a leader: members that are missing, or older, may keep the format level down."""
+_AGAIN_S: Final = 0.5
+
+
+class FirstRevision:
+    """Looked after at every tick until there is one."""
+
+    def __init__(
+        self,
+        options: NodeOptions,
+        machine: StateMachine,
+        *,
+        proposals: Proposals,
+        leadership: KnownLeader,
+        clock: Clock,
+    ) -> None:
+        self._machine = machine
+        self._writes = OwnWrites("begin", options, proposals)
+        self._leadership = leadership
+        self._clock = clock
+        self._settled = Event()
+        self._until_s: float | None = None
+        self._again_s = 0.0
+        if not options.begins_at_one:
+            self._settled.set()
+
+    @property
+    def is_awaited(self) -> bool:
+        return not (self._settled.is_set() or self._machine.revision)
+
+    async def settled(self) -> None:
+        """Until there is one, or it cannot be had without a change of some key."""
+        if self.is_awaited:
+            await self._settled.wait()
+
+    def look(self) -> None:
+        if self._settled.is_set():
+            return
+        if self._machine.revision:
+            self._settled.set()
+            return
+        if self._leadership.leader is None:
+            return
+        now_s = self._clock.monotonic_s()
+        if self._until_s is None:
+            self._until_s = now_s + PATIENCE_S
+        if self._machine.level >= BEGIN_LEVEL:
+            if now_s >= self._again_s:
+                self._again_s = now_s + _AGAIN_S
+                self._writes.write(Begin)
+        elif now_s >= self._until_s:
+            self._settled.set()
+
+
+# --- format_level:
+# The leader raises the cluster's format level once every member knows the next one.
+#
+# Until then an upgrade can be taken back: nothing is stored that the oldest program in the cluster
+# cannot read. From then on programs that do not know the level are refused, by their peers and by
+# their data directories (:mod:`kvorum.mvcc.format_level`).
+
+
+class FormatLevel:
+    """Looked after at every tick."""
+
+    def __init__(
+        self,
+        options: NodeOptions,
+        core: Core,
+        machine: StateMachine,
+        *,
+        leadership: KnownLeader,
+        peers: Peers,
+        clock: Clock,
+    ) -> None:
+        self._options = options
+        self._core = core
+        self._machine = machine
+        self._peers = peers
+        self._clock = clock
+        self._freshness = leadership.freshness
+        self._told = max(machine.level, _highest_level_in(core.state.log))
+        self._is_joining = not core.membership.members  # and hears first what was long ago
+        self._again_s = 0.0
+
+    def look(self) -> None:
+        level = self._machine.level
+        if level > self._told:
+            self._told = level
+            if not self._is_joining:
+                _log.info("the cluster went over to another format level", extra={"level": level})
+        if self._is_joining:
+            self._is_joining = self._freshness.age_s(self._core.state.log) is None
+        if level >= self._options.level_max or self._core.state.role is not Role.LEADER:
+            return
+        now_s = self._clock.monotonic_s()
+        if now_s >= self._again_s and self._known_to_all() > level:
+            self._again_s = now_s + self._options.request_timeout_s
+            self._core.propose(NOBODY_WAITS, encode_level(self._known_to_all()), EntryKind.LEVEL)
+
+    def _known_to_all(self) -> int:
+        """0 while a member is not connected: who knows what it will run when it comes back?"""
+        peers = self._core.membership.peers_of(self._core.state.node)
+        return min([self._options.level_max, *map(self._peers.level_max_of, peers)])
+
+
+def _highest_level_in(log: RaftLog) -> int:
+    """Levels that the cluster went over to before this node started, and that it applies anew."""
+    entries = log.page(log.first_index, log.last_index)
+    return max((decode_level(e.data) for e in entries if e.kind is EntryKind.LEVEL), default=0)
+
+
+# --- self_introduction:
+# A node makes itself known in the log: its member id, its data directory, its name.
+#
+# From format level 7 on, it also records its client address, so that every node can list that
+# address while the member is down.
+#
+# From then on every member knows that this id belongs to this data directory. Should the
+# directory be lost, whoever comes back in its place is not taken for this node, whose votes
+# and acknowledgements it cannot remember (§3.8).
+
+
+class SelfIntroduction:
+    """Looked after at every tick: what is missing is proposed, again if need be."""
+
+    def __init__(
+        self,
+        options: NodeOptions,
+        machine: StateMachine,
+        *,
+        proposals: Proposals,
+        leadership: KnownLeader,
+        fence: Fence,
+        clock: Clock,
+    ) -> None:
+        self._options = options
+        self._machine = machine
+        self._writes = OwnWrites("introduce", options, proposals)
+        self._leadership = leadership
+        self._fence = fence
+        self._clock = clock
+        self._again_s = 0.0
+        self._was_introduced = False
+
+    def look(self, *, is_member: bool) -> None:
+        """``is_member``: the membership in force names this node."""
+        options = self._options
+        known = self._machine.members.get(options.member)
+        if known is not None and known.uid != options.uid:
+            self._fence.raise_for(
+                f"its id {options.member} belongs to another data directory. Give this one back "
+                "the directory it had, or start it with an empty one: it is then replaced"
+            )
+        is_introduced = known is not None and known.name == options.node_id
+        if is_introduced != self._was_introduced:
+            self._was_introduced, self._again_s = is_introduced, 0.0  # The next step is due now.
+        if is_introduced and not self._must_advertise():
+            return
+        now_s = self._clock.monotonic_s()
+        if not is_member or self._leadership.leader is None or now_s < self._again_s:
+            return
+        self._again_s = now_s + options.request_timeout_s
+        self._writes.write(self._advertisement if is_introduced else self._introduction)
+
+    def _must_advertise(self) -> bool:
+        return (
+            self._machine.level >= CLIENT_ADDRESSES_LEVEL
+            and self._machine.etcd_address_of(self._options.member) != self._options.etcd_address
+            and self._fence.reason is None
+        )
+
+    def _introduction(self, request_id: str) -> Introduce:
+        options = self._options
+        return Introduce(request_id, options.member, options.uid, options.node_id)
+
+    def _advertisement(self, request_id: str) -> Advertise:
+        return Advertise(request_id, self._options.member, self._options.etcd_address)
+
+
+# --- periodic_work
+
+
+class PeriodicWork(Struct, eq=False, kw_only=True):
+    """Called by the driver, which uses some of the parts itself."""
+
+    core: Core
+    peers: Peers
+    empty_batches: EmptyBatches
+    stall: StallDetector
+    monitor: LatencyMonitor
+    lease_grace: LeaseGrace
+    changes: MembershipChanges
+    handover: LeaderHandover
+    introduction: SelfIntroduction
+    format_level: FormatLevel
+    full_store: FullStore
+    first_revision: FirstRevision
+    availability: Availability
+    cut_off: CutOff
+    token_uses: TokenUses
+    sender: SnapshotSender
+    roles: RoleHistory
+    reports: Reports
+    _membership: Membership | None = None  # as last told to the transport
+
+    def tick(self, late_s: float) -> None:
+        """Time passed; ``late_s``: by how much the event loop came too late."""
+        self.stall.look(late_s)
+        self.monitor.tick(self.stall.writing_s())
+        self.lease_grace.tick(latency_s=self.monitor.commit_s, waiting_s=self.monitor.commit_wait_s)
+        self.empty_batches.tick()
+        self.changes.expire()
+        self.sender.look()
+        is_member = self.core.state.node in self.core.membership.members
+        self.introduction.look(is_member=is_member)
+        self.format_level.look()
+        self.full_store.look()
+        self.first_revision.look()
+        self.availability.look()
+        self.cut_off.look()
+        self.token_uses.look()
+
+    def note_membership(self) -> None:
+        """Tell the transport who belongs to the cluster, if that changed."""
+        core = self.core
+        if core.membership is not self._membership:
+            self._membership = core.membership
+            self.peers.set_members(core.state.memberships.latest_index, core.membership.members)
+
+    def settle(self) -> None:
+        """End of a turn: note what is now true, and answer whoever waits for it."""
+        self.changes.settle()
+        self.handover.settle()
+        self.roles.look()
+
+    def close(self) -> None:
+        self.changes.close()
+        self.handover.close()

@@ -1,0 +1,534 @@
+"""Locks and elections: queues of claims, which are keys bound to leases.
+
+A claim of lease ``l`` on ``name`` is the key ``<prefix><name, quoted>/<l>``, made only if it
+does not exist. Whoever's key was created first holds the lock, or leads; the others follow in
+the order in which they came. When a lease ends its claims are deleted, like any key of it, so
+the replicated store needs to know nothing of locks. That a lock is held is true in the log's
+time, not at its holder, who may be cut off; hence the tokens (see :class:`Claim`).
+"""
+
+import asyncio
+import logging
+from asyncio import Future
+from collections.abc import Callable
+from hashlib import sha256
+from math import inf
+from typing import Generic, TypeVar
+from urllib.parse import quote_from_bytes, unquote
+
+from kvorum.errors import (
+    Conflict,
+    Full,
+    InvalidRequest,
+    KvorumError,
+    LeaseNotFound,
+    NoLeader,
+    OutcomeUnknown,
+    Overloaded,
+    PermissionDenied,
+    Rejected,
+)
+from kvorum.mvcc.commands import Compare, DeleteOp, Field, PutOp, Relation
+from kvorum.mvcc.types import Event, KeyRange, Outcome, Repeated, Status, prefix_range, single_key
+from kvorum.node.lock_queue import (
+    CLAIMS_MAX,
+    PAGE_KEYS,
+    Claim,
+    ClaimQueue,
+    ClaimQueues,
+    ClaimStore,
+    Item,
+    until_gone,
+)
+from kvorum.node.watches.watch import Watch
+from kvorum.node.writes import check_lease_id
+
+# --- leader_watch:
+# Following who leads: from the changes of the claims, without reading them again.
+
+Leader = TypeVar("Leader")
+
+
+class LeaderWatch(Generic[Leader]):
+    """For one reader, who closes it; front ends make it with what ``ClaimQueues.follow`` gives."""
+
+    def __init__(
+        self, queue: ClaimQueue, watch: Watch, show: Callable[[Item | None], Leader]
+    ) -> None:
+        """``watch`` begins right after the revision of ``queue``, which nobody else may change.
+
+        ``show`` makes of the first claim, or of none, what is told; equal ones are told once.
+        """
+        self._queue = queue
+        self._watch = watch
+        self._show = show
+        self.leader = show(queue.first())
+        """As of the last call of :meth:`next`."""
+
+    async def next(self, timeout_s: float) -> list[Leader]:
+        """Every new leader, and every new value of one, in order; [] if there is none in time.
+
+        Raises :class:`~kvorum.errors.WatchEnded`.
+        """
+        loop = asyncio.get_running_loop()
+        deadline_s = loop.time() + timeout_s
+        while True:
+            changes = await self._watch.next(max(0, deadline_s - loop.time()))
+            leaders = [self.leader for change in changes if self._changes_leader(change.events)]
+            if leaders or not changes:
+                return leaders
+
+    def close(self) -> None:
+        """May be called twice."""
+        self._watch.close()
+
+    def _changes_leader(self, events: tuple[Event, ...]) -> bool:
+        for event in events:
+            self._queue.apply(event)
+        former, self.leader = self.leader, self._show(self._queue.first())
+        return self.leader != former
+
+
+# --- new_lease:
+# Leases that are granted for one claim: renewed while it waits, revoked if nobody can use them.
+
+_PAUSE_S = 1.0
+_PAUSE_S_MAX = 1800.0
+"""Pauses between attempts double: the last one is made after about half an hour."""
+_log = logging.getLogger("kvorum.node")
+
+
+def lease_of_request(request_id: str) -> str:
+    """The id of a lease that a request makes without naming it: repeated, it means the same."""
+    return sha256(request_id.encode()).hexdigest()[:16]
+
+
+def claim_of_request(request_id: str) -> str:
+    """The id of the write that claims under that lease: repeated, it claims nothing again."""
+    return "claim-" + sha256(request_id.encode()).hexdigest()[:32]
+
+
+async def grant(store: ClaimStore, request_id: str, lease: str, ttl_ms: int) -> bool:
+    """Whether it is new: a repeated request has it already.
+
+    Raises ``Full`` and ``Conflict``: there is no such lease for this request then.
+    """
+    outcome = await store.grant_lease(request_id, lease, ttl_ms)
+    if outcome.status is Status.FULL:
+        raise Full(outcome.message)
+    if outcome.changed:  # keys, which no grant does
+        raise Conflict(
+            f"a request of another kind used the Idempotency-Key {request_id} before; nothing "
+            "was applied now: choose a new key"
+        )
+    if outcome.status is not Status.SUCCESS:
+        raise Conflict(f"no lease could be made for this claim: {outcome.message}")
+    return type(outcome) is not Repeated
+
+
+class Renewal:
+    """Of a lease whose client cannot renew it yet: the answer tells its id."""
+
+    def __init__(self, store: ClaimStore, lease: str, ttl_ms: int, renewed_s: float) -> None:
+        """``renewed_s``: when its time began, by the event loop's clock."""
+        self._store = store
+        self._lease = lease
+        self._ttl_s = ttl_ms / 1000
+        self._renewed_s = renewed_s
+
+    async def go_on(self) -> float:
+        """Renew the lease if a third of its time is over; the seconds until the next third is.
+
+        Raises ``Conflict`` if it has ended, and ``Rejected`` if nobody confirms that it lives on.
+        """
+        if self._age_s() >= self._ttl_s / 3:
+            await self._renew()
+        return max(0.0, self._ttl_s / 3 - self._age_s())
+
+    async def hand_over(self) -> None:
+        """To the client, which has nearly all of its time from now on. Raises as ``go_on``."""
+        if self._age_s() > self._ttl_s / 10:
+            await self._renew()
+
+    async def _renew(self) -> None:
+        began_s = asyncio.get_running_loop().time()
+        try:
+            outcome = await self._store.keep_alive(self._store.new_request_id(), self._lease)
+        except OutcomeUnknown as error:  # of the renewal, which says nothing of the claim
+            raise NoLeader(
+                f"the lease {self._lease} of the claim could not be renewed in time"
+            ) from error
+        if outcome.status is Status.LEASE_NOT_FOUND:
+            raise Conflict(f"the claim is gone: its lease {self._lease} has ended")
+        self._renewed_s = began_s
+
+    def _age_s(self) -> float:
+        return asyncio.get_running_loop().time() - self._renewed_s
+
+
+async def withdraw(store: ClaimStore, key: bytes, revision: int) -> bool:
+    """Whether the claim made at ``revision`` is certainly gone.
+
+    If not it goes later, unless :func:`keep` is faster. A later claim under the same key stays.
+    """
+    try:
+        await _delete(store, key, revision)
+    except KvorumError:
+        insist_on_withdrawal(store, key, revision)
+        return False
+    return True
+
+
+def insist_on_withdrawal(store: ClaimStore, key: bytes, revision: int) -> None:
+    """As :func:`withdraw`, without waiting."""
+    _insist(lambda: _delete(store, key, revision), f"the claim {key!r}")
+
+
+def _delete(store: ClaimStore, key: bytes, revision: int) -> "Future[Outcome]":
+    unchanged = _unchanged_since(key, revision)
+    return store.write(store.new_request_id(), (unchanged,), (DeleteOp(key),))
+
+
+async def keep(store: ClaimStore, key: bytes, lease: str) -> None:
+    """Once this is done :func:`withdraw` does nothing more, on any node.
+
+    The claim is written again as it is. What its holder has proclaimed since stays.
+    """
+    read = await store.range(store.new_request_id(), single_key(key), limit=1, stale=True)
+    for _, record in read.page.items:
+        again = PutOp(key, record.value, lease)
+        unchanged = _unchanged_since(key, record.create_revision)
+        outcome = await store.write(store.new_request_id(), (unchanged,), (again,))
+        if outcome.status is Status.FULL:
+            raise Full(outcome.message)
+
+
+def _unchanged_since(key: bytes, revision: int) -> Compare:
+    return Compare(key, Field.MOD_REVISION, Relation.EQUAL, revision)
+
+
+def revoke(store: ClaimStore, lease: str) -> None:
+    """Without waiting."""
+    _insist(lambda: store.revoke_lease(store.new_request_id(), lease), f"the lease {lease}")
+
+
+def _insist(
+    attempt: Callable[[], "Future[Outcome]"], ended: str, pause_s: float = _PAUSE_S
+) -> None:
+    """Nobody waits for the end of ``ended``; if an attempt fails, another follows after a pause."""
+
+    def follow_up(done: "Future[Outcome]") -> None:
+        if not done.cancelled() and (error := done.exception()) is not None:
+            again(error)
+
+    def again(error: BaseException) -> None:
+        if pause_s > _PAUSE_S_MAX or isinstance(error, InvalidRequest):
+            _log.warning("%s, which nobody needs, lives until its time is over: %s", ended, error)
+            return
+        _log.debug("%s, which nobody needs, is still there: %s", ended, error)
+        asyncio.get_running_loop().call_later(pause_s, _insist, attempt, ended, 2 * pause_s)
+
+    try:
+        attempt().add_done_callback(follow_up)
+    except KvorumError as error:
+        again(error)
+
+
+# --- claims
+
+_LOOKS_PER_TURN = 64
+_LOOK_S = 3.0
+"""Whoever waits looks at the queue so often: the lease of the claim may have ended."""
+
+
+class Claims:
+    """All claims under one prefix. Names are any text; requests fail as writes and reads do."""
+
+    def __init__(self, prefix: bytes, store: ClaimStore, queues: ClaimQueues) -> None:
+        """For one caller; ``queues`` are those of the node."""
+        self._prefix = prefix
+        self._store = store
+        self._queues = queues
+
+    async def acquire(
+        self,
+        name: str,
+        lease: str,
+        value: bytes = b"null",
+        *,
+        wait_s: float,
+        queue: bool = True,
+        request_id: str = "",
+    ) -> Claim:
+        """Claim, and wait for at most ``wait_s`` until the claim holds.
+
+        The claim stays in the queue if it does not hold by then, as long as its lease lives;
+        whoever asks again with the same lease keeps the place. With ``queue`` False there is
+        no waiting, and no claim either unless it holds: ``Conflict`` names the holder.
+        Raises ``LeaseNotFound``, ``Overloaded`` if ``CLAIMS_MAX`` wait, ``Conflict`` if the
+        claim is gone while it waits, and ``OutcomeUnknown`` if this node cannot wait any longer.
+        """
+        check_lease_id(lease)
+        request_id = request_id or self._store.new_request_id()
+        await self._check_room(name, lease)
+        try:
+            outcome = await self._claim(request_id, name, lease, value, queue=queue)
+        except OutcomeUnknown as error:
+            raise OutcomeUnknown(str(error), request_id=request_id, is_told=False) from error
+        try:
+            return await self._turn(name, lease, outcome, wait_s=wait_s, queue=queue)
+        except Rejected as error:
+            raise _still_queued(request_id) from error
+
+    async def _turn(
+        self,
+        name: str,
+        lease: str,
+        outcome: Outcome,
+        *,
+        wait_s: float,
+        queue: bool,
+        renewal: Renewal | None = None,
+    ) -> Claim:
+        """What follows a claim that was written; ``Rejected`` leaves it where it is."""
+        if not queue and outcome.status is Status.OTHERWISE:
+            claim, _ = await self._place(name, lease)
+            if claim is None:
+                raise await self._taken(name)
+        with self._queues.waiting(self._range(name)):
+            return await self._wait(name, lease, wait_s, renewal)
+
+    async def _wait(self, name: str, lease: str, wait_s: float, renewal: Renewal | None) -> Claim:
+        """Until the claim holds or time is up; ``Conflict`` if there is none (any more)."""
+        is_first_look = True
+        deadline_s = asyncio.get_running_loop().time() + wait_s
+        while True:
+            claim, before = await self._place(name, lease)
+            left_s = deadline_s - asyncio.get_running_loop().time()
+            if claim is not None and (claim.is_held or left_s <= 0):
+                if renewal is not None:
+                    await renewal.hand_over()
+                return claim
+            if claim is None:
+                if is_first_look:
+                    raise Conflict(
+                        f"the claim of lease {lease} on {name!r} is gone: this request was carried "
+                        "out before, and the claim released since, or the lease has just ended; "
+                        "ask under a new key"
+                    )
+                raise Conflict(
+                    f"the claim of lease {lease} on {name!r} is gone: the lease has ended, or "
+                    "somebody released it"
+                )
+            assert before is not None, "whoever does not hold comes after somebody"
+            pause_s = min(left_s, _LOOK_S)
+            if renewal is not None:
+                pause_s = min(pause_s, await renewal.go_on())
+            await until_gone(self._store, before, claim.revision, pause_s)
+            is_first_look = False
+
+    async def acquire_with_new_lease(
+        self,
+        name: str,
+        ttl_ms: int,
+        value: bytes = b"null",
+        *,
+        wait_s: float,
+        queue: bool = True,
+        request_id: str,
+        is_repeatable: bool,
+    ) -> Claim:
+        """As :meth:`acquire`, with a lease that is granted for it and revoked if it fails.
+
+        The lease is renewed until this returns. Repeated under the same ``request_id`` it means the
+        same lease. If it is cancelled, the lease lives on only if ``is_repeatable``: the client
+        chose the id, and can ask again. If this node cannot wait any longer, the client is told the
+        id (``OutcomeUnknown``) unless the claim is certainly gone. Raises ``Full`` and ``Conflict``
+        also if no lease can be granted.
+        """
+        lease = lease_of_request(request_id)
+        await self._check_room(name, lease)  # or each refusal would leave a lease behind
+        try:
+            began_s = asyncio.get_running_loop().time()
+            is_new = await grant(self._store, request_id, lease, ttl_ms)
+            renewal = Renewal(self._store, lease, ttl_ms, began_s if is_new else -inf)
+            claimed: Outcome | None = None
+            try:
+                claiming = claim_of_request(request_id)
+                claimed = await self._claim(claiming, name, lease, value, queue=queue)
+                if not is_new:
+                    await keep(self._store, self._key(name, lease), lease)
+                return await self._turn(
+                    name, lease, claimed, wait_s=wait_s, queue=queue, renewal=renewal
+                )
+            except Rejected as error:
+                if claimed is not None:
+                    key = self._key(name, lease)
+                    if is_repeatable or not await withdraw(self._store, key, claimed.revision):
+                        raise _still_queued(request_id) from error
+                if not is_repeatable:  # else the same request comes again, and means this lease
+                    revoke(self._store, lease)
+                raise
+            except (Conflict, Full, PermissionDenied):
+                revoke(self._store, lease)
+                raise
+        except OutcomeUnknown as error:
+            raise OutcomeUnknown(str(error), request_id=request_id, is_told=False) from error
+        except asyncio.CancelledError:
+            if not is_repeatable:
+                revoke(self._store, lease)
+            raise
+
+    async def release(self, name: str, lease: str, request_id: str = "") -> bool:
+        """Give up the claim, or the place in the queue; whether there was one."""
+        check_lease_id(lease)
+        request_id = request_id or self._store.new_request_id()
+        outcome = await self._store.write(request_id, (), (DeleteOp(self._key(name, lease)),))
+        return outcome.changed > 0
+
+    async def proclaim(self, name: str, lease: str, value: bytes, request_id: str = "") -> Claim:
+        """The holder changes its value, and keeps its token. ``Conflict`` for anybody else."""
+        claim, _ = await self._place(name, lease)
+        if claim is None or not claim.is_held:
+            raise Conflict(f"the lease {lease} does not hold {name!r}: only its holder may speak")
+        key = self._key(name, lease)
+        outcome = await self._store.write(
+            request_id or self._store.new_request_id(),
+            (Compare(key, Field.CREATE_REVISION, Relation.EQUAL, claim.token),),
+            (PutOp(key, value, lease),),
+        )
+        if outcome.status is Status.OTHERWISE:
+            raise Conflict(f"the lease {lease} does not hold {name!r} any more")
+        _check(outcome, lease)
+        return Claim(name, lease, claim.token, 0, value, outcome.revision)
+
+    async def holder(self, name: str) -> Claim | None:
+        """Whoever holds, or leads."""
+        claims = await self.queue(name, 1)
+        return claims[0] if claims else None
+
+    async def queue(self, name: str, limit: int = PAGE_KEYS) -> tuple[Claim, ...]:
+        """The holder, and those who wait in their order."""
+        found = await self._queues.look(self._store, self._range(name))
+        return tuple(
+            Claim(name, one.lease, one.create_revision, position, one.value, found.revision)
+            for position, (_, one) in enumerate(found.items(limit))
+        )
+
+    async def names(self, after: str = "", *, limit: int) -> tuple[str, ...]:
+        """Names that somebody claims, in the order of their quoted form."""
+        found: list[str] = []
+        everything = prefix_range(self._prefix)
+        start, revision = self._end_of(after) if after else self._prefix, 0
+        looks = 0
+        while len(found) < limit:
+            looks += 1
+            if looks % _LOOKS_PER_TURN == 0:
+                await asyncio.sleep(0)  # reading from memory leaves no turn to others
+            rest = KeyRange(start, everything.end)
+            request_id = self._store.new_request_id()
+            read = await self._store.range(
+                request_id, rest, revision=revision, limit=1, stale=revision > 0
+            )
+            revision = read.page.revision  # the others are read from memory, as of the first
+            if not read.page.items:
+                if read.page.last is None:
+                    break
+                start = read.page.last + b"\0"  # the page ended early: much has changed since
+                continue
+            key = read.page.items[0][0]
+            quoted, slash, _ = key[len(self._prefix) :].rpartition(b"/")
+            name = unquote(quoted.decode("ascii", "replace"))
+            if name and slash and self.stem(name) == self._prefix + quoted + slash:
+                found.append(name)
+                start = self._end_of(name)
+            else:
+                start = key + b"\0"  # somebody put a key here that is no claim
+        return tuple(found)
+
+    async def observe(self, name: str) -> LeaderWatch[Claim | None]:
+        """Who holds, or leads, and each change from there on; the caller closes it.
+
+        Sees every claim that was acknowledged before. Raises ``Overloaded``.
+        """
+        await self._store.catch_up()
+        return LeaderWatch(
+            *await self._queues.follow(self._store, self._range(name)),
+            lambda first: _leader(name, first),
+        )
+
+    # --- parts -------------------------------------------------------------------------
+
+    async def _check_room(self, name: str, lease: str) -> None:
+        if not await self._queues.has_room(self._store, self._range(name), self._key(name, lease)):
+            raise Overloaded(f"{CLAIMS_MAX} claims are waiting on {name!r}; try again later")
+
+    async def _claim(
+        self, request_id: str, name: str, lease: str, value: bytes, *, queue: bool
+    ) -> Outcome:
+        """Make the claim, unless it is there; without ``queue``, unless there is any."""
+        key, claims = self._key(name, lease), self._range(name)
+        free = [Compare(key, Field.VERSION, Relation.EQUAL, 0)]
+        if not queue:  # keys without a lease are no claims
+            free.append(Compare(claims.start, Field.LEASE, Relation.EQUAL, b"", claims.end))
+        outcome = await self._store.write(request_id, free, (PutOp(key, value, lease),))
+        _check(outcome, lease)
+        return outcome
+
+    async def _place(self, name: str, lease: str) -> tuple[Claim | None, bytes | None]:
+        """The claim of ``lease`` with its position, and the key before it."""
+        found = await self._queues.look(self._store, self._range(name))
+        place = found.place(self._key(name, lease))
+        if place is None:
+            return None, None
+        position, record, before = place
+        token, value = record.create_revision, record.value
+        return Claim(name, lease, token, position, value, found.revision), before
+
+    async def _taken(self, name: str) -> Conflict:
+        holder = await self.holder(name)
+        if holder is None:
+            return Conflict(
+                f"{name!r} was taken when this request was carried out; it is free now: ask again "
+                "under a new key"
+            )
+        return Conflict(f"{name!r} is taken by lease {holder.lease} (token {holder.token})")
+
+    def _range(self, name: str) -> KeyRange:
+        return prefix_range(self.stem(name))
+
+    def stem(self, name: str) -> bytes:
+        """What the keys of all claims on ``name`` begin with; the rest is the lease."""
+        return self._prefix + quote_from_bytes(name.encode(), safe="").encode() + b"/"
+
+    def _end_of(self, name: str) -> bytes:
+        return self.stem(name)[:-1] + b"0"
+
+    def _key(self, name: str, lease: str) -> bytes:
+        return self.stem(name) + lease.encode()
+
+
+def _check(outcome: Outcome, lease: str) -> None:
+    if outcome.status is Status.LEASE_NOT_FOUND:
+        raise LeaseNotFound(f"there is no lease {lease!r}: it never was, or it has ended")
+    if outcome.status is Status.FULL:
+        raise Full(outcome.message)
+
+
+def _still_queued(request_id: str) -> OutcomeUnknown:
+    """Whoever is told that nothing was applied would ask anew, and wait behind itself."""
+    return OutcomeUnknown(
+        "this node cannot tell any more when it is the claim's turn, and the claim may stand in "
+        "the queue: repeat the request under the same id to keep its place",
+        request_id=request_id,
+        is_told=False,
+    )
+
+
+def _leader(name: str, first: Item | None) -> Claim | None:
+    """As of its creation, so that the same value proclaimed again is nothing new."""
+    if first is None:
+        return None
+    _, record = first
+    token = record.create_revision
+    return Claim(name, record.lease, token, 0, record.value, token)

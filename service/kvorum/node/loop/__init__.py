@@ -1,1 +1,0 @@
-"""The turn of the event loop that owns the consensus core."""

@@ -1,1 +1,0 @@
-"""Log lines and figures about a node; nothing here changes it."""

@@ -1,0 +1,442 @@
+"""All members of the cluster, each with what is known of it here, and what follows."""
+
+import asyncio
+import logging
+from asyncio import Future
+from collections import deque
+from collections.abc import Callable, Iterator, Mapping
+from typing import Protocol
+
+import msgspec
+from msgspec import Struct
+from msgspec.structs import replace
+
+from kvorum import health_issues
+from kvorum.health_issues import LAG_MAX, Health, HealthIssue, MemberHealth, StoreUsage, worst_first
+from kvorum.mvcc.commands import Mode
+from kvorum.mvcc.state_machine import StateMachine
+from kvorum.node.health import StateComparison
+from kvorum.node.latency import StallDetector
+from kvorum.node.leader import Fence
+from kvorum.node.options import NodeOptions
+from kvorum.node.ports import Clock, HostSample, Peers
+from kvorum.node.status import MembersView, MemberView
+from kvorum.raft.core import Core
+from kvorum.raft.messages import StatusNote
+from kvorum.raft.state import State
+from kvorum.raft.types import NodeId, Role, Term
+
+# --- role_history:
+# Which roles a node had, and since when: who led, and how elections went.
+
+CHANGES_KEPT = 32
+
+
+class RoleChange(Struct, frozen=True, gc=False, rename="camel"):
+    """From then on it was ``state``, in ``term``. An age needs no clocks that agree."""
+
+    state: str
+    term: int
+    age_ms: int
+
+
+class RoleHistory:
+    """The last changes; looked after at the end of every turn of the driver."""
+
+    def __init__(self, state: State, clock: Clock) -> None:
+        self._state = state
+        self._clock = clock
+        self._role = state.role
+        self._changes: deque[tuple[Role, Term, float]] = deque(maxlen=CHANGES_KEPT)
+        self._note()
+
+    def look(self) -> None:
+        if self._state.role is not self._role:
+            self._role = self._state.role
+            self._note()
+
+    def _note(self) -> None:
+        self._changes.append((self._role, self._state.term, self._clock.monotonic_s()))
+
+    def recent(self) -> tuple[RoleChange, ...]:
+        """The newest first."""
+        now_s = self._clock.monotonic_s()
+        return tuple(
+            RoleChange(role, term, round((now_s - since_s) * 1000))
+            for role, term, since_s in reversed(self._changes)
+        )
+
+
+# --- member_report:
+# What a member tells of itself, to whoever looks after the cluster.
+
+
+class FollowerReport(Struct, frozen=True, gc=False, rename="camel"):
+    """What only a leader knows of another member: since when it is silent, and what it lacks."""
+
+    member: str
+    silent_ms: int
+    answers: bool
+    lag: int
+
+
+class StoreReport(Struct, frozen=True, gc=False, rename="camel"):
+    """How much a member's store holds; ``quota_bytes`` 0: there is no bound."""
+
+    keys: int
+    size_bytes: int
+    quota_bytes: int
+    is_full: bool
+
+
+class MemberReport(Struct, frozen=True, kw_only=True, rename="camel"):
+    """Where it stands. Between members it travels as JSON: later ones may have more fields.
+
+    ``lag``: entries that it knows to be decided and has yet to apply. ``refusal``: why it stopped
+    serving, "" if it serves. ``mismatches``: how often it found the states of nodes to differ
+    since all voters agreed.
+    ``has_open_peers``: clients must authenticate, but the peer port is open to anyone.
+    ``allows_anonymous``: a client CA is set, but clients without a certificate have full access.
+    ``is_disk_stalled``: a write to its log takes longer than an election timeout. What its machine
+    does not tell is None. ``followers`` is empty unless it leads.
+    """
+
+    state: str
+    term: int
+    commit_index: int
+    last_applied: int
+    last_index: int
+    lag: int
+    up_ms: int
+    recent: tuple[RoleChange, ...] = ()
+    followers: tuple[FollowerReport, ...] = ()
+    store: StoreReport | None = None
+    refusal: str = ""
+    mismatches: int = 0
+    release: str = ""
+    url: str = ""
+    sync_ms: float | None = None
+    memory_bytes: int | None = None
+    disk_free_bytes: int | None = None
+    has_open_peers: bool = False
+    is_disk_stalled: bool = False
+    allows_anonymous: bool = False
+
+
+class Parts(Protocol):
+    """Those of a :class:`~kvorum.node.member.Member` that know the answers."""
+
+    options: NodeOptions
+    core: Core
+    machine: StateMachine
+    fence: Fence
+    stall: StallDetector
+    state_check: StateComparison
+
+
+class OwnReport:
+    """Makes this node's report; each costs some look-ups in its machine."""
+
+    def __init__(
+        self, member: Parts, roles: RoleHistory, clock: Clock, host: Callable[[], HostSample]
+    ) -> None:
+        self._member = member
+        self._roles = roles
+        self._clock = clock
+        self._host = host
+        self._began_s = clock.monotonic_s()
+
+    def make(self) -> MemberReport:
+        """As it is now."""
+        member, host = self._member, self._host()
+        state = member.core.state
+        applied, committed = member.machine.applied_index, state.log.commit
+        options = member.options
+        is_secured = options.requires_client_certificate or member.machine.users.mode is Mode.ON
+        return MemberReport(
+            state=state.role,
+            term=state.term,
+            commit_index=committed,
+            last_applied=applied,
+            last_index=state.log.last_index,
+            lag=max(0, max(state.leader_commit, committed) - applied),
+            up_ms=round((self._clock.monotonic_s() - self._began_s) * 1000),
+            recent=self._roles.recent(),
+            followers=self._followers(),
+            store=self._store(),
+            refusal=member.fence.reason or "",
+            mismatches=member.state_check.mismatches,
+            release=host.release,
+            url=host.url,
+            sync_ms=host.sync_ms,
+            memory_bytes=host.memory_bytes,
+            disk_free_bytes=host.disk_free_bytes,
+            has_open_peers=options.has_open_peers and is_secured,
+            allows_anonymous=options.has_client_ca and not is_secured,
+            is_disk_stalled=member.stall.is_disk_stalled,
+        )
+
+    def _followers(self) -> tuple[FollowerReport, ...]:
+        state, options = self._member.core.state, self._member.options
+        return tuple(
+            FollowerReport(
+                follower,
+                round(progress.silent_ticks * options.tick_s * 1000),
+                progress.is_active(options.election_ticks_max),
+                progress.lag,
+            )
+            for follower, progress in state.progress.items()
+        )
+
+    def _store(self) -> StoreReport:
+        machine, quota_bytes = self._member.machine, self._member.options.quota_bytes
+        return StoreReport(machine.key_count, machine.size_bytes, quota_bytes, machine.is_full)
+
+
+# --- reports:
+# The members' reports: asked for while somebody wants to know, and only then.
+
+_log = logging.getLogger("kvorum.node")
+
+ROUND_S = 0.5
+"""Between two rounds of questions, however many people look."""
+PATIENCE_S = 0.25
+"""For the answers to one round; whoever misses it is not waited for in the next."""
+
+_encode = msgspec.json.Encoder().encode
+_decode = msgspec.json.Decoder(MemberReport).decode
+
+
+class Reports:
+    """What the others said last. The driver hands over what they send."""
+
+    def __init__(self, core: Core, peers: Peers, own: OwnReport, clock: Clock) -> None:
+        self.own = own
+        self._core = core
+        self._peers = peers
+        self._clock = clock
+        self._heard: dict[NodeId, tuple[MemberReport, float]] = {}  # and when
+        self._awaited: set[NodeId] = set()  # have yet to answer
+        self._late: set[NodeId] = set()  # did not answer the round before
+        self._committed = 0  # the most that anybody knew of when the round began
+        self._began_s = clock.monotonic_s() - ROUND_S
+        self._round: Future[None] | None = None
+
+    @property
+    def node(self) -> NodeId:
+        """This one."""
+        return self._core.state.node
+
+    def last_of(self, member: NodeId) -> tuple[MemberReport, int] | None:
+        """What it said last, and how many milliseconds ago."""
+        heard = self._heard.get(member)
+        return None if heard is None else (heard[0], self._age_ms(heard[1]))
+
+    def all(self) -> Iterator[tuple[MemberReport, int]]:
+        """What each of the others said last, and how many milliseconds ago."""
+        for report, heard_s in self._heard.values():
+            yield report, self._age_ms(heard_s)
+
+    def _age_ms(self, heard_s: float) -> int:
+        return round((self._clock.monotonic_s() - heard_s) * 1000)
+
+    def heard(self, note: StatusNote) -> None:
+        """A question, or an answer. What cannot be read is as good as none."""
+        if not note.report:
+            self._send(note.sender, _encode(self.own.make()))
+            return
+        try:
+            report = _decode(note.report)
+        except (msgspec.DecodeError, RecursionError) as error:
+            _log.debug("cannot read a peer's report", extra={"peer": note.sender, "why": error})
+            return
+        lag = max(report.lag, self._committed - report.last_applied)
+        self._heard[note.sender] = replace(report, lag=lag), self._clock.monotonic_s()
+        self._awaited.discard(note.sender)
+        self._settle()
+
+    async def refresh(self) -> None:
+        """Have reports that are no older than a round, of all who answer in time."""
+        if self._clock.monotonic_s() - self._began_s >= ROUND_S:
+            self._ask()
+        if self._round is not None:
+            await asyncio.wait([self._round])
+
+    def _ask(self) -> None:
+        state = self._core.state
+        peers = self._core.membership.peers_of(state.node)
+        self._heard = {peer: heard for peer, heard in self._heard.items() if peer in peers}
+        known = [report.commit_index for report, _ in self._heard.values()]
+        self._committed = max(state.leader_commit, state.log.commit, *known)
+        self._began_s = self._clock.monotonic_s()
+        self._late = self._awaited
+        connected = [peer for peer in peers if self.is_connected(peer)]
+        asked = [peer for peer in connected if not self.is_of_old_release(peer)]
+        self._awaited = set(asked)
+        for peer in asked:
+            self._send(peer)
+        loop = asyncio.get_running_loop()
+        self._round = loop.create_future()
+        loop.call_later(PATIENCE_S, _end, self._round)
+        self._settle()
+
+    def is_connected(self, peer: NodeId) -> bool:
+        return self._peers.level_max_of(peer) > 0
+
+    def is_of_old_release(self, peer: NodeId) -> bool:
+        """It is connected, and too old to answer questions."""
+        return self.is_connected(peer) and not self._peers.release_of(peer)
+
+    def _settle(self) -> None:
+        if self._round is not None and self._awaited <= self._late:
+            _end(self._round)
+
+    def _send(self, to: NodeId, report: bytes = b"") -> None:
+        state = self._core.state
+        note = StatusNote(to=to, sender=state.node, term=state.term, report=report)
+        self._peers.send((note,))
+
+
+def _end(waited_for: "Future[None]") -> None:
+    if not waited_for.done():
+        waited_for.set_result(None)
+
+
+# --- overview
+
+FRESH_MS = 2000
+"""What a member said longer ago tells nothing of the present."""
+OLD_RELEASE = "0.2.0 or older"
+"""Of a member that cannot say it itself."""
+
+
+class MemberStatus(Struct, frozen=True, kw_only=True):
+    """One member. ``report`` is what it says now; None if it does not, or cannot.
+
+    ``age_ms``: since this node or its leader heard it; None: not known. ``recent``,
+    ``release`` and ``url`` are as it said last, "" if it never did; ``is_old``: its release is
+    too old to do so. ``lag``: entries that it lacks.
+    """
+
+    view: MemberView
+    answers: bool
+    age_ms: int | None = None
+    report: MemberReport | None = None
+    recent: tuple[RoleChange, ...] = ()
+    release: str = ""
+    url: str = ""
+    is_old: bool = False
+    lag: int | None = None
+
+
+class Overview(Struct, frozen=True):
+    """The cluster at one look; the findings begin with the worst."""
+
+    membership: MembersView
+    members: tuple[MemberStatus, ...]
+    findings: tuple[HealthIssue, ...]
+
+
+class Overviews:
+    """Asked for by front ends."""
+
+    def __init__(self, reports: Reports, membership: Callable[[], MembersView]) -> None:
+        self._reports = reports
+        self._membership = membership
+
+    async def look(self) -> Overview:
+        """Waits for the other members, but not for long."""
+        await self._reports.refresh()
+        membership, own = self._membership(), self._reports.own.make()
+        followers = self._followers(own)
+        members = tuple(
+            _status_of_self(view, own)
+            if view.member == self._reports.node
+            else self._status(view, followers.get(view.member))
+            for view in membership.members
+        )
+        return Overview(membership, members, tuple(worst_first(_findings(members))))
+
+    def _followers(self, own: MemberReport) -> Mapping[str, FollowerReport]:
+        """What the leader knows of the others, by their ids."""
+        newest = own
+        for report, age_ms in self._reports.all():
+            is_newer = report.term > newest.term or newest.state != Role.LEADER
+            if age_ms < FRESH_MS and report.state == Role.LEADER and is_newer:
+                newest = report
+        return {each.member: each for each in newest.followers}
+
+    def _status(self, view: MemberView, follower: FollowerReport | None) -> MemberStatus:
+        is_old = self._reports.is_of_old_release(NodeId(view.member))
+        status = MemberStatus(view=view, answers=is_old, is_old=is_old)
+        if follower is not None:
+            answers, age_ms = follower.answers, follower.silent_ms
+            status = replace(status, answers=answers, age_ms=age_ms, lag=follower.lag)
+        heard = self._reports.last_of(NodeId(view.member))
+        if heard is None:
+            return status
+        report, age_ms = heard
+        recent = tuple(replace(each, age_ms=each.age_ms + age_ms) for each in report.recent)
+        status = replace(status, recent=recent, release=report.release, url=report.url)
+        if age_ms < FRESH_MS and self._reports.is_connected(NodeId(view.member)):
+            return replace(status, answers=True, age_ms=age_ms, report=report, lag=report.lag)
+        known_ms = age_ms if status.age_ms is None else min(age_ms, status.age_ms)
+        return replace(status, age_ms=known_ms)
+
+
+def _status_of_self(view: MemberView, own: MemberReport) -> MemberStatus:
+    return MemberStatus(
+        view=view,
+        answers=True,
+        age_ms=0,
+        report=own,
+        recent=own.recent,
+        release=own.release,
+        url=own.url,
+        lag=own.lag,
+    )
+
+
+def _findings(members: tuple[MemberStatus, ...]) -> Iterator[HealthIssue]:
+    reports = [each.report for each in members if each.report is not None]
+    seen = list(map(_seen, members))
+    has_leader = any(each.view.is_leader for each in members) or any(
+        report.state == Role.LEADER for report in reports
+    )
+    stores = [each.store for each in reports if each.store is not None]
+    yield from health_issues.check_leadership(has_leader=has_leader)
+    yield from health_issues.check_stores(
+        [StoreUsage(each.size_bytes, each.quota_bytes, each.is_full) for each in stores]
+    )
+    yield from health_issues.check_members(seen)
+    yield from health_issues.check_margin(seen)
+    yield from health_issues.check_peers(
+        [_seen(each).name for each in members if each.report and each.report.has_open_peers]
+    )
+    yield from health_issues.check_anonymous_access(
+        [_seen(each).name for each in members if each.report and each.report.allows_anonymous]
+    )
+    releases = (OLD_RELEASE if each.is_old else each.release for each in members if each.answers)
+    yield from health_issues.check_releases([each for each in releases if each])
+
+
+def _seen(member: MemberStatus) -> MemberHealth:
+    report, view = member.report, member.view
+    return MemberHealth(
+        name=view.name or view.member,
+        health=_health(member),
+        is_voter=view.role == "voter",
+        lag=member.lag,
+        why="" if report is None else report.refusal,
+        mismatches=0 if report is None else report.mismatches,
+    )
+
+
+def _health(member: MemberStatus) -> Health:
+    if member.report is not None and member.report.refusal:
+        return Health.NOT_SERVING
+    if not member.answers:
+        return Health.SILENT
+    if member.report is not None and member.report.is_disk_stalled:
+        return Health.DISK_STALLED
+    return Health.LAGGING if (member.lag or 0) > LAG_MAX else Health.OK

@@ -1,1 +1,0 @@
-"""A read's way: batched, confirmed by a majority, served from memory."""

@@ -1,1 +1,0 @@
-"""Taking, sending, receiving and loading the whole state."""

@@ -1,0 +1,849 @@
+"""Everything that a node keeps about traces, and what its parts tell it."""
+
+from asyncio import Future
+from collections import deque
+from collections.abc import Callable, Iterable, Sequence
+from functools import partial
+from typing import Any, Concatenate, ParamSpec, TypeVar
+
+from msgspec import Struct
+
+from kvorum.mvcc.commands import Stamp
+from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.types import Outcome
+from kvorum.node.access import NODE, Rights
+from kvorum.node.applier import Applier
+from kvorum.node.linearizable import LinearizableReads, Read
+from kvorum.node.ports import LogStore
+from kvorum.node.proposals import Proposals
+from kvorum.raft.messages import (
+    AppendEntries,
+    AppendResponse,
+    Message,
+    Propose,
+    ProposeResponse,
+    ReadIndex,
+    ReadIndexResponse,
+)
+from kvorum.raft.ready import ReadState, Ready, Receipt
+from kvorum.raft.state import State
+from kvorum.raft.types import Entry, EntryId, HardState, Index, NodeId, Role, Term, Ticket
+from kvorum.telemetry.spans import (
+    LINKS_MAX,
+    Attributes,
+    Kind,
+    Span,
+    SpanContext,
+    Spans,
+    Subject,
+    TraceNote,
+)
+
+# --- span_limits:
+# Bounds of what is kept about traces.
+
+OPEN_MAX = 2048
+"""Spans, entries or tickets in one table; what comes beyond is not traced."""
+
+AGE_NS_MAX = 10_000_000_000
+"""After so long nobody expects an answer: the span ends with an error."""
+
+NOTES_MAX = 256
+"""In one frame between nodes."""
+
+ABANDONED = "abandoned"
+LEADERSHIP_LOST = "leadership_lost"
+TIMEOUT = "timeout"
+"""Values of ``error.type``."""
+
+
+def overdue(items: Iterable[tuple[Any, Any]], at_ns: int) -> list[Any]:
+    """Keys of what is too old; ``items`` come oldest first, and values have ``at_ns``."""
+    found = []
+    for key, value in items:
+        if at_ns - value.at_ns <= AGE_NS_MAX:
+            break
+        found.append(key)
+    return found
+
+
+def failure_of(future: "Future[Any]") -> str:
+    """What kind of failure it ended with; empty: none."""
+    if future.cancelled():
+        return "cancelled"
+    error = future.exception()
+    return "" if error is None else type(error).__qualname__
+
+
+# --- replication_spans:
+# Spans of entries on their way to each peer: ``kvorum.replicate``, on the leader.
+
+
+class _Sent(Struct, eq=False):
+    id: EntryId
+    span: Span
+    at_ns: int
+
+
+class ReplicationTraces:
+    """From the first sending of an entry until its acknowledgement."""
+
+    def __init__(self, spans: Spans, name_of: Callable[[str], str]) -> None:
+        self._spans = spans
+        self._name_of = name_of
+        self._waiting: dict[NodeId, deque[_Sent]] = {}  # by index
+        self._contexts: dict[tuple[NodeId, EntryId], SpanContext] = {}
+
+    @property
+    def is_idle(self) -> bool:
+        return not self._waiting
+
+    def sent(self, peer: NodeId, entry: EntryId, append: SpanContext, at_ns: int) -> None:
+        if (peer, entry) in self._contexts or len(self._contexts) >= OPEN_MAX:
+            return
+        span = self._spans.start(
+            "kvorum.replicate",
+            append,
+            at_ns,
+            kind=Kind.CLIENT,
+            attributes={"kvorum.peer": self._name_of(peer)},
+        )
+        self._contexts[peer, entry] = span.context
+        self._waiting.setdefault(peer, deque()).append(_Sent(entry, span, at_ns))
+
+    def context(self, peer: NodeId, entry: EntryId) -> SpanContext | None:
+        """What travels with the entry to ``peer``."""
+        return self._contexts.get((peer, entry))
+
+    def acknowledged(self, response: AppendResponse, at_ns: int) -> None:
+        """By a follower of this term: what it stores agrees up to ``match``."""
+        peer = response.sender
+        waiting = self._waiting.get(peer)
+        while waiting and waiting[0].id <= EntryId(response.term, response.match):
+            self._end_first(peer, at_ns)
+            waiting = self._waiting.get(peer)
+
+    def end_all(self, at_ns: int, error: str) -> None:
+        for peer in list(self._waiting):
+            while peer in self._waiting:
+                self._end_first(peer, at_ns, error)
+
+    def expire(self, at_ns: int) -> None:
+        """Peers that are away do not answer, and those removed never will."""
+        for peer in list(self._waiting):
+            while peer in self._waiting and at_ns - self._waiting[peer][0].at_ns > AGE_NS_MAX:
+                self._end_first(peer, at_ns, TIMEOUT)
+
+    def _end_first(self, peer: NodeId, at_ns: int, error: str = "") -> None:
+        waiting = self._waiting[peer]
+        sent = waiting.popleft()
+        sent.span.end(at_ns, error)
+        del self._contexts[peer, sent.id]
+        if not waiting:
+            del self._waiting[peer]
+
+
+# --- entry_spans:
+# Spans of log entries: ``kvorum.append`` or ``kvorum.follow``, and all that hangs below them.
+#
+# On the leader ``kvorum.append`` lasts until the entry is committed and durable here, on a
+# follower ``kvorum.follow`` until its acknowledgement leaves. Both have ``kvorum.fsync`` and
+# ``kvorum.apply`` as children, the former ``kvorum.commit`` (the wait for a majority) and one
+# ``kvorum.replicate`` per peer as well.
+
+
+class TracedEntry(Struct, eq=False):
+    """An entry of sampled writes on its way; ``commit`` only on the leader."""
+
+    id: EntryId
+    span: Span
+    at_ns: int
+    commit: Span | None = None
+    sync: Span | None = None
+    is_durable: bool = False
+    is_committed: bool = False
+
+    @property
+    def is_led(self) -> bool:
+        return self.commit is not None
+
+    def settle(self, at_ns: int) -> None:
+        """The leader's part is done once a majority and its own disk have it."""
+        if self.is_led and self.is_durable and self.is_committed:
+            self.span.end(at_ns)
+
+    def end_sync(self, at_ns: int, error: str = "") -> None:
+        if self.sync is not None:
+            self.sync.end(at_ns, error)
+            self.sync = None
+
+    def fail(self, at_ns: int, error: str) -> None:
+        for span in (self.span, self.commit):
+            if span is not None:
+                span.end(at_ns, error)
+
+
+class EntryTraces:
+    def __init__(self, spans: Spans, replication: ReplicationTraces) -> None:
+        self._spans = spans
+        self._replication = replication
+        self._entries: dict[Index, TracedEntry] = {}  # oldest first
+        # Those of which no sync has begun: the others may be faster, so some are applied before.
+        self._unsaved: dict[Index, TracedEntry] = {}
+        self._uncommitted: deque[TracedEntry] = deque()  # led, by index
+        self._unacknowledged: deque[TracedEntry] = deque()  # followed
+        self._led_term = Term(0)
+        self._applied = Index(0)
+
+    @property
+    def is_idle(self) -> bool:
+        return not (self._entries or self._unsaved or self._uncommitted or self._unacknowledged)
+
+    def find(self, index: Index, term: Term) -> TracedEntry | None:
+        entry = self._entries.get(index)
+        return entry if entry is not None and entry.id.term == term else None
+
+    # --- beginnings --------------------------------------------------------------------
+
+    def lead(
+        self, entry: EntryId, parents: Sequence[SpanContext], at_ns: int, attributes: Attributes
+    ) -> SpanContext | None:
+        """This leader appended a batch; below the first of ``parents``, linked to the others."""
+        if max(len(self._entries), len(self._unsaved)) >= OPEN_MAX:
+            return None
+        span = self._spans.start(
+            "kvorum.append",
+            parents[0],
+            at_ns,
+            links=parents[1:],
+            attributes={**_place(entry), **attributes},
+        )
+        commit = self._spans.start("kvorum.commit", span.context, at_ns)
+        traced = TracedEntry(entry, span, at_ns, commit)
+        self._replace(traced)
+        self._uncommitted.append(traced)
+        self._led_term = entry.term
+        return span.context
+
+    def follow(self, entry: EntryId, context: SpanContext, at_ns: int) -> None:
+        """A leader sends an entry, perhaps not for the first time."""
+        if entry.index <= self._applied or self.find(entry.index, entry.term) is not None:
+            return
+        waiting = self._unacknowledged
+        while waiting and waiting[-1].id.index >= entry.index:  # of an earlier term
+            waiting.pop().fail(at_ns, ABANDONED)
+        if max(len(self._entries), len(self._unsaved), len(waiting)) >= OPEN_MAX:
+            return
+        span = self._spans.start(
+            "kvorum.follow", context, at_ns, kind=Kind.SERVER, attributes=_place(entry)
+        )
+        traced = TracedEntry(entry, span, at_ns)
+        self._replace(traced)
+        waiting.append(traced)
+
+    def _replace(self, traced: TracedEntry) -> None:
+        former = self._entries.pop(traced.id.index, None)
+        if former is not None:  # its place was lost to this one
+            former.fail(traced.at_ns, ABANDONED)
+        self._entries[traced.id.index] = self._unsaved[traced.id.index] = traced
+
+    # --- the disk ----------------------------------------------------------------------
+
+    def saving(self, entries: Sequence[Entry], at_ns: int) -> list[TracedEntry]:
+        """Each traced entry that the sync begun now makes durable, with a span for it."""
+        found = []
+        for entry in entries:
+            traced = self._unsaved.get(entry.index)
+            if traced is not None and traced.id.term == entry.term:
+                del self._unsaved[entry.index]
+                traced.sync = self._spans.start("kvorum.fsync", traced.span.context, at_ns)
+                found.append(traced)
+        return found
+
+    def saved(self, entries: Sequence[TracedEntry], at_ns: int, error: str = "") -> None:
+        for traced in entries:
+            traced.end_sync(at_ns, error)
+            traced.is_durable = not error
+            traced.settle(at_ns)
+
+    # --- the core ----------------------------------------------------------------------
+
+    def sent(self, append: AppendEntries, at_ns: int) -> None:
+        """It leaves for a follower."""
+        for entry in append.entries:
+            traced = self.find(entry.index, entry.term)
+            if traced is not None and traced.is_led:
+                self._replication.sent(append.to, traced.id, traced.span.context, at_ns)
+
+    def acknowledged(self, response: AppendResponse, at_ns: int) -> None:
+        """This follower's acknowledgement leaves: what it is about is durable."""
+        waiting = self._unacknowledged
+        while waiting and waiting[0].id.index <= response.match:
+            traced = waiting.popleft()
+            traced.end_sync(at_ns)  # the loop may tell of the sync's end only after this turn
+            traced.span.end(at_ns)
+
+    def committed(self, commit: Index, at_ns: int) -> None:
+        waiting = self._uncommitted
+        while waiting and waiting[0].id.index <= commit:
+            traced = waiting.popleft()
+            assert traced.commit is not None, "a led entry has it"
+            traced.commit.end(at_ns)
+            traced.is_committed = True
+            traced.settle(at_ns)
+
+    def leads(self, term: Term, *, is_leader: bool, at_ns: int) -> None:
+        """What this node led is lost, perhaps, with its leadership."""
+        if not self._led_term or (is_leader and term == self._led_term):
+            return
+        self._led_term = Term(0)
+        self._uncommitted.clear()
+        for index in [index for index, traced in self._entries.items() if traced.is_led]:
+            self._entries.pop(index).fail(at_ns, LEADERSHIP_LOST)
+            self._unsaved.pop(index, None)
+        self._replication.end_all(at_ns, LEADERSHIP_LOST)
+
+    # --- the state machine -------------------------------------------------------------
+
+    def applied(self, entry: Entry, began_ns: int, at_ns: int) -> None:
+        traced = self._entries.pop(entry.index, None)
+        if traced is None:
+            return
+        if traced.id.term != entry.term:
+            traced.fail(at_ns, ABANDONED)
+            return
+        attributes: dict[str, str | int] = {
+            **_place(entry.id),
+            "kvorum.batch.bytes": len(entry.data),
+        }
+        self._spans.start("kvorum.apply", traced.span.context, began_ns, attributes=attributes).end(
+            at_ns
+        )
+
+    def reached(self, index: Index) -> None:
+        """Everything up to there is applied."""
+        self._applied = index
+
+    def restored(self, index: Index, at_ns: int) -> None:
+        """A snapshot took the place of all entries up to there."""
+        self._applied = index
+        for each in [each for each in self._entries if each <= index]:
+            self._entries.pop(each).fail(at_ns, ABANDONED)
+        for each in [each for each in self._unsaved if each <= index]:
+            del self._unsaved[each]
+
+    def expire(self, at_ns: int) -> None:
+        for index in overdue(self._entries.items(), at_ns):
+            self._entries.pop(index).fail(at_ns, TIMEOUT)
+        for index in overdue(self._unsaved.items(), at_ns):
+            del self._unsaved[index]
+        for waiting in (self._uncommitted, self._unacknowledged):
+            while waiting and at_ns - waiting[0].at_ns > AGE_NS_MAX:
+                waiting.popleft().fail(at_ns, TIMEOUT)
+
+
+def _place(entry: EntryId) -> dict[str, int]:
+    return {"kvorum.index": entry.index, "kvorum.term": entry.term}
+
+
+# --- read_spans:
+# Spans of linearizable reads: ``kvorum.read_index``, and ``kvorum.read`` below it.
+#
+# Each sampled read has its own. One batch asks for the index, so the first one's span is the
+# parent of what the leader does for it, and links join it with the others.
+
+
+class TracedRead:
+    """One sampled read, until it is served or fails."""
+
+    def __init__(self, spans: Spans, request: SpanContext) -> None:
+        self._spans = spans
+        self._read: Span | None = None
+        self._index = spans.start("kvorum.read_index", request, spans.now_ns())
+
+    @property
+    def context(self) -> SpanContext:
+        return self._index.context
+
+    def link(self, other: SpanContext) -> None:
+        self._index.link(other)
+
+    def confirmed(self, index: Index, at_ns: int) -> None:
+        """Leadership is proved: what is left is to apply up to ``index``, and to read."""
+        self._index.set("kvorum.index", index)
+        self._index.end(at_ns)
+        self._read = self._spans.start("kvorum.read", self._index.context, at_ns)
+
+    def on_done(self, future: "Future[Any]") -> None:
+        at_ns, error = self._spans.now_ns(), failure_of(future)
+        self._index.end(at_ns, error)
+        if self._read is not None:
+            self._read.end(at_ns, error)
+
+
+class ReadTraces:
+    """Sampled reads of the batch that forms and of the one that asks."""
+
+    def __init__(self, spans: Spans) -> None:
+        self._spans = spans
+        self._forming: list[TracedRead] = []
+        self._asking: list[TracedRead] = []
+        self._ticket: Ticket | None = None
+
+    def submitted(self, future: "Future[Any]") -> None:
+        request = self._spans.current()
+        if request is None or len(self._forming) >= OPEN_MAX:
+            return
+        read = TracedRead(self._spans, request.context)
+        self._forming.append(read)
+        future.add_done_callback(read.on_done)
+
+    def asked(self, ticket: Ticket, *, is_new: bool) -> None:
+        """An attempt of a batch that is ``is_new``, or of the one that asks already."""
+        if is_new:
+            self._asking, self._forming = self._forming, []
+            for other in self._asking[1 : LINKS_MAX + 1]:
+                self._asking[0].link(other.context)
+                other.link(self._asking[0].context)
+        self._ticket = ticket
+
+    def context(self, ticket: Ticket) -> SpanContext | None:
+        """What travels with the question to the leader."""
+        return self._asking[0].context if self._asking and ticket == self._ticket else None
+
+    def confirmed(self, index: Index) -> None:
+        if self._asking:
+            at_ns = self._spans.now_ns()
+            for read in self._asking:
+                read.confirmed(index, at_ns)
+            self._asking = []
+
+
+class _Confirm(Struct, eq=False):
+    span: Span
+    at_ns: int
+
+
+class ConfirmTraces:
+    """``kvorum.confirm``: what a leader does to answer a follower's question."""
+
+    def __init__(self, spans: Spans) -> None:
+        self._spans = spans
+        self._open: dict[tuple[NodeId, Ticket], _Confirm] = {}  # oldest first
+
+    @property
+    def is_idle(self) -> bool:
+        return not self._open
+
+    def asked(self, peer: NodeId, ticket: Ticket, context: SpanContext, at_ns: int) -> None:
+        if len(self._open) < OPEN_MAX and (peer, ticket) not in self._open:
+            span = self._spans.start("kvorum.confirm", context, at_ns, kind=Kind.SERVER)
+            self._open[peer, ticket] = _Confirm(span, at_ns)
+
+    def answered(self, peer: NodeId, ticket: Ticket, index: Index | None, at_ns: int) -> None:
+        confirm = self._open.pop((peer, ticket), None)
+        if confirm is None:
+            return
+        if index is not None:
+            confirm.span.set("kvorum.index", index)
+        confirm.span.end(at_ns, "not_leader" if index is None else "")
+
+    def expire(self, at_ns: int) -> None:
+        """Questions that never reached the core."""
+        for key in overdue(self._open.items(), at_ns):
+            self._open.pop(key).span.end(at_ns, TIMEOUT)
+
+
+# --- write_spans:
+# Spans of writes until they stand in the log: ``kvorum.propose``, by request and by ticket.
+
+
+class TakenBatch(Struct, eq=False):
+    """Sampled writes that share a log entry."""
+
+    spans: list[Span]
+    commands: int
+    size_bytes: int
+    at_ns: int
+
+    @property
+    def contexts(self) -> list[SpanContext]:
+        return [span.context for span in self.spans[: LINKS_MAX + 1]]
+
+    def placed(self, entry: EntryId) -> None:
+        """A receipt says where it stands."""
+        for span in self.spans:
+            span.set("kvorum.index", entry.index)
+            span.set("kvorum.term", entry.term)
+
+    def link_others(self, context: SpanContext) -> None:
+        """The batch's spans hang below the first one; the others point at them."""
+        for span in self.spans[1:]:
+            span.link(context)
+
+
+class WriteTraces:
+    def __init__(self, spans: Spans) -> None:
+        self._spans = spans
+        self._open: dict[str, list[Span]] = {}  # by request id
+        self._taken: dict[Ticket, TakenBatch] = {}  # oldest first
+
+    @property
+    def is_idle(self) -> bool:
+        return not self._taken
+
+    @property
+    def has_open(self) -> bool:
+        """Some sampled write has no outcome yet."""
+        return bool(self._open)
+
+    def submitted(self, request_id: str, future: "Future[Any]") -> None:
+        """If the caller's request is sampled, a span until ``future`` is done."""
+        request = self._spans.current()
+        if request is None or len(self._open) >= OPEN_MAX:
+            return
+        span = self._spans.start("kvorum.propose", request.context, self._spans.now_ns())
+        self._open.setdefault(request_id, []).append(span)
+        future.add_done_callback(partial(self._on_done, request_id, span))
+
+    def _on_done(self, request_id: str, span: Span, future: "Future[Any]") -> None:
+        span.end(self._spans.now_ns(), failure_of(future))
+        spans = self._open.get(request_id, [])
+        if span in spans:
+            spans.remove(span)
+        if not spans:
+            self._open.pop(request_id, None)
+
+    def taken(self, ticket: Ticket, request_ids: Sequence[str], size_bytes: int) -> None:
+        """A batch is on its way to the core."""
+        if len(self._taken) >= OPEN_MAX:
+            return
+        spans = [span for each in request_ids for span in self._open.get(each, ())]
+        if not spans:
+            return
+        commands = len(request_ids)
+        self._taken[ticket] = TakenBatch(spans, commands, size_bytes, self._spans.now_ns())
+        for span in spans:
+            span.set("kvorum.batch.commands", commands)
+            span.set("kvorum.batch.bytes", size_bytes)
+
+    def find(self, ticket: Ticket) -> TakenBatch | None:
+        return self._taken.get(ticket)
+
+    def settle(self, ticket: Ticket) -> TakenBatch | None:
+        """Its receipt is there: the ticket is of no more use."""
+        return self._taken.pop(ticket, None)
+
+    def expire(self, at_ns: int) -> None:
+        """Tickets without a receipt: those writes are proposed again under others."""
+        for ticket in overdue(self._taken.items(), at_ns):
+            del self._taken[ticket]
+
+
+# --- node_tracing
+
+
+class _Proposed(Struct, eq=False):
+    """A follower's batch: its spans there, and then the one that appended it here."""
+
+    at_ns: int
+    contexts: list[SpanContext] = []
+
+
+_Proposals = dict[tuple[NodeId, Ticket], _Proposed]
+
+
+class NodeTracing:
+    """Implements :class:`~kvorum.telemetry.spans.FrameTraces`. On the event loop only."""
+
+    def __init__(self, spans: Spans, name_of: Callable[[str], str]) -> None:
+        self.spans = spans
+        self.writes = WriteTraces(spans)
+        self.reads = ReadTraces(spans)
+        self._replication = ReplicationTraces(spans, name_of)
+        self.entries = EntryTraces(spans, self._replication)
+        self._confirms = ConfirmTraces(spans)
+        self._proposed: _Proposals = {}  # by followers, not yet stepped; oldest first
+        self._answered: _Proposals = {}  # the answer did not leave yet; oldest first
+
+    @property
+    def is_idle(self) -> bool:
+        """Nothing sampled is in the hands of the core, the disk or a peer."""
+        return (
+            self.entries.is_idle
+            and self._replication.is_idle
+            and self.writes.is_idle
+            and self._confirms.is_idle
+            and not self._proposed
+            and not self._answered
+        )
+
+    # --- from the driver ---------------------------------------------------------------
+
+    def ready(self, ready: Ready, state: State) -> None:
+        """What the core decided, right before it is done."""
+        if self.is_idle:
+            return
+        at_ns = self.spans.now_ns()
+        self.entries.leads(state.term, is_leader=state.role is Role.LEADER, at_ns=at_ns)
+        for receipt in ready.receipts:
+            self._on_receipt(receipt, state)
+        self.sending(ready.messages)
+        self.entries.committed(state.log.commit, at_ns)
+        self._expire(at_ns)
+
+    def sending(self, messages: Sequence[Message]) -> None:
+        """They leave for peers now."""
+        if self.is_idle:
+            return
+        at_ns = self.spans.now_ns()
+        for message in messages:
+            self._on_message(message, at_ns)
+
+    def _on_receipt(self, receipt: Receipt, state: State) -> None:
+        batch, entry = self.writes.settle(receipt.ticket), receipt.entry
+        if batch is None or entry is None:
+            return
+        batch.placed(entry)
+        if state.role is not Role.LEADER or entry.term != state.term:
+            return
+        attributes = {
+            "kvorum.batch.commands": batch.commands,
+            "kvorum.batch.bytes": batch.size_bytes,
+        }
+        context = self.entries.lead(entry, batch.contexts, batch.at_ns, attributes)
+        if context is not None:
+            batch.link_others(context)
+
+    def _on_message(self, message: Message, at_ns: int) -> None:
+        match message:
+            case AppendEntries():
+                if message.entries:
+                    self.entries.sent(message, at_ns)
+            case AppendResponse(success=True):
+                self.entries.acknowledged(message, at_ns)
+            case ProposeResponse():
+                self._on_answer(message, at_ns)
+            case ReadIndexResponse():
+                self._confirms.answered(message.to, message.ticket, message.index, at_ns)
+            case _:
+                pass
+
+    def _on_answer(self, answer: ProposeResponse, at_ns: int) -> None:
+        key = answer.to, answer.ticket
+        proposed = self._proposed.pop(key, None)
+        if proposed is None or answer.entry is None:
+            return
+        context = self.entries.lead(answer.entry, proposed.contexts, proposed.at_ns, {})
+        if context is not None and len(self._answered) < OPEN_MAX:
+            self._answered[key] = _Proposed(at_ns, [context])
+
+    def _expire(self, at_ns: int) -> None:
+        for traces in (self.writes, self.entries, self._replication, self._confirms):
+            traces.expire(at_ns)
+        for table in (self._proposed, self._answered):
+            for key in overdue(table.items(), at_ns):
+                del table[key]
+
+    # --- from the disk, the state machine and peers ------------------------------------
+
+    def saving(self, entries: Sequence[Entry], written: "Future[None]") -> None:
+        """One batch is being written; ``written`` is done when it is durable."""
+        if self.entries.is_idle:
+            return
+        saving = self.entries.saving(entries, self.spans.now_ns())
+        if saving:
+            written.add_done_callback(
+                lambda done: self.entries.saved(saving, self.spans.now_ns(), failure_of(done))
+            )
+
+    def restored(self, index: Index) -> None:
+        self.entries.restored(index, self.spans.now_ns())
+
+    def delivered(self, messages: Sequence[Message]) -> None:
+        """From a peer, just now."""
+        if self._replication.is_idle:
+            return
+        at_ns = self.spans.now_ns()
+        for message in messages:
+            if isinstance(message, AppendResponse) and message.success:
+                self._replication.acknowledged(message, at_ns)
+
+    # --- beside the messages -----------------------------------------------------------
+
+    def outgoing(self, peer: NodeId, messages: Sequence[Message]) -> Sequence[TraceNote]:
+        """Notes about ``messages``, which leave for ``peer`` now."""
+        notes: list[TraceNote] = []
+        for message in messages:
+            match message:
+                case AppendEntries(entries=entries):
+                    if entries and not self._replication.is_idle:
+                        notes += self._of_entries(peer, entries)
+                case Propose(ticket=ticket):
+                    batch = self.writes.find(ticket)
+                    contexts = batch.contexts if batch is not None else ()
+                    notes += (TraceNote(Subject.PROPOSAL, ticket, 0, each) for each in contexts)
+                case ProposeResponse(ticket=ticket):
+                    answered = self._answered.pop((peer, ticket), None)
+                    if answered is not None:
+                        [context] = answered.contexts
+                        notes.append(TraceNote(Subject.RECEIPT, ticket, 0, context))
+                case ReadIndex(ticket=ticket):
+                    asking = self.reads.context(ticket)
+                    if asking is not None:
+                        notes.append(TraceNote(Subject.READ, ticket, 0, asking))
+                case _:
+                    pass
+        return notes[:NOTES_MAX]
+
+    def _of_entries(self, peer: NodeId, entries: Sequence[Entry]) -> list[TraceNote]:
+        found = ((entry, self._replication.context(peer, entry.id)) for entry in entries)
+        return [
+            TraceNote(Subject.ENTRY, entry.index, entry.term, context)
+            for entry, context in found
+            if context is not None
+        ]
+
+    def incoming(self, peer: NodeId, notes: Sequence[TraceNote]) -> None:
+        """Notes of a frame; its messages are delivered right after."""
+        at_ns = self.spans.now_ns()
+        for note in notes[:NOTES_MAX]:
+            if self.spans.accepts(note.context):
+                self._on_note(peer, note, at_ns)
+
+    def _on_note(self, peer: NodeId, note: TraceNote, at_ns: int) -> None:
+        ticket = Ticket(note.number)
+        match note.subject:
+            case Subject.ENTRY:
+                entry = EntryId(Term(note.term), Index(note.number))
+                self.entries.follow(entry, note.context, at_ns)
+            case Subject.PROPOSAL:
+                self._on_proposal(peer, ticket, note.context, at_ns)
+            case Subject.RECEIPT:
+                batch = self.writes.find(ticket)
+                if batch is not None:
+                    batch.link_others(note.context)
+            case Subject.READ:
+                self._confirms.asked(peer, ticket, note.context, at_ns)
+
+    def _on_proposal(self, peer: NodeId, ticket: Ticket, context: SpanContext, at_ns: int) -> None:
+        proposed = self._proposed.get((peer, ticket))
+        if proposed is None:
+            if len(self._proposed) >= OPEN_MAX:
+                return
+            proposed = self._proposed[peer, ticket] = _Proposed(at_ns)
+        if len(proposed.contexts) <= LINKS_MAX:
+            proposed.contexts.append(context)
+
+
+# --- traced_parts:
+# The parts of a node that tell of sampled requests, in place of the plain ones.
+
+P = ParamSpec("P")
+Part = TypeVar("Part")
+
+
+class TracedProposals(Proposals):
+    def __init__(self, tracing: NodeTracing, *arguments: Any, **named: Any) -> None:
+        """The others are those of :class:`Proposals`."""
+        super().__init__(*arguments, **named)
+        self._tracing = tracing
+
+    def submit(
+        self, request_id: str, command: bytes, weight: int = 1, rights: Rights = NODE
+    ) -> "Future[Outcome]":
+        future = super().submit(request_id, command, weight, rights)
+        self._tracing.writes.submitted(request_id, future)
+        return future
+
+    def take_batches(self, stamp: Stamp) -> list[tuple[Ticket, bytes]]:
+        batches = super().take_batches(stamp)
+        traces = self._tracing.writes
+        if traces.has_open:
+            for ticket, data in batches:
+                ids = [write.request_id for write in self._batches[ticket].writes]
+                traces.taken(ticket, ids, len(data))
+        return batches
+
+
+class TracedReads(LinearizableReads):
+    def __init__(self, tracing: NodeTracing, *arguments: Any) -> None:
+        """The others are those of :class:`LinearizableReads`."""
+        super().__init__(*arguments)
+        self._traces = tracing.reads
+
+    def submit(self, read: Read) -> None:
+        super().submit(read)
+        if isinstance(read.waiter, Future):  # others have no request to belong to
+            self._traces.submitted(read.waiter)
+
+    def take_ticket(self) -> Ticket | None:
+        former = self._asking
+        ticket = super().take_ticket()
+        if ticket is not None:
+            self._traces.asked(ticket, is_new=self._asking is not former)
+        return ticket
+
+    def on_read_state(self, state: ReadState) -> None:
+        asking = self._asking
+        super().on_read_state(state)
+        if asking is not None and self._asking is None and state.index is not None:
+            self._traces.confirmed(state.index)
+
+
+class TracedApplier(Applier):
+    def __init__(self, tracing: NodeTracing, machine: StateMachine, *arguments: Any) -> None:
+        """The others are those of :class:`Applier`."""
+        super().__init__(machine, *arguments)
+        self._tracing = tracing
+        tracing.entries.reached(self.applied)
+
+    def apply(self, entries: Sequence[Entry]) -> None:
+        traces, spans = self._tracing.entries, self._tracing.spans
+        if traces.is_idle:
+            super().apply(entries)
+        else:
+            for entry in entries:
+                began_ns = spans.now_ns()
+                traces.committed(entry.index, began_ns)
+                super().apply((entry,))
+                traces.applied(entry, began_ns, spans.now_ns())
+        traces.reached(self.applied)
+
+    def replace_state(self, machine: StateMachine) -> None:
+        super().replace_state(machine)
+        self._tracing.restored(self.applied)
+
+
+class TracedLog:
+    """A :class:`~kvorum.node.ports.LogStore` that tells of each sync."""
+
+    def __init__(self, tracing: NodeTracing, log: LogStore) -> None:
+        self._tracing = tracing
+        self._log = log
+
+    def append(
+        self, hard_state: HardState | None, entries: Sequence[Entry], base: EntryId | None = None
+    ) -> "Future[None]":
+        written = self._log.append(hard_state, entries, base)
+        self._tracing.saving(entries, written)
+        return written
+
+    def release(self, index: Index) -> "Future[None]":
+        return self._log.release(index)
+
+    def use_level(self, level: int) -> "Future[None]":
+        return self._log.use_level(level)
+
+
+def either(
+    tracing: NodeTracing | None,
+    plain: Callable[P, Part],
+    traced: Callable[Concatenate[NodeTracing, P], Part],
+) -> Callable[P, Part]:
+    """What makes a part: the plain one, or with tracing the other."""
+    return plain if tracing is None else partial(traced, tracing)
+
+
+def log_store(tracing: NodeTracing | None, log: LogStore) -> LogStore:
+    return log if tracing is None else TracedLog(tracing, log)
