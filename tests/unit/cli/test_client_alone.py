@@ -1,4 +1,4 @@
-"""What `kvorum-client` has is enough for its commands; the others say what to install."""
+"""The client commands run with only kvorum-client; the others say what to install."""
 
 import subprocess
 import sys

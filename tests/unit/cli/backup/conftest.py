@@ -1,11 +1,11 @@
-"""The bytes of a sound backup."""
+"""A fixture with the bytes of a valid backup."""
 
 from pathlib import Path
 
 import pytest
 
 from tests.unit.app.test_restore_backup import a_machine
-from tests.unit.cli.snapshot.test_commands import write_backup
+from tests.unit.cli.test_snapshot import write_backup
 
 
 @pytest.fixture(scope="session")

@@ -1,4 +1,4 @@
-"""A node whose backups are what a test wants: behind, cut short, without a length."""
+"""A fake node that serves stale or truncated backups, or omits their length."""
 
 import json
 import threading

@@ -1,4 +1,4 @@
-"""`kvorum backup` against nodes that do not give what they should."""
+"""`kvorum backup` against misbehaving nodes."""
 
 from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler

@@ -1,4 +1,4 @@
-"""Names of backups, and which of them go."""
+"""Backup names and retention."""
 
 from datetime import UTC, datetime, timedelta, timezone
 

@@ -1,4 +1,4 @@
-"""Clusters as `kvorum status` may find them."""
+"""Cluster samples for the tests of `kvorum status`."""
 
 from collections.abc import Sequence
 

@@ -1,4 +1,4 @@
-"""What `kvorum check` measures with, and what it makes of its measurements."""
+"""The measurements and ratings of `kvorum check`."""
 
 import itertools
 import json

@@ -1,4 +1,4 @@
-"""What `kvorum status` takes from `GET /cluster/status`, of one endpoint or of several."""
+"""Sampling `GET /cluster/status` from one or several endpoints."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""What `kvorum status` makes of what it finds: states, alarms, words, exit codes."""
+"""The states, alarms, output and exit codes of `kvorum status`."""
 
 import io
 

@@ -1,4 +1,4 @@
-"""`kvorum recover`: what it says, what it asks, and that it changes nothing unless told to."""
+"""The warnings, confirmation and exit codes of `kvorum recover`."""
 
 import errno
 import io

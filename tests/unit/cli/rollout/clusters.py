@@ -1,4 +1,4 @@
-"""Clusters as their leader sees them, in a few words."""
+"""Builders for the leader's view of a cluster."""
 
 from kvorum.cli.rollout_plan import Ordinals, View
 from kvorum.client.model import Member, Members

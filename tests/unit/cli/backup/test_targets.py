@@ -1,0 +1,210 @@
+"""The directory target under disk faults, and streaming verification of backups."""
+
+import errno
+import hashlib
+from collections.abc import Iterator
+from functools import partial
+from pathlib import Path
+
+import pytest
+
+from kvorum.cli.backup_location import Names
+from kvorum.cli.backup_targets import Directory, VerifyingStream
+from kvorum.cli.errors import CommandFailed
+from kvorum.errors import SnapshotDamaged
+from kvorum.testing.memory_fs import MemoryFileSystem
+from tests.unit.storage.logs import flipped
+
+# --- Directory target ------------------------------------------------------------------------
+
+PLACE = Path("/backups")
+NAMES = Names("kvorum")
+NAME = "kvorum-20261123T030000Z-r5.snapshot"
+UNFINISHED = "kvorum-20261123T030000Z.unfinished"
+
+
+def tell(done: int) -> None:
+    """Nobody watches."""
+
+
+@pytest.fixture
+def fs() -> MemoryFileSystem:
+    fs = MemoryFileSystem()
+    fs.make_directory(PLACE)
+    fs.sync_directory(PLACE.parent)
+    return fs
+
+
+def keep(fs: MemoryFileSystem, content: bytes) -> None:
+    with VerifyingStream("b", iter([content]), len(content), tell) as stream:
+        Directory(fs, PLACE, UNFINISHED).keep(stream, NAME, tell)
+
+
+def test_it_survives_a_crash_once_it_is_kept(fs: MemoryFileSystem, backup: bytes) -> None:
+    keep(fs, backup)
+    assert fs.after_crash(lambda: False).read(PLACE / NAME) == backup
+
+
+def test_a_crash_at_any_time_leaves_all_of_it_or_none(backup: bytes) -> None:
+    operations = 0
+    for stop in range(100):
+        fs = MemoryFileSystem()
+        fs.make_directory(PLACE)
+        fs.sync_directory(PLACE.parent)
+        done = 0
+
+        def cut(_name: str, _path: Path, stop: int = stop) -> None:
+            nonlocal done
+            done += 1
+            if done > stop:
+                raise OSError(errno.EIO, "Input/output error")
+
+        fs.fault = cut
+        try:
+            keep(fs, backup)
+        except CommandFailed:
+            operations += 1
+        else:
+            break
+        for kept in (True, False):
+            crashed = fs.after_crash(partial(bool, kept))
+            if crashed.exists(PLACE / NAME):
+                assert crashed.read(PLACE / NAME) == backup
+    assert operations > 4, "it was cut at every operation"
+
+
+@pytest.mark.parametrize("operation", ["create", "write", "sync", "rename"])
+def test_a_full_disk(fs: MemoryFileSystem, backup: bytes, operation: str) -> None:
+    def full(name: str, path: Path) -> None:
+        if name == operation:
+            raise OSError(errno.ENOSPC, "No space left on device", str(path))
+
+    fs.fault = full
+    with pytest.raises(CommandFailed) as caught:
+        keep(fs, backup)
+    assert str(caught.value).endswith("cannot be written: No space left on device")
+    assert fs.names(PLACE) == []
+
+
+def test_a_disk_that_gives_back_something_else(fs: MemoryFileSystem, backup: bytes) -> None:
+    def bad(name: str, path: Path) -> None:
+        if name == "sync" and path.name == UNFINISHED:
+            fs.replace(path, flipped(backup, 50))
+
+    fs.fault = bad
+    with pytest.raises(CommandFailed, match=f"{NAME} differs from what was written"):
+        keep(fs, backup)
+    assert fs.names(PLACE) == []
+
+
+def test_damage_on_the_way_leaves_nothing(fs: MemoryFileSystem, backup: bytes) -> None:
+    with pytest.raises(SnapshotDamaged):
+        keep(fs, flipped(backup, -30))
+    assert fs.names(PLACE) == []
+
+
+def test_ctrl_c_leaves_nothing(fs: MemoryFileSystem, backup: bytes) -> None:
+    def parts() -> Iterator[bytes]:
+        yield backup[:200]
+        raise KeyboardInterrupt
+
+    directory = Directory(fs, PLACE, UNFINISHED)
+    with pytest.raises(KeyboardInterrupt):
+        directory.keep(VerifyingStream("b", parts(), len(backup), tell), NAME, tell)
+    assert fs.names(PLACE) == []
+
+
+def test_two_of_one_second_do_not_meet(fs: MemoryFileSystem, backup: bytes) -> None:
+    fs.replace(PLACE / UNFINISHED, b"of another process")
+    with pytest.raises(CommandFailed) as caught:
+        keep(fs, backup)
+    assert "is another backup running?" in str(caught.value)
+    assert fs.read(PLACE / UNFINISHED) == b"of another process"
+
+
+def test_what_was_abandoned_makes_room_before_the_next(fs: MemoryFileSystem) -> None:
+    old = "kvorum-20200101T000000Z.unfinished"
+    fs.replace(PLACE / old, b"")
+    fs.replace(PLACE / "kvorum-29990101T000000Z.unfinished", b"")
+    Directory(fs, PLACE, UNFINISHED).check_usable(NAMES, needs_names=False)
+    assert fs.names(PLACE) == ["kvorum-29990101T000000Z.unfinished"]
+
+
+# --- Streaming verification ------------------------------------------------------------------
+
+
+def parts(content: bytes, size: int) -> Iterator[bytes]:
+    for begin in range(0, len(content), size):
+        yield content[begin : begin + size]
+
+
+def passed(
+    content: bytes, *, part: int = 64, read: int = 50, announced: int | None = None
+) -> bytes:
+    size_bytes = len(content) if announced is None else announced
+    with VerifyingStream("b.snapshot", parts(content, part), size_bytes, tell) as stream:
+        found = b""
+        while piece := stream.read(read):
+            found += piece
+        assert stream.content.sha256 == hashlib.sha256(found).hexdigest()
+    return found
+
+
+@pytest.mark.parametrize("part", [1, 7, 100, 1 << 20])
+@pytest.mark.parametrize("read", [1, 33, 1 << 20])
+def test_all_bytes_pass_in_order(backup: bytes, part: int, read: int) -> None:
+    assert passed(backup, part=part, read=read) == backup
+
+
+def test_what_it_holds(backup: bytes) -> None:
+    with VerifyingStream("b.snapshot", parts(backup, 99), len(backup), tell) as stream:
+        assert stream.revision == 5
+        while stream.read(99):
+            pass
+        content = stream.content
+    assert (content.cluster_id, content.index, content.revision) == ("old", 5, 5)
+    assert (content.keys, content.leases, content.size_bytes) == (5, 1, len(backup))
+
+
+def test_every_read_but_the_last_is_full(backup: bytes) -> None:
+    """A part of an upload must have the size of all others."""
+    with VerifyingStream("b.snapshot", parts(backup, 10), len(backup), tell) as stream:
+        sizes = []
+        while piece := stream.read(100):
+            sizes.append(len(piece))
+    assert {*sizes[:-1]} == {100}
+
+
+def test_the_end_is_not_reached_if_any_byte_is_wrong(backup: bytes) -> None:
+    for offset in range(len(backup)):
+        with pytest.raises(SnapshotDamaged):
+            passed(flipped(backup, offset))
+
+
+def test_the_end_is_not_reached_if_any_byte_is_missing(backup: bytes) -> None:
+    for size in range(0, len(backup), 3):
+        with pytest.raises(SnapshotDamaged):
+            passed(backup[:size], announced=len(backup))
+        with pytest.raises(SnapshotDamaged):
+            passed(backup[:size])
+
+
+def test_nothing_may_follow(backup: bytes) -> None:
+    with pytest.raises(SnapshotDamaged, match="1 bytes follow its trailer"):
+        passed(backup + b"!")
+
+
+def test_what_was_not_announced_is_not_kept(backup: bytes) -> None:
+    """The sender has told a length; more than that is not proven by anything."""
+    with pytest.raises(SnapshotDamaged, match="follow"):
+        passed(backup + b"!", announced=len(backup))
+
+
+def test_a_download_that_breaks_off_says_so(backup: bytes) -> None:
+    def broken() -> Iterator[bytes]:
+        yield backup
+        raise ConnectionError("the connection was lost after the last byte")
+
+    stream = VerifyingStream("b.snapshot", broken(), len(backup), tell)
+    with pytest.raises(ConnectionError):
+        stream.read(1 << 20)

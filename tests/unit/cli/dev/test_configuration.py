@@ -1,0 +1,182 @@
+"""How `kvorum dev` generates, finds and validates the configuration of its nodes."""
+
+import shlex
+import sys
+from pathlib import Path
+
+import pytest
+
+from kvorum.addresses import rest_url
+from kvorum.cli.dev import find_env_files, generated_files, plan_nodes
+from kvorum.errors import ConfigurationError
+from tests.support.command_line import CommandLine
+from tests.unit.cli.dev.conftest import Directory
+
+# --- Generated clusters ----------------------------------------------------------------------
+
+
+def test_nodes_know_each_other_and_share_nothing(tmp_path: Path) -> None:
+    files, is_new = generated_files(tmp_path / "dev", 3, lambda _: False)
+    assert is_new
+    nodes = plan_nodes(files, {})
+    assert [node.name for node in nodes] == ["Node-1", "Node-2", "Node-3"]
+    assert {node.settings.members for node in nodes} == {
+        ("localhost:8001", "localhost:8002", "localhost:8003")
+    }
+    assert [node.settings.rest_address for node in nodes] == [
+        f"localhost:{port}" for port in (8081, 8082, 8083)
+    ]
+    assert nodes[2].settings.data_dir == tmp_path / "dev" / "data" / "Node-3"
+
+
+def test_an_empty_directory_is_as_good_as_none(tmp_path: Path) -> None:
+    files, is_new = generated_files(tmp_path, 2, lambda _: False)
+    assert is_new
+    assert [file.parent for file in files] == [tmp_path] * 2
+
+
+def test_one_may_stand_in_the_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / ".unfinished").mkdir()  # of one that was killed
+    files, is_new = generated_files(Path(), 2, lambda _: False, has_users=True)
+    assert is_new
+    assert [file.name for file in files] == ["1.env", "2.env"]
+    assert {one.name for one in Path.cwd().iterdir()} == {"1.env", "2.env", "users"}
+
+
+def test_one_node_is_alone(tmp_path: Path) -> None:
+    files, _ = generated_files(tmp_path / "dev", 1, lambda _: False)
+    assert plan_nodes(files, {})[0].settings.members == ("localhost:8001",)
+
+
+@pytest.mark.parametrize("taken", ["localhost:8002", "localhost:8083"])
+def test_ports_in_use_are_left_alone(tmp_path: Path, taken: str) -> None:
+    files, _ = generated_files(tmp_path / "dev", 3, lambda address: address == taken)
+    settings = plan_nodes(files, {})[0].settings
+    assert (settings.self_address, settings.rest_address) == ("localhost:8101", "localhost:8181")
+    assert settings.etcd_address == "localhost:2479"
+
+
+def test_with_users_it_begins_closed(tmp_path: Path) -> None:
+    files, _ = generated_files(tmp_path / "dev", 3, lambda _: False, has_users=True)
+    nodes = plan_nodes(files, {})
+    password = tmp_path / "dev" / "users" / "root"
+    assert {node.password_file for node in nodes} == {password}
+    assert len(password.read_text().strip()) >= 12
+    assert password.stat().st_mode & 0o077 == 0
+    generated_files(tmp_path / "open", 1, lambda _: False)
+    with pytest.raises(ConfigurationError, match="a cluster without users"):
+        generated_files(tmp_path / "open", 1, lambda _: False, has_users=True)
+
+
+def test_without_free_ports_there_is_no_cluster(tmp_path: Path) -> None:
+    with pytest.raises(ConfigurationError, match="no ports are free for 2 nodes"):
+        generated_files(tmp_path / "dev", 2, lambda _: True)
+    assert list(tmp_path.iterdir()) == []
+
+
+def test_the_next_time_nothing_has_changed_even_if_ports_are_in_use(tmp_path: Path) -> None:
+    directory = tmp_path / "dev"
+    first, _ = generated_files(directory, 3, lambda _: False)
+    (directory / "1.env").write_text((directory / "1.env").read_text() + "LOG_LEVEL=debug\n")
+    again, is_new = generated_files(directory, 3, lambda _: True)
+    assert (again, is_new) == (first, False)
+    assert plan_nodes(again, {})[0].settings.log_level == "debug"
+
+
+def test_a_cluster_keeps_its_size(tmp_path: Path) -> None:
+    generated_files(tmp_path / "dev", 3, lambda _: False)
+    with pytest.raises(
+        ConfigurationError, match=r"already has a 3-node cluster.*kvorum dev 3.*--dir"
+    ):
+        generated_files(tmp_path / "dev", 5, lambda _: False)
+
+
+def test_what_an_interrupted_run_left_does_no_harm(tmp_path: Path) -> None:
+    leftover = tmp_path / "dev.tmp"
+    leftover.mkdir()
+    (leftover / "4.env").touch()
+    files, _ = generated_files(tmp_path / "dev", 3, lambda _: False)
+    assert [file.name for file in files] == ["1.env", "2.env", "3.env"]
+
+
+def test_a_place_where_nothing_can_be_written(tmp_path: Path) -> None:
+    (tmp_path / "file").touch()
+    with pytest.raises(ConfigurationError, match="cannot be created: Not a directory"):
+        generated_files(tmp_path / "file" / "dev", 3, lambda _: False)
+
+
+def test_with_tls_there_are_certificates_beside_them(tmp_path: Path) -> None:
+    files, _ = generated_files(tmp_path / "dev", 2, lambda _: False, by_tls=True)
+    plans = plan_nodes(files, {})
+    assert [plan.url for plan in plans] == ["https://localhost:8081", "https://localhost:8082"]
+    assert plans[0].ca_file == tmp_path / "dev" / "ca.crt"
+    assert plans[0].settings.peer_tls_mode == "required"
+    assert plans[0].settings.tls_cert_file == tmp_path / "dev" / "tls.crt"
+    assert generated_files(tmp_path / "dev", 2, lambda _: True, by_tls=True) == (files, False)
+
+
+def test_a_cluster_without_certificates_does_not_get_any(tmp_path: Path) -> None:
+    generated_files(tmp_path / "dev", 2, lambda _: False)
+    with pytest.raises(ConfigurationError, match="without certificates"):
+        generated_files(tmp_path / "dev", 2, lambda _: False, by_tls=True)
+
+
+@pytest.mark.parametrize(
+    ("line", "told"),
+    [
+        ("3 --env-file 1.env", "either a number of nodes or env files"),
+        ("--dir dev", "--dir requires a number of nodes: kvorum dev 3 --dir DIR"),
+        ("--tls", "--tls requires a number of nodes: kvorum dev 3 --tls"),
+        ("--users", "--users requires a number of nodes: kvorum dev 3 --users"),
+    ],
+)
+def test_what_makes_no_sense_together(line: str, told: str) -> None:
+    assert told in CommandLine("")("dev", *line.split(), code=2).err
+
+
+# --- Node plans ------------------------------------------------------------------------------
+
+
+def test_files_come_in_the_order_of_their_numbers(tmp_path: Path) -> None:
+    for name in ("10.env", "2.env", "1.env", "prod.env", "3.txt"):
+        (tmp_path / name).touch()
+    assert [path.name for path in find_env_files(tmp_path)] == ["1.env", "2.env", "10.env"]
+
+
+def test_script_beside_the_file_starts_the_node(directory: Directory) -> None:
+    directory.write_script(1, "true")
+    node, _, _ = plan_nodes(find_env_files(directory.path), {})
+    assert node.command == (str(directory.path / "run1.sh"),)
+    assert node.restart_command == str(directory.path / "run1.sh")
+    assert node.log_file == directory.path / "data" / "Node-1.log"
+
+
+def test_without_a_script_this_interpreter_does(
+    directory: Directory, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(directory.path.parent)
+    node, *_ = plan_nodes([Path(directory.path.name, "1.env")], {})
+    assert node.command[:2] == (sys.executable, "-m")
+    assert node.command[-2:] == ("--env-file", str(directory.path / "1.env"))
+    assert node.restart_command == f"kvorum serve --env-file {directory.path}/1.env"
+    assert node.log_file == directory.path / "data" / "Node-1.log"
+
+
+def test_the_command_to_type_fits_a_directory_with_spaces(tmp_path: Path) -> None:
+    (tmp_path / "my nodes").mkdir()
+    directory = Directory(tmp_path / "my nodes", 1)
+    (node,) = plan_nodes(find_env_files(directory.path), {})
+    assert shlex.split(node.restart_command)[-1] == str(directory.path / "1.env")
+
+
+def test_data_directory_elsewhere_takes_the_log_along(directory: Directory) -> None:
+    directory.write_env(1, DATA_DIR="/var/lib/kvorum/one")
+    node, _, _ = plan_nodes(find_env_files(directory.path), {})
+    assert node.log_file == Path("/var/lib/kvorum/one.log")
+
+
+def test_wildcard_rest_address_is_reached_over_loopback() -> None:
+    assert rest_url("0.0.0.0:8081") == "http://localhost:8081"
+    assert rest_url("[::]:8081") == "http://localhost:8081"
+    assert rest_url("[fe80::1]:8081") == "http://[fe80::1]:8081"

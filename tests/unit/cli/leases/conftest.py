@@ -1,0 +1,36 @@
+"""A fake node whose responses a test can override, and a command line connected to it."""
+
+from collections.abc import Callable, Iterator
+
+import httpx
+import pytest
+
+from tests.support.command_line import CommandLine
+from tests.unit.client.http_node import Node, running_node
+from tests.unit.client.steps.fake_cluster import FakeCluster
+
+
+class Cluster(FakeCluster):
+    """Asks ``instead`` first, which answers None to what it leaves alone."""
+
+    instead: Callable[[httpx.Request], httpx.Response | None] = staticmethod(lambda _: None)
+
+    def __call__(self, request: httpx.Request) -> httpx.Response:
+        return self.instead(request) or super().__call__(request)
+
+
+@pytest.fixture
+def cluster() -> Cluster:
+    return Cluster()
+
+
+@pytest.fixture
+def node(cluster: Cluster) -> Iterator[Node]:
+    with running_node() as server:
+        server.cluster = cluster
+        yield server
+
+
+@pytest.fixture
+def kvorum(node: Node) -> CommandLine:
+    return CommandLine(node.url)

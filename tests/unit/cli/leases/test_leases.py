@@ -1,0 +1,118 @@
+"""`kvorum lease keepalive` and `kvorum lock` when requests fail."""
+
+import sys
+from collections.abc import Iterator
+
+import httpx
+import pytest
+
+from kvorum.cli import leases
+from kvorum.client import leasing
+from tests.support.command_line import CommandLine
+from tests.unit.cli.leases.conftest import Cluster
+from tests.unit.client.scripted import ok, refusal
+
+# --- lease keepalive -------------------------------------------------------------------------
+
+KEEPALIVE = ("lease", "keepalive", "l", "--forever")
+RENEWED = ok(id="l", ttlSeconds=9.0, remainingSeconds=9.0)
+REFUSED = refusal(401, "unauthenticated", "the token has ended")
+FAULT = refusal(500, "internal-error", "a fault")
+ENDED = refusal(404, "lease-not-found", "there is no lease l")
+
+
+class Waiting:
+    """In place of a ``Notice``: the clock moves on instead."""
+
+    def __init__(self) -> None:
+        self.now_s = 1000.0
+        self.pauses: list[float] = []
+
+    def wait(self, timeout_s: float) -> bool:
+        assert len(self.pauses) < 100, "it never ends"
+        self.pauses.append(timeout_s)
+        self.now_s += timeout_s
+        return False
+
+
+@pytest.fixture
+def waiting(monkeypatch: pytest.MonkeyPatch) -> Waiting:
+    fake = Waiting()
+    monkeypatch.setattr(leases, "InterruptibleEvent", lambda: fake)
+    monkeypatch.setattr(leasing, "_CLOCK", lambda: fake.now_s)
+    return fake
+
+
+def answering(cluster: Cluster, *answers: httpx.Response) -> None:
+    """To keepalives, the last one for ever."""
+    left: Iterator[httpx.Response] = iter(answers)
+
+    def answer(request: httpx.Request) -> httpx.Response | None:
+        return next(left, answers[-1]) if request.url.path.endswith("/keepalive") else None
+
+    cluster.instead = answer
+
+
+@pytest.mark.parametrize("failure", [(REFUSED,), (FAULT,) * 3], ids=["token", "fault"])
+def test_a_renewal_that_failed_is_repeated_soon(
+    kvorum: CommandLine, cluster: Cluster, waiting: Waiting, failure: tuple[httpx.Response, ...]
+) -> None:
+    answering(cluster, RENEWED, *failure, *failure, RENEWED, ENDED)
+    ran = kvorum(*KEEPALIVE, code=3)
+    assert waiting.pauses == pytest.approx([3.0, 0.45, 0.45, 3.0])
+    assert ran.err.count("renewal failed, retrying") == 2
+
+
+def test_a_token_that_stays_refused_ends_it_with_the_lease(
+    kvorum: CommandLine, cluster: Cluster, waiting: Waiting
+) -> None:
+    answering(cluster, RENEWED, REFUSED)
+    assert "the token has ended" in kvorum(*KEEPALIVE, code=1).err
+    assert sum(waiting.pauses) == pytest.approx(9.0)
+
+
+def test_an_outage_is_sat_out_for_longer_than_the_lease_lasts(
+    kvorum: CommandLine, cluster: Cluster, waiting: Waiting
+) -> None:
+    away = refusal(503, "no-leader")
+    away.headers["retry-after"] = "30"  # longer than a call may take: each asks once
+    answering(cluster, RENEWED, *[away] * 20, RENEWED, ENDED)
+    kvorum(*KEEPALIVE, code=3)
+    assert sum(waiting.pauses[:-1]) > 9.0
+    assert waiting.pauses[-2:] == pytest.approx([1.0, 3.0])
+
+
+def test_a_lease_that_cannot_be_revoked_does_not_hide_why_it_ends(
+    kvorum: CommandLine, cluster: Cluster, waiting: Waiting
+) -> None:
+    def answer(request: httpx.Request) -> httpx.Response | None:
+        if request.method == "DELETE":
+            return refusal(403, "permission-denied", "it is not yours")
+        return ENDED if waiting.pauses else RENEWED
+
+    cluster.instead = answer
+    ran = kvorum(*KEEPALIVE, "--revoke", code=3)
+    assert "not revoke the lease, so it will expire after its TTL: it is not yours" in ran.err
+
+
+# --- lock ------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("answer", [(401, "unauthenticated"), (500, "internal-error")])
+def test_a_lock_that_cannot_be_released_leaves_the_exit_code_as_it_is(
+    kvorum: CommandLine,
+    cluster: Cluster,
+    caplog: pytest.LogCaptureFixture,
+    answer: tuple[int, str],
+) -> None:
+    def refuse(request: httpx.Request) -> httpx.Response | None:
+        return refusal(*answer, "not now") if request.method == "DELETE" else None
+
+    cluster.instead = refuse
+    for code in (0, 7):
+        program = f"raise SystemExit({code})"
+        kvorum("lock", f"l{code}", "--", sys.executable, "-c", program, code=code)
+    assert [message.split(",")[0] for message in caplog.messages] == [
+        "the lock 'l0' could not be released",
+        "the lock 'l7' could not be released",
+    ]

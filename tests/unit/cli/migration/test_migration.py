@@ -1,0 +1,46 @@
+"""How kvorum's errors are converted for a migration."""
+
+import httpx
+import pytest
+
+from kvorum.cli.migration import KvorumStore
+from kvorum.client.errors import NotSignedIn
+from kvorum.etcd.remote import Entry, Mark, WriteRejected
+from tests.unit.client.scripted import make_client, refusal
+
+
+@pytest.mark.parametrize(
+    ("answer", "error"),
+    [
+        (refusal(403, "permission-denied"), WriteRejected),  # it may be one key of them
+        (refusal(401, "unauthenticated"), NotSignedIn),
+    ],
+)
+async def test_a_refused_login_is_no_fault_of_a_key(
+    answer: httpx.Response, error: type[Exception]
+) -> None:
+    async with make_client("async", lambda _request: answer) as client:
+        with pytest.raises(error):
+            await KvorumStore(client, "").write([Entry(b"a", b"1")], Mark(b"_moves/x", b"", 0))
+
+
+async def test_a_lease_may_be_granted_twice_at_once() -> None:
+    """By a copy that begins anew, and by what keeps leases alive."""
+
+    def node(request: httpx.Request) -> httpx.Response:
+        if request.url.path.endswith("/keepalive"):
+            return refusal(404, "lease-not-found")
+        return refusal(409, "conflict", "this lease id is taken")
+
+    async with make_client("async", node) as client:
+        assert await KvorumStore(client, "").hold("w", 60)
+
+
+async def test_the_revision_takes_no_more_rights_than_the_keys() -> None:
+    def node(request: httpx.Request) -> httpx.Response:
+        if not request.url.params.get("start", "").startswith("app/"):
+            return refusal(403, "permission-denied")
+        return httpx.Response(200, json={"items": [], "more": False, "revision": 7})
+
+    async with make_client("async", node) as client:
+        assert await KvorumStore(client, "app/").revision() == 7

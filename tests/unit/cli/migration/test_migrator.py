@@ -1,0 +1,500 @@
+"""Migrations between two in-memory stores."""
+
+import asyncio
+from collections.abc import AsyncIterator, Callable, Sequence
+from contextlib import asynccontextmanager, nullcontext
+
+import pytest
+
+from kvorum.cli.migrator import Callbacks, Migrator
+from kvorum.etcd.remote import (
+    Entry,
+    Mark,
+    Page,
+    StoreFailed,
+    Unreachable,
+    WriteRejected,
+)
+from tests.support.virtual_time import in_virtual_time
+from tests.support.wait import soon
+from tests.unit.cli.migration.memory_store import MemoryStore
+
+MARK = b"_moves/old/"
+
+
+class Move:
+    """From ``old`` to ``new``; ``notes`` are what the user was told."""
+
+    def __init__(self) -> None:
+        self.old = MemoryStore("old")
+        self.new = MemoryStore("new")
+        self.notes: list[str] = []
+        self.when_copied: Callable[[], None] = lambda: None
+        self.again()
+
+    def again(self) -> None:
+        """As the same command, started anew."""
+        telling = Callbacks(
+            note=self.notes.append,
+            failure=lambda key, reason: self.notes.append(f"{key.decode()}: {reason}"),
+            copying=lambda _total: nullcontext(lambda _done: None),
+            copied=self.when_copied,
+            reached=lambda _revision: None,
+        )
+        self.mover = Migrator(self.old, self.new, MARK, telling)
+
+    async def copy(self, *, replaces: bool = False) -> None:
+        await self.mover.run(follows=False, replaces=replaces)
+
+    @asynccontextmanager
+    async def following(self) -> AsyncIterator[None]:
+        task = asyncio.create_task(self.mover.run(follows=True, replaces=False))
+        try:
+            yield
+            assert not task.done(), task
+        finally:
+            task.cancel()
+            await asyncio.gather(task, return_exceptions=True)
+
+    async def level(self) -> None:
+        await soon(lambda: self.mover.revision == len(self.old.history))
+        assert self.new.values == self.old.values
+
+
+@in_virtual_time
+async def test_copies_as_of_one_revision_and_follows() -> None:
+    move = Move()
+    for number in range(10):
+        await move.old.put(**{f"k{number}": "1"})
+    async with move.following():
+        await move.level()
+        await move.old.put(k1="2", k2="2")
+        await move.old.change(Entry(b"k3", None), Entry(b"k4", b"2"))
+        await move.level()
+
+
+@in_virtual_time
+async def test_each_state_of_the_target_is_one_of_the_source() -> None:
+    move = Move()
+    await move.old.put(a="0", b="0")
+    async with move.following():
+        await move.level()
+        for number in range(1, 20):
+            await move.old.put(a=str(number), b=str(number))
+        await move.level()
+    for revision in range(1, len(move.new.history) + 1):
+        state = move.new.state(revision)
+        assert state[b"a"].value == state[b"b"].value
+
+
+@in_virtual_time
+async def test_a_revision_that_is_too_long_for_one_write_comes_in_several() -> None:
+    move = Move()
+    await move.old.put(a="1")
+    async with move.following():
+        await move.level()
+        await move.old.put(**{f"k{number}": "1" for number in range(10)})
+        await move.level()
+
+
+@in_virtual_time
+async def test_an_interrupted_copy_is_made_good_by_the_next() -> None:
+    move = Move()
+    await move.old.put(**{f"k{number}": "1" for number in range(20)})
+    page, move.old.compacts_after_pages = move.old.page, 0
+
+    async def breaks(after: bytes | None = None, **options: int) -> object:
+        if after is not None and after >= b"k15":
+            raise Unreachable("gone")
+        return await page(after, **options)  # type: ignore[arg-type]  # as they came
+
+    move.old.page = breaks  # type: ignore[assignment,method-assign]  # to break once
+    with pytest.raises(Unreachable):
+        await move.copy()
+    assert move.new.values
+    assert not move.mover.revision
+    move.old.page = page  # type: ignore[method-assign]  # as before
+    await move.old.change(Entry(b"k0", None))
+    move.again()
+    await move.copy()
+    await move.level()
+
+
+@in_virtual_time
+async def test_what_is_there_already_is_not_put_again() -> None:
+    move = Move()
+    await move.old.put(a="1", b="1")
+    await move.copy()
+    await move.old.put(b="2")
+    move.again()
+    await move.copy()
+    assert [entry.key for entry in move.new.history[-1].entries] == [b"b", MARK]
+
+
+@in_virtual_time
+async def test_keys_of_others_are_replaced_only_if_asked() -> None:
+    move = Move()
+    await move.old.put(a="1")
+    await move.new.put(a="theirs", z="theirs")
+    with pytest.raises(StoreFailed, match="such as a"):
+        await move.copy()
+    assert move.new.values == {b"a": b"theirs", b"z": b"theirs"}
+    await move.copy(replaces=True)
+    await move.level()
+
+
+@in_virtual_time
+async def test_what_programs_have_written_since_is_not_lost() -> None:
+    move = Move()
+    await move.old.put(a="1")
+    await move.copy()
+    await move.new.put(a="newer")
+    move.again()
+    with pytest.raises(StoreFailed, match="--replace"):
+        await move.copy()
+    assert move.new.values == {b"a": b"newer"}
+
+
+@in_virtual_time
+async def test_compaction_makes_it_compare_again() -> None:
+    move = Move()
+    await move.old.put(**{f"k{number}": "1" for number in range(20)})
+    move.old.compacts_after_pages = 3
+    await move.copy()
+    await move.level()
+    assert move.notes == ["old compacted revisions that are still needed: comparing all keys again"]
+
+
+@pytest.mark.parametrize("lost", ["old", "new"])
+@in_virtual_time
+async def test_a_comparison_waits_for_both_stores_while_it_follows(lost: str) -> None:
+    move = Move()
+    store = move.old if lost == "old" else move.new
+    await move.old.put(a="1")
+    async with move.following():
+        await move.level()
+        store.is_out_of_reach = True
+        move.old.oldest = 3
+        await move.old.put(b="1")
+        await asyncio.sleep(60)
+        store.is_out_of_reach = False
+        await move.level()
+    assert move.notes == [
+        "old compacted revisions that are still needed: comparing all keys again",
+        f"{lost} is out of reach; retrying",
+    ]
+
+
+@in_virtual_time
+async def test_a_source_that_is_lost_just_after_the_copy_is_waited_for() -> None:
+    move = Move()
+    move.when_copied = lambda: setattr(move.old, "is_out_of_reach", True)
+    move.again()
+    await move.old.put(a="1")
+    async with move.following():
+        await soon(lambda: bool(move.notes))
+        move.old.is_out_of_reach = False
+        await move.old.put(a="2")
+        await move.level()
+    assert move.notes == ["old is out of reach; retrying"]
+
+
+@in_virtual_time
+async def test_a_first_copy_ends_with_a_store_that_is_out_of_reach() -> None:
+    move = Move()
+    await move.old.put(a="1")
+    move.new.is_out_of_reach = True
+    with pytest.raises(Unreachable):
+        await move.mover.run(follows=True, replaces=False)
+
+
+@in_virtual_time
+async def test_a_target_that_was_restored_gets_everything_again() -> None:
+    move = Move()
+    await move.old.put(a="1")
+    async with move.following():
+        await move.level()
+        backup = [*move.new.history]
+        await move.old.put(b="1")
+        await move.level()
+        move.new.is_out_of_reach = True
+        await move.old.put(c="1")
+        await asyncio.sleep(5)
+        move.new.history = backup
+        move.new.is_out_of_reach = False
+        await asyncio.sleep(5)
+        assert move.new.values == move.old.values
+        assert any("has lost migrated data" in note for note in move.notes)
+
+
+@in_virtual_time
+async def test_nor_is_anything_missing_if_the_source_was_quiet_meanwhile() -> None:
+    move = Move()
+    await move.old.put(a="1")
+    async with move.following():
+        await move.level()
+        backup = [*move.new.history]
+        await move.old.put(b="1")
+        await move.level()
+        move.new.history = backup
+        await move.old.put(c="1")
+        await soon(lambda: b"c" in move.new.values)
+        await move.level()
+    assert move.notes == ["new has lost migrated data: comparing all keys again"]
+
+
+@in_virtual_time
+async def test_it_does_not_claim_what_a_restored_target_has_lost() -> None:
+    move = Move()
+    await move.old.put(a="1")
+    async with move.following():
+        await move.level()
+        backup = [*move.new.history]
+        await move.old.put(b="1")
+        await move.level()
+        await move.mover.confirm()
+        assert move.mover.revision == 2
+        move.new.history = backup
+    await move.mover.confirm()
+    assert not move.mover.revision
+
+
+@in_virtual_time
+async def test_it_claims_nothing_of_a_target_that_is_out_of_reach() -> None:
+    move = Move()
+    await move.old.put(a="1")
+    async with move.following():
+        await move.level()
+        move.new.is_out_of_reach = True
+    with pytest.raises(Unreachable):
+        await move.mover.confirm()
+    assert not move.mover.revision
+
+
+@pytest.mark.parametrize(("outage_s", "claimed"), [(3, 1), (10, 0)])
+@in_virtual_time
+async def test_it_claims_nothing_once_a_lease_could_not_be_renewed(
+    outage_s: float, claimed: int
+) -> None:
+    move = Move()
+    move.old.leases["7"] = 9.0
+    await move.old.change(Entry(b"a", b"1", "7"))
+    async with move.following():
+        await move.level()
+        move.old.is_out_of_reach = True
+        await asyncio.sleep(outage_s)
+    await move.mover.confirm()
+    assert move.mover.revision == claimed
+
+
+@in_virtual_time
+async def test_a_deletion_that_compaction_hides_is_made_good() -> None:
+    move = Move()
+    await move.old.put(a="1", b="1")
+    async with move.following():
+        await move.level()
+        move.new.is_out_of_reach = True
+        await move.old.put(c="1")
+        await soon(lambda: bool(move.notes))
+        await move.old.change(Entry(b"a", None))
+        move.old.oldest = await move.old.put(d="1") + 1
+        move.new.is_out_of_reach = False
+        await move.old.put(e="1")
+        await move.level()
+
+
+@in_virtual_time
+async def test_a_write_without_an_answer_is_repeated() -> None:
+    move = Move()
+    await move.old.put(a="1")
+    async with move.following():
+        await move.level()
+        move.new.loses_answers = 2
+        await move.old.put(a="2")
+        await move.level()
+    assert move.notes == ["new is silent; retrying"]
+
+
+@in_virtual_time
+async def test_refused_keys_are_named_and_counted_and_the_others_copied() -> None:
+    move = Move()
+    longest = "k" * 30
+    await move.old.put(a="1", b="1", **{longest: "1"}, z="1")
+    async with move.following():
+        await soon(lambda: move.mover.revision == 1)
+        assert move.new.values == {b"a": b"1", b"b": b"1", b"z": b"1"}
+        assert move.notes == [f"{longest}: the key is too long"]
+        assert list(move.mover.failures) == [longest.encode()]
+        await move.old.change(Entry(longest.encode(), None))
+        await move.level()
+    assert not move.mover.failures
+
+
+@in_virtual_time
+async def test_leases_are_kept_as_long_as_at_the_source() -> None:
+    move = Move()
+    move.old.leases["7"] = 9.0
+    await move.old.change(Entry(b"a", b"1", "7"))
+    async with move.following():
+        await move.level()
+        assert move.new.state()[b"a"].lease == "7"
+        assert move.new.leases == {"7": 9.0}
+        await move.new.end("7")  # nobody could renew it in time
+        await soon(lambda: b"a" in move.new.values)
+        await move.old.end("7")
+        await move.level()
+    assert not move.new.values
+
+
+class Refreshed(MemoryStore):
+    """A program keeps ``a`` alive by puts, each with a lease of its own: the former one ends."""
+
+    def __init__(self, name: str, *, after_pages: int = 0, after_gets: int = 0) -> None:
+        super().__init__(name)
+        self.leases["1"] = 9.0
+        self._after_pages = after_pages
+        self._gets_left = after_gets
+
+    async def refresh(self) -> None:
+        former = self.state()[b"a"].lease
+        lease = str(int(former) + 1)
+        self.leases[lease] = 9.0
+        await self.change(Entry(b"a", lease.encode(), lease))
+        await self.end(former)
+
+    async def page(
+        self, after: bytes | None = None, *, revision: int = 0, keys_only: bool = False
+    ) -> Page:
+        page = await super().page(after, revision=revision, keys_only=keys_only)
+        if self.pages_read == self._after_pages:
+            await self.refresh()
+            await asyncio.sleep(10)  # a long copy
+        return page
+
+    async def get(self, key: bytes) -> Entry | None:
+        found = await super().get(key)
+        if self._gets_left:
+            self._gets_left -= 1
+            await self.refresh()
+        return found
+
+
+@pytest.mark.parametrize("after_gets", [0, 2])
+@pytest.mark.parametrize("after_pages", [1, 4])
+@pytest.mark.parametrize("follows", [False, True])
+@in_virtual_time
+async def test_a_key_that_is_put_again_under_another_lease_is_there(
+    after_pages: int, after_gets: int, *, follows: bool
+) -> None:
+    """Whether its former lease ends before the key is copied or afterwards."""
+    move = Move()
+    move.old = old = Refreshed("old", after_pages=after_pages, after_gets=after_gets)
+    move.again()
+    await old.change(Entry(b"a", b"1", "1"))
+    await old.put(**{f"k{number}": "1" for number in range(9)})
+    if follows:
+        async with move.following():
+            await move.level()
+            await old.refresh()
+            await move.level()
+    else:
+        await move.copy()
+    assert move.new.values == old.values
+    assert move.new.state()[b"a"].lease == old.state()[b"a"].lease
+
+
+@in_virtual_time
+async def test_a_key_that_its_lease_is_about_to_delete_is_not_put() -> None:
+    move = Move()
+    await move.old.change(Entry(b"a", b"1", "1"), Entry(b"b", b"1"))
+    await move.copy()
+    assert move.new.values == {b"b": b"1"}
+
+
+class Far(MemoryStore):
+    """Each renewal takes a while; ``longest_s`` is the longest time that a lease had to wait."""
+
+    operations_max = 100
+
+    def __init__(self, name: str) -> None:
+        super().__init__(name)
+        self.longest_s = 0.0
+        self._renewed_s: dict[str, float] = {}
+
+    async def hold(self, lease: str, ttl_s: float) -> bool:
+        await asyncio.sleep(0.02)
+        now_s = asyncio.get_running_loop().time()
+        self.longest_s = max(self.longest_s, now_s - self._renewed_s.get(lease, now_s))
+        self._renewed_s[lease] = now_s
+        return await super().hold(lease, ttl_s)
+
+
+@in_virtual_time
+async def test_many_short_leases_are_renewed_in_time() -> None:
+    """One after the other they would take 10 s."""
+    move = Move()
+    move.new = Far("new")
+    move.again()
+    move.old.leases = dict.fromkeys(map(str, range(500)), 3.0)
+    await move.old.change(*(Entry(f"k{name}".encode(), b"1", name) for name in move.old.leases))
+    async with move.following():
+        await move.level()
+        await asyncio.sleep(10)
+    assert 0 < move.new.longest_s < 3
+
+
+@in_virtual_time
+async def test_two_moves_into_one_store_are_noticed() -> None:
+    move = Move()
+    await move.old.put(a="1")
+    first = asyncio.create_task(move.mover.run(follows=True, replaces=False))
+    await move.level()
+    move.again()
+    await move.copy()
+    await move.old.put(a="2")
+    with pytest.raises(StoreFailed, match="another migration is writing to new"):
+        await first
+
+
+@in_virtual_time
+async def test_each_store_keeps_the_record_of_its_own_backups() -> None:
+    move = Move()
+    await move.old.put(**{"_backups/last": "old", "a": "1"})
+    await move.new.put(**{"_backups/last": "new"})
+    async with move.following():
+        await soon(lambda: move.mover.revision == 1)
+        await move.old.put(**{"_backups/last": "older", "a": "2"})
+        await soon(lambda: move.mover.revision == 2)
+    assert move.new.values == {b"_backups/last": b"new", b"a": b"2"}
+
+
+@in_virtual_time
+async def test_refused_keys_cost_the_target_hardly_any_writes() -> None:
+    move = Move()
+    await move.old.change(
+        *(Entry(b"a very long key no. %02d" % number, b"1") for number in range(40))
+    )
+    await move.copy()
+    assert len(move.new.history) < 10
+
+
+class Closed(MemoryStore):
+    """It lets nobody write."""
+
+    asked = 0
+
+    async def write(self, _entries: Sequence[Entry], _mark: Mark) -> int | None:
+        self.asked += 1
+        raise WriteRejected("you may not write")
+
+
+@in_virtual_time
+async def test_a_target_that_refuses_everything_is_not_asked_for_each_key() -> None:
+    move, closed = Move(), Closed("new")
+    move.new = closed
+    move.again()
+    for number in range(40):
+        await move.old.put(**{f"k{number}": "1"})
+    with pytest.raises(StoreFailed, match="rejected the migration's marker key"):
+        await move.copy()
+    assert closed.asked < 10

@@ -1,0 +1,404 @@
+"""The output, retries and timeouts of a rollout."""
+
+import io
+import json
+import re
+from collections.abc import Callable, Mapping, Sequence
+from datetime import UTC, datetime
+from functools import partial
+from typing import TypeVar, cast
+
+import httpx
+import msgspec
+import pytest
+from msgspec.structs import replace
+
+from kvorum.cli import members
+from kvorum.cli.console import Console, Exit
+from kvorum.cli.errors import CommandFailed
+from kvorum.cli.rollout import LeaderView, Limits, Plan, ProgressLines, Rollout
+from kvorum.cli.rollout_plan import Step, View, next_after, next_before
+from kvorum.cli.session import Access
+from kvorum.client import Client
+from kvorum.client.model import Members
+from kvorum.client.request import Call, Response
+from kvorum.mvcc.format_level import NEWEST_LEVEL
+from tests.unit.cli.health.test_cluster_view import documented
+from tests.unit.cli.rollout.clusters import ORDINALS, a_learner, an_answer, silent, to_come, voters
+
+# --- The reconciliation loop -----------------------------------------------------------------
+
+LIMITS = Limits(
+    timeout_s=60,
+    wait_s=10,
+    unreached_s=15,
+    steady_s=2,
+    drain_s=10,
+    way_out="THE WAY OUT.",
+    no_cluster="INSTALL IT.",
+)
+UNREACHED = CommandFailed(Exit.UNAVAILABLE, "http://kv:8081 cannot be reached")
+
+T = TypeVar("T")
+Look = Members | CommandFailed
+
+
+class FakeCluster:
+    """``states``: each change that is asked for leads to the next.
+
+    ``at_first`` is what the first looks show; ``refusals`` is what the first changes meet, and
+    with ``happens`` they are made all the same.
+    """
+
+    def __init__(self, states: Sequence[Members]) -> None:
+        self.states = list(states)
+        self.at_first: list[Look] = []
+        self.asked: list[str] = []
+        self.refusals: list[CommandFailed] = []
+        self.happens = False
+        self.drained: list[str] = []
+        self.undrainable: set[str] = set()
+        self.told: Mapping[str, str] = {}
+        self.level = NEWEST_LEVEL
+
+    def read_members(self) -> Members:
+        look = self.at_first.pop(0) if self.at_first else self.states[0]
+        if isinstance(look, CommandFailed):
+            raise look
+        return look
+
+    def problems(self) -> Mapping[str, str]:
+        return self.told
+
+    def format_level(self) -> int:
+        return self.level
+
+    def drain(self, address: str, member: str, seconds: float) -> None:
+        assert address == member, "members of this test have their first ids"
+        assert seconds > LIMITS.drain_s, "ready again before it is removed"
+        if member in self.undrainable:
+            raise CommandFailed(Exit.FAILED, "there is no such route")
+        self.drained.append(member.partition(".")[0])
+
+    def change(self, call: Call[T]) -> T:
+        body = json.loads(call.content or "{}")
+        subject = next(iter(body.values()), call.path.rpartition("members/")[2])
+        self.asked.append(f"{call.method} {subject.partition('.')[0]}")
+        refusal = self.refusals.pop(0) if self.refusals else None
+        if refusal is None or self.happens:
+            del self.states[0]
+        if refusal is not None:
+            raise refusal
+        return call.read(Response(200, {}, msgspec.json.encode(self.states[0])))
+
+
+class Run:
+    """Of one command; ``clock_s`` goes on only by its pauses."""
+
+    def __init__(self, *states: Members, replicas: int = 3, as_json: bool = False) -> None:
+        self.cluster = FakeCluster(states)
+        self.clock_s = 100.0
+        self.out = io.StringIO()
+        console = Console(io.StringIO(), self.out, io.StringIO())
+        progress = ProgressLines(
+            console,
+            as_json=as_json,
+            now=lambda: datetime(2026, 1, 2, 3, 4, 5, 678000, tzinfo=UTC),
+            clock=self._clock,
+        )
+        self._progress = progress
+        self._replicas = replicas
+
+    def _carry_out(self, plan: Plan, limits: Limits, *, removes: bool) -> "Run":
+        Rollout(
+            cast("LeaderView", self.cluster),
+            ORDINALS,
+            self._replicas,
+            limits=limits,
+            progress=self._progress,
+            clock=self._clock,
+            pause=self._pause,
+        ).carry_out(plan, removes=removes)
+        return self
+
+    def _clock(self) -> float:
+        return self.clock_s
+
+    def _pause(self, seconds: float) -> None:
+        self.clock_s += seconds
+
+    def before(self) -> "Run":
+        return self._carry_out(_before, LIMITS, removes=True)
+
+    def after(self) -> "Run":
+        return self._carry_out(next_after, replace(LIMITS, steady_s=0.0), removes=False)
+
+    def fails(self, carry: Callable[[], object]) -> CommandFailed:
+        with pytest.raises(CommandFailed) as caught:
+            carry()
+        return caught.value
+
+    @property
+    def told(self) -> list[str]:
+        return [line.partition("  ")[2] for line in self.out.getvalue().splitlines()]
+
+
+def _before(view: View) -> Step:
+    return next_before(view, may_move_lead=True, force=False)
+
+
+THREE = an_answer(*voters(0, 1, 2))
+
+
+def test_each_step_is_told_with_its_time() -> None:
+    run = Run(
+        an_answer(*voters(0, 1, 2, 3, 4, leader=4)),
+        an_answer(*voters(0, 1, 2, 3, 4)),
+        an_answer(*voters(0, 1, 2, 3)),
+        THREE,
+    ).before()
+    assert run.cluster.asked == ["POST kv-0", "DELETE kv-4", "DELETE kv-3"]
+    assert run.told == [
+        "desired replicas: 3; members: kv-0, kv-1, kv-2, kv-3, kv-4 (leader)",
+        "kv-0 is now the leader",
+        "draining kv-4, kv-3; waiting 10 s for clients to move away",
+        "removed kv-4: 4 voters, of which 1 may fail",
+        "removed kv-3: 3 voters, of which 1 may fail",
+        "the pods can now be changed: 3 voters, of which 1 may fail",
+    ]
+    time = run.out.getvalue().partition("  ")[0]
+    assert re.fullmatch(r"\d\d:04:05\.678", time), "local time"
+
+
+def test_nodes_that_go_serve_until_clients_have_heard_of_it() -> None:
+    states = [an_answer(*voters(*range(count))) for count in (5, 4, 3)]
+    run = Run(*states)
+    run.cluster.undrainable = {ORDINALS.address(3)}  # an older release
+    run.before()
+    assert run.cluster.drained == ["kv-4"]
+    assert run.clock_s == pytest.approx(100 + LIMITS.steady_s + LIMITS.drain_s, abs=1)
+    assert "kv-3 could not be drained: there is no such route" in run.told
+
+
+def test_nobody_waits_for_nodes_that_are_down_or_know_no_drain() -> None:
+    run = Run(an_answer(*voters(0, 1, 2, 3), silent(4)), an_answer(*voters(0, 1, 2, 3)), THREE)
+    run.cluster.undrainable = {ORDINALS.address(3)}
+    run.before()
+    assert run.cluster.drained == []
+    assert run.clock_s == pytest.approx(100 + LIMITS.steady_s, abs=1)
+
+
+def test_nothing_is_done_before_all_have_been_well_for_a_while() -> None:
+    """A leader takes one that died a moment ago for active."""
+    run = Run(an_answer(*voters(0, 1), silent(2)), replicas=4)
+    run.cluster.at_first = [THREE] * 5
+    failed = run.fails(run.before)
+    assert run.cluster.asked == []
+    assert run.clock_s == pytest.approx(111.5, abs=0.5)
+    assert "kv-2 is not responding" in str(failed)
+    assert "Nothing was changed." in str(failed)
+    assert "kubectl -n db logs kv-2" in str(failed)
+    assert "THE WAY OUT." in str(failed)
+    assert failed.code == Exit.FAILED
+
+
+def test_nobody_is_asked_to_lead_who_refuses_requests() -> None:
+    """It would not, and each attempt holds up writes."""
+    run = Run(an_answer(*voters(0, 1, 2, leader=1)))
+    run.cluster.told = {ORDINALS.address(0): "rejects requests: its state differs"}
+    failed = run.fails(run.before)
+    assert run.cluster.asked == []
+    assert "a remaining voter is unhealthy: kv-0 rejects requests: its state differs" in str(failed)
+
+
+def test_it_is_silent_about_what_passes_at_once_and_tells_the_rest_now_and_then() -> None:
+    run = Run(THREE)
+    run.cluster.at_first = [*[UNREACHED] * 2, *[an_answer(*voters(0, 1), silent(2))] * 25]
+    run.before()
+    waits = [line for line in run.told if line.startswith("waiting")]
+    assert waits == ["waiting: a remaining voter is unhealthy: kv-2 is not responding"] * 2
+
+
+def test_the_patience_with_one_trouble_does_not_count_for_the_next() -> None:
+    """A member that the leader takes for silent for a moment, again and again."""
+    run = Run(THREE)
+    a_moment: list[Members | CommandFailed] = [an_answer(*voters(0, 1), silent(2)), *[THREE] * 30]
+    run.cluster.at_first = a_moment * 4
+    run.before()
+    assert run.told[-1].startswith("the pods can now be changed")
+
+
+def test_a_cluster_that_cannot_be_asked_is_given_up() -> None:
+    run = Run(THREE)
+    run.cluster.at_first = [UNREACHED] * 1000
+    failed = run.fails(run.before)
+    assert "the release name or namespace is wrong" in str(failed)
+    assert str(failed).endswith("THE WAY OUT.\n  INSTALL IT.")
+    assert failed.code == Exit.UNAVAILABLE
+    assert "restore a majority first" in str(failed)
+    assert run.clock_s == pytest.approx(115, abs=0.5)
+
+
+def test_what_no_retry_helps_ends_it_at_once() -> None:
+    run = Run(THREE)
+    run.cluster.at_first = [CommandFailed(Exit.FAILED, "this is no answer of a kvorum node")]
+    assert run.fails(run.before).code == Exit.FAILED
+    assert run.clock_s == 100
+
+
+GROWN = an_answer(*voters(0, 1, 2), to_come(3))
+
+
+@pytest.mark.parametrize("code", [Exit.UNAVAILABLE, Exit.UNKNOWN, Exit.FAILED])
+def test_a_change_that_failed_is_asked_for_again_if_it_is_still_due(code: Exit) -> None:
+    run = Run(THREE, GROWN, replicas=4)
+    run.cluster.refusals = [CommandFailed(code, "the leader changed")] * 3
+    run.before()
+    assert run.cluster.asked == ["POST kv-3"] * 4
+    assert run.told[-1].startswith("the pods can now be changed")
+
+
+def test_one_that_came_to_pass_although_nobody_knew_is_not() -> None:
+    run = Run(THREE, GROWN, replicas=4)
+    run.cluster.refusals, run.cluster.happens = [CommandFailed(Exit.UNKNOWN, "who knows")], True
+    run.before()
+    assert run.cluster.asked == ["POST kv-3"]
+    assert run.told[-1].startswith("the pods can now be changed")
+
+
+def test_a_change_that_is_refused_for_ever_is_given_up_with_its_reason() -> None:
+    run = Run(THREE, GROWN, replicas=4)
+    run.cluster.refusals = [CommandFailed(Exit.FAILED, "no majority could decide this now")] * 1000
+    failed = run.fails(run.before)
+    assert failed.code == Exit.FAILED
+    assert run.clock_s == pytest.approx(160, abs=3)
+    assert str(failed).startswith("no majority could decide this now")
+
+
+def test_after_waits_as_long_as_it_may_and_says_who_is_missing() -> None:
+    run = Run(an_answer(*voters(0, 1, 2), silent(3, "learner")), replicas=4)
+    failed = run.fails(run.after)
+    assert run.clock_s == pytest.approx(160, abs=1)
+    assert str(failed).startswith("not ready in time: kv-3 is not responding")
+    assert "kubectl -n db describe pod kv-3" in str(failed)
+    assert 10 < len([line for line in run.told if line.startswith("waiting")]) < 14
+
+
+def test_after_lets_learners_vote_one_by_one() -> None:
+    run = Run(
+        an_answer(*voters(0, 1, 2), a_learner(3), a_learner(4)),
+        an_answer(*voters(0, 1, 2, 3), a_learner(4)),
+        an_answer(*voters(0, 1, 2, 3, 4)),
+        replicas=5,
+    ).after()
+    assert run.cluster.asked == ["POST kv-3", "POST kv-4"]
+    assert run.told[1:] == [
+        "promoted kv-3 to voter: 4 voters, of which 1 may fail",
+        "promoted kv-4 to voter: 5 voters, of which 2 may fail",
+        "all 5 nodes are voters and have caught up: 5 voters, of which 2 may fail",
+    ]
+
+
+def test_members_that_stay_as_they_are_are_named() -> None:
+    elsewhere = replace(silent(9), id="vm:8001", address="vm:8001")
+    run = Run(an_answer(*voters(0, 1, 2, 3), elsewhere)).after()
+    assert run.told[1:3] == [
+        "vm:8001 does not match the address pattern and is left unchanged",
+        ("kv-3 is still a member, beyond 3 replicas; run `kvorum rollout before` to remove it"),
+    ]
+
+
+def test_as_json_each_step_is_an_object() -> None:
+    run = Run(an_answer(*voters(0, 1), a_learner(2)), THREE, as_json=True).after()
+    lines = [json.loads(line) for line in run.out.getvalue().splitlines()]
+    assert [line["step"] for line in lines] == ["begin", "promote", "done"]
+    assert lines[1] == {
+        "time": "2026-01-02T03:04:05.678Z",
+        "elapsedSeconds": 0.0,
+        "step": "promote",
+        "text": "promoted kv-2 to voter: 3 voters, of which 1 may fail",
+        "member": ORDINALS.address(2),
+    }
+
+
+@pytest.mark.parametrize("force", [False, True])
+def test_a_release_that_cannot_read_the_format_is_rejected(*, force: bool) -> None:
+    run = Run(THREE, replicas=5)
+    run.cluster.level = NEWEST_LEVEL + 1
+    plan = partial(next_before, may_move_lead=True, force=force)
+    failure = run.fails(lambda: run._carry_out(plan, LIMITS, removes=True))
+    assert failure.code == Exit.FAILED
+    assert f"uses format version {NEWEST_LEVEL + 1}" in str(failure)
+    assert not run.cluster.asked
+
+
+# --- Finding the leader ----------------------------------------------------------------------
+
+MEMBERS = [
+    {
+        "id": f"m{number}",
+        "name": f"Node-{number}",
+        "address": f"kv-{number}.kv-headless.db.svc.cluster.local:8001",
+        "role": "voter",
+        "isLeader": number == 2,
+    }
+    for number in range(3)
+]
+
+
+@pytest.mark.parametrize("leads", [True, False])
+def test_by_the_socket_only_the_leader_can_be_asked(
+    monkeypatch: pytest.MonkeyPatch, *, leads: bool
+) -> None:
+    asked: list[str] = []
+
+    def handler(request: httpx.Request) -> httpx.Response:
+        asked.append(request.url.host)
+        told = {"clusterId": "c", "index": 1, "isJoint": False, "members": MEMBERS}
+        return httpx.Response(200, json={**told, "isLeader": leads, "leaderId": "m2"})
+
+    def client(endpoints: str, **options: object) -> Client:
+        return Client(endpoints, transport=httpx.MockTransport(handler), **options)  # type: ignore[arg-type]
+
+    monkeypatch.setattr(members, "Client", client)
+    view = LeaderView(["http://localhost:8081"], 8081, Access(socket_file="kvorum.sock"))
+    if leads:
+        assert view.read_members().is_leader
+    else:
+        with pytest.raises(CommandFailed, match=r"^kv-2 is the leader, .*--user") as caught:
+            view.read_members()
+        assert caught.value.code == Exit.FAILED
+        with pytest.raises(CommandFailed, match=r"^kv-2.* must be drained, .*--user"):
+            view.drain("kv-2.kv:8001", "m2", 10)
+    assert set(asked) == {"localhost"}
+
+
+@pytest.mark.parametrize("knows_status", [True, False])
+def test_members_say_themselves_what_is_wrong(
+    monkeypatch: pytest.MonkeyPatch, *, knows_status: bool
+) -> None:
+    status = documented()
+    well, refuses, stalled = status["members"]
+    well.update(refusal=None, isDiskStalled=False)
+    refuses.update(refusal="its state differs", isDiskStalled=False)
+    stalled.update(refusal=None, isDiskStalled=True)
+
+    def handler(request: httpx.Request) -> httpx.Response:
+        assert request.url.path == "/cluster/status"
+        return httpx.Response(200, json=status) if knows_status else httpx.Response(404)
+
+    def client(endpoints: str, **options: object) -> Client:
+        return Client(endpoints, transport=httpx.MockTransport(handler), **options)  # type: ignore[arg-type]
+
+    monkeypatch.setattr(members, "Client", client)
+    status["store"]["formatLevel"] = 99
+    view = LeaderView(["http://localhost:8081"], 8081, Access())
+    assert view.format_level() == (99 if knows_status else 0)
+    assert view.problems() == (
+        {
+            refuses["id"]: "rejects requests: its state differs",
+            stalled["id"]: "has a stalled disk",
+        }
+        if knows_status
+        else {}
+    )

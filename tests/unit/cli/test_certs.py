@@ -1,0 +1,105 @@
+"""`kvorum certs` creates working certificates and preserves existing files."""
+
+import os
+import ssl
+import stat
+from pathlib import Path
+
+import pytest
+
+from kvorum.tls.certificates import Certificates, Files
+from tests.support.command_line import CommandLine, Ran
+
+kvorum = CommandLine("http://localhost:8081")
+
+
+def certs(directory: Path, *words: str, code: int = 0) -> Ran:
+    return kvorum("certs", str(directory), *words, code=code)
+
+
+def handshake(server: ssl.SSLContext, client: ssl.SSLContext, name: str) -> ssl.SSLObject:
+    """The server's side; raises what either side does not like."""
+    one, other = ssl.MemoryBIO(), ssl.MemoryBIO()
+    ours = server.wrap_bio(one, other, server_side=True)
+    theirs = client.wrap_bio(other, one, server_hostname=name)
+    for side in (theirs, ours, theirs, ours):
+        try:
+            side.do_handshake()
+        except ssl.SSLWantReadError:
+            continue
+    return ours
+
+
+def test_nodes_and_users_know_each_other_by_them(tmp_path: Path) -> None:
+    directory = tmp_path / "new" / "certs"
+    certs(directory, "--host", "kv.example,*.pods.example", "--host", "10.1.2.3")
+    certs(directory, "--user", "alice")
+    users = directory / "users-ca.crt"
+    files = Files("TLS", directory / "tls.crt", directory / "tls.key", users, "TLS_CLIENT_CA_FILE")
+    server = Certificates(files, [["http/1.1"]]).context(0)
+    client = ssl.create_default_context(cafile=directory / "ca.crt")
+    client.verify_flags |= ssl.VERIFY_X509_STRICT  # the default of newer versions of Python
+    client.load_cert_chain(directory / "alice.crt", directory / "alice.key")
+    for name in ("kv.example", "one.pods.example", "10.1.2.3"):
+        shown = handshake(server, client, name).getpeercert()
+        assert shown
+        assert shown["subject"] == ((("commonName", "alice"),),)
+    with pytest.raises(ssl.SSLCertVerificationError):
+        handshake(server, client, "localhost")
+
+
+def test_a_renewal_keeps_the_authority_and_the_hosts(tmp_path: Path) -> None:
+    certs(tmp_path, "--host", "kv.example")
+    authority, before = ((tmp_path / name).read_bytes() for name in ("ca.crt", "tls.crt"))
+    assert "for kv.example, 30 days" in certs(tmp_path, "--days", "30").out
+    assert (tmp_path / "ca.crt").read_bytes() == authority
+    assert (tmp_path / "tls.crt").read_bytes() != before
+
+
+def test_keys_are_for_their_owner_alone(tmp_path: Path) -> None:
+    certs(tmp_path)
+    modes = {path.name: path.stat().st_mode & 0o077 for path in tmp_path.iterdir()}
+    assert {name for name, mode in modes.items() if not mode} == {"ca.key", "tls.key"}
+    assert len(modes) == 4
+
+
+def test_whoever_reads_a_key_can_read_the_renewed_one(tmp_path: Path) -> None:
+    certs(tmp_path)
+    key = tmp_path / "tls.key"
+    if os.geteuid() == 0:
+        os.chown(key, 1234, 5678)
+    key.chmod(0o644)
+    before = key.stat()
+    certs(tmp_path)
+    after = key.stat()
+    assert after.st_ino != before.st_ino
+    assert (after.st_uid, after.st_gid) == (before.st_uid, before.st_gid)
+    assert stat.S_IMODE(after.st_mode) == 0o640  # but not everybody
+
+
+def test_half_an_authority_is_not_replaced(tmp_path: Path) -> None:
+    certs(tmp_path)
+    (tmp_path / "ca.key").unlink()
+    assert "ca.key is missing, so the CA cannot sign certificates" in certs(tmp_path, code=1).err
+    (tmp_path / "ca.key").write_text("nonsense")
+    assert "are not a CA created by `kvorum certs`" in certs(tmp_path, code=1).err
+
+
+@pytest.mark.parametrize(
+    "words",
+    [
+        ("--host", "kv.example:8081"),
+        ("--host", "https://kv.example"),
+        ("--user", "a/b"),
+        ("--user", "ca"),
+        ("--user", "alice", "--host", "kv.example"),
+    ],
+)
+def test_what_makes_no_sense_is_refused(tmp_path: Path, words: tuple[str, ...]) -> None:
+    certs(tmp_path, *words, code=2)
+    assert not list(tmp_path.iterdir())
+
+
+def test_a_place_that_cannot_be_written_is_named(tmp_path: Path) -> None:
+    (tmp_path / "file").touch()
+    assert f"{tmp_path}/file" in certs(tmp_path / "file" / "certs", code=1).err

@@ -1,0 +1,157 @@
+"""Precedence among the sources of credentials and certificates."""
+
+import subprocess
+import sys
+from pathlib import Path
+
+import httpx
+import pytest
+
+from kvorum.addresses import ADMIN_SOCKET
+from kvorum.cli import auth, credentials
+from kvorum.cli.arguments import parse
+from kvorum.cli.credentials import Credentials, Logins, credentials_of
+from kvorum.cli.session import access_of
+from kvorum.client import Client
+from tests.support.command_line import CommandLine
+
+# --- Users and tokens ------------------------------------------------------------------------
+
+ENDPOINT = "https://localhost:1"
+
+
+@pytest.fixture
+def environ(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, str]:
+    """Of a node's machine."""
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))
+    (tmp_path / ADMIN_SOCKET).touch()
+    return {"DATA_DIR": str(tmp_path), "KVORUM_ENDPOINT": ENDPOINT}
+
+
+def test_a_login_counts_on_a_nodes_machine(environ: dict[str, str]) -> None:
+    socket = Credentials(socket_file=str(Path(environ["DATA_DIR"]) / ADMIN_SOCKET))
+    assert credentials_of(parse(["user", "list"], environ)) == socket
+    Logins().keep([ENDPOINT], "kvt_1")
+    arguments = parse(["user", "list"], environ)
+    assert arguments.endpoint == (ENDPOINT,)
+    assert credentials_of(arguments) == Credentials(token="kvt_1")
+    Logins().keep([ENDPOINT], "")
+    assert credentials_of(parse(["user", "list"], environ)) == socket
+
+
+@pytest.mark.parametrize(
+    ("endpoint", "is_own"),
+    [
+        ("http://localhost:18081", False),  # as of a tunnel
+        ("https://localhost", False),
+        ("http://localhost:8081", True),
+        ("http://localhost:8082,http://localhost:8081", True),  # several nodes of one cluster
+        ("", True),
+    ],
+)
+def test_the_socket_is_only_for_the_nodes_own_port(
+    environ: dict[str, str], endpoint: str, *, is_own: bool
+) -> None:
+    settings = {"REST_ADDRESS": "0.0.0.0:8081", "KVORUM_ENDPOINT": endpoint}
+    arguments = parse(["del", "--all"], environ | settings)
+    assert ("socket_file" in credentials_of(arguments)) is is_own
+    assert is_own or arguments.endpoint == (endpoint,)
+
+
+def test_the_file_of_a_user_is_not_sent_for_another_one(
+    environ: dict[str, str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """As with the variables of `kvorum dev --users`."""
+    monkeypatch.setattr(credentials, "prompt_password", lambda question: f"typed: {question}")
+    sent: list[bytes] = []
+
+    def handler(request: httpx.Request) -> httpx.Response:
+        sent.append(request.content)
+        return httpx.Response(200, json={"id": "t", "user": "ann", "token": "kvt_1"})
+
+    def client(endpoints: str, **options: object) -> Client:
+        return Client(endpoints, transport=httpx.MockTransport(handler), **options)  # type: ignore[arg-type]
+
+    monkeypatch.setattr(auth, "Client", client)
+    file = tmp_path / "root"
+    file.write_text("roots")
+    run = CommandLine(ENDPOINT)
+    run.environ |= {"KVORUM_USER": "root", "KVORUM_PASSWORD_FILE": str(file)}
+    assert credentials_of(parse(["get", "a"], run.environ)) == {"user": "root", "password": "roots"}
+    by_option = credentials_of(parse(["--user", "ann", "get", "a"], run.environ))
+    assert by_option["password"] == "typed: Password for ann: "
+    assert "commands will run as root until" in run("login", "ann").err
+    assert "typed: " in sent[-1].decode()
+    assert run("login").err == ""
+    assert "roots" in sent[-1].decode()
+    assert "commands will run as root until" in run("--user", "bob", "login", "ann").err
+    run.environ["KVORUM_USER"] = ""
+    assert run("login", "ann").err == ""
+    assert run("--user", "bob", "login", "ann").err == ""
+
+
+@pytest.mark.parametrize("command", ["login", "logout"])
+def test_nobody_signs_in_by_the_socket(environ: dict[str, str], command: str) -> None:
+    assert parse([command], environ).endpoint == (ENDPOINT,)
+
+
+def test_a_certificate_that_is_named_comes_before_a_login(environ: dict[str, str]) -> None:
+    by_option = ["--cert", "a.crt", "user", "list"]
+    assert credentials_of(parse(by_option, environ)) == Credentials()
+    Logins().keep([ENDPOINT], "kvt_1")
+    assert credentials_of(parse(by_option, environ)) == Credentials()
+    by_variable = environ | {"KVORUM_CERT": "a.crt"}
+    assert credentials_of(parse(["user", "list"], by_variable)) == Credentials(token="kvt_1")
+    assert "token" in credentials_of(parse(["--token-file", __file__, *by_option], environ))
+
+
+def test_a_login_counts_beside_the_certificate_that_it_was_made_with(
+    environ: dict[str, str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A proxy demands that one, and the nodes know nobody by it."""
+    monkeypatch.chdir(tmp_path)
+    for name in ("proxy.crt", "ann.crt"):
+        Path(name).touch()
+
+    def by(cert_file: str) -> Credentials:
+        return credentials_of(parse(["--cert", cert_file, "get", "a"], environ))
+
+    Logins().keep([ENDPOINT], "kvt_1", "proxy.crt")
+    assert by("proxy.crt") == by(str(tmp_path / "proxy.crt")) == Credentials(token="kvt_1")
+    assert by("ann.crt") == Credentials()
+    assert credentials_of(parse(["get", "a"], environ)) == Credentials(token="kvt_1")
+    Logins().keep([ENDPOINT], "kvt_2")
+    assert by("proxy.crt") == Credentials()
+
+
+def test_a_file_that_the_shell_has_emptied_is_told(tmp_path: Path) -> None:
+    """As by `kvorum token rotate ID > token`."""
+    file = tmp_path / "token"
+    words = [sys.executable, "-m", "kvorum.cli.main", "token", "list", "--token-file", str(file)]
+    for output, is_told in ((file, True), (tmp_path / "other", False)):
+        file.touch()
+        with output.open("wb") as stdout:
+            ran = subprocess.run(words, stdout=stdout, stderr=subprocess.PIPE, check=False)
+        assert b"token is empty" in ran.stderr
+        assert (b"the shell truncated it" in ran.stderr) is is_told
+
+
+# --- Certificate files -----------------------------------------------------------------------
+
+
+def test_a_key_of_the_store_is_no_file(tmp_path: Path) -> None:
+    authority = tmp_path / "ca.crt"
+    authority.touch()
+    environ = {"KVORUM_CACERT": str(authority), "KVORUM_CERT": "a.crt", "KVORUM_KEY": "a.key"}
+    arguments = parse(["put", "colour", "green"], environ)
+    assert arguments.key == "colour"
+    files = {"ca_file": str(authority), "cert_file": "a.crt", "key_file": "a.key"}
+    assert access_of(arguments) == files
+    given = parse(["--cert", "b.crt", "put", "colour", "green", "--key", "b.key"], environ)
+    assert access_of(given) == files | {"cert_file": "b.crt", "key_file": "b.key"}
+
+
+def test_an_authority_that_is_not_there_is_left_out(tmp_path: Path) -> None:
+    """A hook of the chart runs before the first certificate is made."""
+    arguments = parse(["get", "colour"], {"KVORUM_CACERT": str(tmp_path / "missing")})
+    assert access_of(arguments)["ca_file"] is None

@@ -1,0 +1,52 @@
+"""`kvorum export` while no node responds."""
+
+import time
+
+import httpx
+import pytest
+
+from kvorum.cli import session
+from kvorum.cli.console import Exit
+from kvorum.client import Client
+from tests.support.command_line import CommandLine, Ran
+from tests.unit.client.scripted import ok, refusal
+
+ATTEMPT_S = 10.0
+
+
+def exported(monkeypatch: pytest.MonkeyPatch, outage_s: float, *options: str, code: int) -> Ran:
+    """The cluster has no leader for that long after the first page."""
+    skipped_s, back_s = 0.0, 0.0
+
+    def clock() -> float:
+        return time.monotonic() + skipped_s
+
+    def answer(request: httpx.Request) -> httpx.Response:
+        nonlocal skipped_s, back_s
+        asked = request.url.params
+        if asked.get("countOnly"):
+            return ok(count=2, revision=7, items=[])
+        if not asked.get("cursor"):
+            back_s = clock() + outage_s
+            return ok(items=[{"key": "a", "value": 1}], revision=7, more=True, cursor="next")
+        if clock() < back_s:
+            skipped_s += ATTEMPT_S
+            return refusal(503, "unavailable", "there is no leader")
+        return ok(items=[{"key": "b", "value": 2}], revision=7)
+
+    def client(endpoints: str, **given: object) -> Client:
+        made = Client(endpoints, transport=httpx.MockTransport(answer), **given)  # type: ignore[arg-type]
+        made.clock = clock
+        return made
+
+    monkeypatch.setattr(session, "Client", client)
+    return CommandLine("http://a:1")("export", *options, code=code)
+
+
+def test_it_outlasts_a_restart(monkeypatch: pytest.MonkeyPatch) -> None:
+    ran = exported(monkeypatch, 40, code=Exit.DONE)
+    assert [item["key"] for item in ran.json_lines] == ["a", "b"]
+
+
+def test_the_user_decides_for_how_long(monkeypatch: pytest.MonkeyPatch) -> None:
+    exported(monkeypatch, 40, "--timeout", "20s", code=Exit.UNAVAILABLE)

@@ -1,0 +1,109 @@
+"""`kvorum del` when it fails after deleting some keys."""
+
+import io
+import json
+from collections.abc import Iterator
+
+import httpx
+import pytest
+
+from kvorum.cli import session
+from kvorum.cli.arguments import parse
+from kvorum.cli.console import Console, Exit
+from kvorum.cli.keys import run_del
+from kvorum.client import Client
+from tests.support.command_line import CommandLine
+from tests.unit.client.scripted import Handler, ok, refusal, written
+
+NOBODY = refusal(503, "unavailable", "there is no leader")
+UNKNOWN = refusal(504, "timeout", "the outcome is unknown")
+
+
+def run_of(monkeypatch: pytest.MonkeyPatch, handler: Handler) -> CommandLine:
+    def client(endpoints: str, **options: object) -> Client:
+        return Client(endpoints, transport=httpx.MockTransport(handler), **options)  # type: ignore[arg-type]
+
+    monkeypatch.setattr(session, "Client", client)
+    return CommandLine("http://a:1")
+
+
+def answers(*first: httpx.Response, last: httpx.Response) -> Handler:
+    left: Iterator[httpx.Response] = iter(first)
+    return lambda _request: next(left, last)
+
+
+def part(revision: int, *, more: bool = True) -> httpx.Response:
+    return ok(revision=revision, deleted=10_000, more=more, requestId="r")
+
+
+@pytest.mark.parametrize(("end", "code"), [(NOBODY, Exit.FAILED), (UNKNOWN, Exit.UNKNOWN)])
+def test_a_range(monkeypatch: pytest.MonkeyPatch, end: httpx.Response, code: int) -> None:
+    run = run_of(monkeypatch, answers(part(6), part(7), last=end))
+    err = run("del", "--prefix", "a/", "--timeout", "1s", code=code).err
+    assert err.startswith("kvorum: deleted 20000 keys at revisions 6 to 7, then: ")
+    assert "othing was applied" not in err
+    assert "Run the same command again" in err
+    assert ("--request-id" in err) is (code == Exit.UNKNOWN)
+
+
+def test_a_range_for_programs(monkeypatch: pytest.MonkeyPatch) -> None:
+    run = run_of(monkeypatch, answers(part(6), last=NOBODY))
+    err = run("del", "--all", "-o", "json", "--timeout", "1s", code=Exit.FAILED).err
+    told = json.loads(err)
+    assert (told["deleted"], told["firstRevision"], told["revision"]) == (10_000, 6, 6)
+
+
+def test_a_range_of_which_nothing_is_deleted(monkeypatch: pytest.MonkeyPatch) -> None:
+    run = run_of(monkeypatch, answers(last=NOBODY))
+    err = run("del", "--all", "--timeout", "1s", code=Exit.UNAVAILABLE).err
+    assert "Nothing was applied" in err
+
+
+@pytest.mark.parametrize("more", [False, True])
+def test_a_range_that_was_begun_before(monkeypatch: pytest.MonkeyPatch, more: bool) -> None:
+    """Its first part is repeated by the request id; what is left is deleted now."""
+    repeated = part(6, more=more)
+    repeated.headers["idempotent-replayed"] = "true"
+    run = run_of(monkeypatch, answers(repeated, last=part(7, more=False)))
+    err = run("del", "--prefix", "a/", "--request-id", "r").err
+    assert ("nothing was changed now" in err) is not more
+
+
+def test_a_range_until_ctrl_c(monkeypatch: pytest.MonkeyPatch) -> None:
+    found = iter([part(6)])
+
+    def handler(_request: httpx.Request) -> httpx.Response:
+        for answer in found:
+            return answer
+        raise KeyboardInterrupt
+
+    arguments = parse(["del", "--all"], run_of(monkeypatch, handler).environ)
+    err = io.StringIO()
+    with pytest.raises(KeyboardInterrupt):
+        run_del(arguments, Console(io.StringIO(), io.StringIO(), err))
+    told = "stopped; deleted 10000 keys at revision 6, and possibly up to 10,000 more"
+    assert err.getvalue() == f"kvorum: {told}\n"
+
+
+def test_several_keys(monkeypatch: pytest.MonkeyPatch) -> None:
+    run = run_of(monkeypatch, answers(written(6), last=UNKNOWN))
+    err = run("del", "a", "b b", "c", "--timeout", "1s", code=Exit.UNKNOWN).err
+    assert err.startswith("kvorum: deleted 1 key before b b, then: ")
+    assert ("\n  Retry b b alone with --request-id ") in err
+    assert err.endswith(", then delete the keys after it.\n")
+    assert "kvorum del" not in err, "pasted, it would go to the default endpoint"
+
+    run = run_of(monkeypatch, answers(written(6), last=NOBODY))
+    err = run("del", "a", "b", "c", "--timeout", "1s", code=Exit.FAILED).err
+    assert "Retry with b and the keys after it." in err
+
+    run = run_of(monkeypatch, answers(last=NOBODY))
+    run("del", "a", "b", "--timeout", "1s", code=Exit.UNAVAILABLE)
+
+
+def test_a_value_that_nobody_knows_any_more(monkeypatch: pytest.MonkeyPatch) -> None:
+    run = run_of(monkeypatch, answers(last=written(6)))
+    told = run("del", "a", "--previous")
+    assert told.lines == ["deleted a at revision 6"]
+    assert "previous value is no longer available" in told.err
+    assert "previous" not in run("del", "a", "--previous", "-o", "json").json

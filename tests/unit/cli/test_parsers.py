@@ -1,0 +1,226 @@
+"""Loading of commands, their help and shared options, and shell completion."""
+
+import subprocess
+from argparse import ArgumentParser, _SubParsersAction
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from kvorum.cli.arguments import NEEDS_SERVER_PACKAGE, make_parser, parse
+from kvorum.cli.console import EXIT_CODES, Exit
+from kvorum.cli.main import main
+from kvorum.cli.parsers.common import duration_s, load
+
+# --- Commands and options --------------------------------------------------------------------
+
+
+def leaves(parser: ArgumentParser) -> Iterator[ArgumentParser]:
+    """All commands that have no subcommands of their own."""
+    groups = [action for action in parser._actions if isinstance(action, _SubParsersAction)]
+    if not groups:
+        yield parser
+    for group in groups:
+        for child in group.choices.values():
+            yield from leaves(child)
+
+
+COMMANDS = {leaf.prog: leaf for leaf in leaves(make_parser())}
+
+
+@pytest.mark.parametrize("name", COMMANDS)
+def test_the_code_of_a_command_exists(name: str) -> None:
+    assert callable(load(COMMANDS[name].get_default("run")))
+
+
+@pytest.mark.parametrize("name", COMMANDS)
+def test_help_has_examples_of_the_command(name: str) -> None:
+    assert f"\n  {name}" in COMMANDS[name].format_help().partition("examples:")[2]
+
+
+def test_help_lists_every_command_once_under_a_topic() -> None:
+    listing = make_parser().format_help().partition("commands:")[2].partition("options:")[0]
+    rows = [line.split() for line in listing.splitlines() if line.startswith("    ")]
+    assert sorted(row[0] for row in rows) == sorted({name.split()[1] for name in COMMANDS})
+    assert {row[0] for row in rows if row[1] == "*"} == NEEDS_SERVER_PACKAGE
+
+
+def test_all_exit_codes_are_listed() -> None:
+    words = EXIT_CODES.split()
+    assert all(str(int(code)) in words for code in Exit)
+
+
+def test_options_are_accepted_before_and_after_the_command() -> None:
+    before = parse(["-o", "json", "--timeout", "2s", "member", "list"], {})
+    after = parse(["member", "list", "-o", "json", "--timeout", "2s"], {})
+    assert (before.output, before.timeout) == (after.output, after.timeout) == ("json", 2.0)
+
+
+def test_what_stands_after_the_command_wins() -> None:
+    line = ["--endpoint", "a:1", "transfer", "--endpoint", "b:2,c:3"]
+    assert parse(line, {}).endpoint == ("http://b:2", "http://c:3")
+
+
+def test_the_endpoint_comes_from_the_environment_else_from_the_default() -> None:
+    assert parse(["transfer"], {"KVORUM_ENDPOINT": "a:1"}).endpoint == ("http://a:1",)
+    assert parse(["transfer"], {"KVORUM_ENDPOINT": ""}).endpoint == ("http://localhost:8081",)
+
+
+def test_the_plural_is_understood() -> None:
+    both = {"KVORUM_ENDPOINTS": "a:1,b:2", "KVORUM_ENDPOINT": "c:3"}
+    assert parse(["transfer"], both).endpoint == ("http://c:3",)
+    del both["KVORUM_ENDPOINT"]
+    assert parse(["transfer"], both).endpoint == ("http://a:1", "http://b:2")
+
+
+def test_a_wrong_environment_is_named(capsys: pytest.CaptureFixture[str]) -> None:
+    with pytest.raises(SystemExit) as caught:
+        parse(["transfer"], {"KVORUM_ENDPOINT": "nowhere"})
+    assert caught.value.code == 2
+    assert "KVORUM_ENDPOINT: 'nowhere' has no port; expected a URL" in capsys.readouterr().err
+
+
+def test_a_wrong_environment_does_not_concern_commands_that_ask_nobody() -> None:
+    assert parse(["variables"], {"KVORUM_ENDPOINT": "nowhere"}).command == "variables"
+
+
+@pytest.mark.parametrize(
+    ("text", "seconds"),
+    [("500ms", 0.5), ("30s", 30.0), ("5m", 300.0), ("2h", 7200.0), ("1d", 86400.0), ("1.5", 1.5)],
+)
+def test_times(text: str, seconds: float) -> None:
+    assert duration_s(text) == seconds
+
+
+@pytest.mark.parametrize("text", ["", "s", "0", "-1s", "5 weeks", "1e400", "nan", "inf", "5sm"])
+def test_wrong_times(text: str) -> None:
+    with pytest.raises(Exception, match="is not a positive duration, such as 500ms"):
+        duration_s(text)
+
+
+@pytest.mark.parametrize(
+    "words",
+    [
+        ["import", ""],
+        ["export", ""],
+        ["txn", ""],
+        ["put", "a", "--file", ""],
+        ["snapshot", "save", ""],
+        ["snapshot", "restore", "a", "--data-dir", ""],
+    ],
+)
+def test_an_empty_name_is_not_this_directory(
+    words: list[str], capsys: pytest.CaptureFixture[str]
+) -> None:
+    with pytest.raises(SystemExit):
+        parse(words, {})
+    assert "must not be empty" in capsys.readouterr().err
+
+
+def test_a_prefix_is_no_file_to_write(capsys: pytest.CaptureFixture[str]) -> None:
+    with pytest.raises(SystemExit):
+        parse(["export", "config/"], {})
+    told = capsys.readouterr().err
+    assert "expected a file, not a directory; to select keys, use --prefix config/" in told
+
+
+class TestOptionsAnywhere:
+    @pytest.mark.parametrize(
+        "line",
+        [
+            "put a b --ttl 30s -o json",
+            "put a --ttl 30s b -o json",
+            "put --ttl=30s a -o json b",
+            "-o json put --ttl 30s a b",
+            "put a --ttl 30s -ojson -- b",
+            "put -o json a --ttl=30s -- b",
+        ],
+    )
+    def test_between_words(self, line: str) -> None:
+        found = parse(line.split(), {})
+        assert (found.key, found.value, found.ttl, found.output) == ("a", "b", 30.0, "json")
+
+    @pytest.mark.parametrize("value", ["-1", "-1.5", "-"])
+    def test_a_value_may_be_a_negative_number(self, value: str) -> None:
+        assert parse(["put", "a", value], {}).value == value
+
+    def test_a_value_like_an_option_stands_after_dashes(self) -> None:
+        found = parse(["put", "--string", "a", "--", "--ttl"], {})
+        assert (found.value, found.ttl) == ("--ttl", None)
+
+    @pytest.mark.parametrize("line", ["put a b --ttl", "put a b --tt 5s", "put a b c", "put"])
+    def test_what_is_wrong_stays_wrong(self, line: str) -> None:
+        with pytest.raises(SystemExit) as caught:
+            parse(line.split(), {})
+        assert caught.value.code == 2
+
+
+class TestCommandLineOfALock:
+    @pytest.mark.parametrize(
+        "line", ["lock a --ttl 5s -- cmd --ttl 9s -- x", "lock --ttl 5s a -- cmd --ttl 9s -- x"]
+    )
+    def test_is_left_alone(self, line: str) -> None:
+        found = parse(line.split(), {})
+        assert (found.name, found.ttl) == ("a", 5.0)
+        assert found.command_line == ["cmd", "--ttl", "9s", "--", "x"]
+
+    def test_may_be_left_out(self) -> None:
+        assert parse(["lock", "a"], {}).command_line == []
+
+    def test_stands_after_dashes(self, capsys: pytest.CaptureFixture[str]) -> None:
+        with pytest.raises(SystemExit):
+            parse(["lock", "a", "cmd"], {})
+        assert "cmd; put the COMMAND after --" in capsys.readouterr().err
+
+
+# --- Shell completion ------------------------------------------------------------------------
+
+ASK = """
+source "$1"
+COMP_WORDS=(kvorum "${@:2}")
+COMP_CWORD=$(( $# - 1 ))
+_shtab_kvorum
+printf '%s\\n' "${COMPREPLY[@]}"
+"""
+
+
+@pytest.fixture(scope="module")
+def script(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    path = tmp_path_factory.mktemp("completion") / "kvorum.bash"
+    with pytest.MonkeyPatch.context() as patch, path.open("w") as out:
+        patch.setattr("sys.stdout", out)
+        assert main(["completion", "bash"]) == 0
+    return path
+
+
+def completed(script: Path, *words: str, cwd: Path | None = None) -> set[str]:
+    done = subprocess.run(
+        ["bash", "-c", ASK, "bash", str(script), *words],
+        check=True,
+        capture_output=True,
+        text=True,
+        cwd=cwd,
+    )
+    return {word.strip() for word in done.stdout.split()}
+
+
+def test_commands(script: Path) -> None:
+    assert {"lease", "lock", "ls"} <= completed(script, "l") | completed(script, "")
+    assert completed(script, "lease", "") >= {"grant", "keepalive", "revoke", "list", "show"}
+
+
+def test_options_and_their_choices(script: Path) -> None:
+    assert {"--ttl", "--file"} <= completed(script, "put", "--")
+    assert completed(script, "get", "-o", "") >= {"json", "table", "raw"}
+
+
+def test_files(script: Path, tmp_path: Path) -> None:
+    (tmp_path / "settings.env").touch()
+    assert "settings.env" in completed(script, "import", "sett", cwd=tmp_path)
+
+
+@pytest.mark.parametrize("shell", ["zsh", "tcsh"])
+def test_other_shells(shell: str, capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["completion", shell]) == 0
+    out = capsys.readouterr().out
+    assert all(command in out for command in ("keepalive", "lock", "import"))
