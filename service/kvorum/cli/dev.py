@@ -277,7 +277,7 @@ def generated_files(
                 file.flush()
                 os.fsync(file.fileno())
         if by_tls:
-            from kvorum.cli.certs import make_node  # noqa: PLC0415  # it takes a while
+            from kvorum.cli.certs import make_node  # noqa: PLC0415  # slow to import
 
             make_node(unfinished, _HOSTS, _DAYS)
         if has_users:

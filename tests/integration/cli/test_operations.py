@@ -46,7 +46,7 @@ def test_status_tells_of_a_node_and_of_none(node: NodeProcess) -> None:
     assert row["version"]
     assert row["uptimeSeconds"] < 300
     table = at(node, "status", "--timeout", "30s")
-    assert "Node-1 leads" in table.stdout
+    assert "leader Node-1" in table.stdout
     assert "with a single voter, data is not replicated" in table.stdout
     assert node.stop() == 0
     gone = at(node, "status", "--timeout", "300ms")

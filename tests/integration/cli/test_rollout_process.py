@@ -136,7 +136,7 @@ def test_a_member_that_refuses_requests_holds_an_upgrade_up(nodes: PodCluster) -
     (nodes.data(0) / "mismatch.json").write_text(json.dumps(mark))
     nodes.start(0, STATE_CHECK_INTERVAL_S="0")
     eventually("the others hear of it", lambda: "differs" in status(nodes, 1))
-    refuses = f"{nodes.peer(0)} refuses requests: its state at index 3 differs"
+    refuses = f"{nodes.peer(0)} rejects requests: its state at index 3 differs"
     refused = Rollout(nodes)("before", 3, "--timeout", "4s", code=1)
     assert refuses in refused.err
     assert "is now the leader" not in refused.out

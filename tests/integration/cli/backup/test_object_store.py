@@ -99,7 +99,7 @@ def test_one_that_may_not_be_removed_is_a_warning(kvorum: CommandLine, bucket: T
         ),
         (Fault("GET", "list-type", 301, "PermanentRedirect"), "in another region: set AWS_REGION"),
         (Fault("PUT", "", 403, "AccessDenied"), "access denied; the credentials need s3:PutObject"),
-        (Fault("PUT", "", 507, "XMinioStorageFull"), "it is full"),
+        (Fault("PUT", "", 507, "XMinioStorageFull"), "the store is full"),
         (Fault("PUT", "", 418, "Teapot"), "Teapot: as the test says"),
         (Fault("PUT", "", 503, "SlowDown"), "too many 503 error responses, after several retries"),
         (Fault("GET", "/kvorum-2", 403, "AccessDenied"), "the credentials need s3:GetObject"),
@@ -177,7 +177,7 @@ def test_a_node_that_fails_in_the_middle_takes_the_upload_back(
         node.backup = flipped(content, 8_000_000)
     with serving(node):
         ran = CommandLine(node.url)("backup", bucket.url, code=5 if damage == "cut" else 1)
-    assert "broke off after 8000000 bytes" in ran.err or "is damaged" in ran.err
+    assert "interrupted after 8000000 bytes" in ran.err or "is damaged" in ran.err
     assert any("partNumber=1" in request for request in bucket.server.seen)
     assert bucket.names() == []
     assert bucket.unfinished_uploads() == []

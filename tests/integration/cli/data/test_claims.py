@@ -188,7 +188,7 @@ class TestLostLock:
             self.lose(kvorum, name)
             code, _, err = ended(lock)
         assert code == 1
-        assert "is lost" in json.loads(err)["error"]
+        assert "lost the lock" in json.loads(err)["error"]
 
 
 class TestElection:
@@ -233,7 +233,7 @@ class TestElection:
             assert lease is not None
             kvorum("lease", "revoke", lease)
             code, _, err = ended(leader)
-        assert (code, "does not lead" in err) == (1, True)
+        assert (code, "lost leadership" in err) == (1, True)
 
     def test_a_value_is_for_candidates(self, kvorum: CommandLine, name: str) -> None:
         kvorum("elect", name, "me", "--leader", code=2)

@@ -35,7 +35,10 @@ FILES: dict[str, tuple[str, dict[str, object]]] = {
 UNREADABLE = {
     "a.json": (b'{"a": 1,\n', "line 2: expected a key in quotes"),
     "a.jsonl": (b'{"key": "a", "value": 1}\n\xff\n', "it is not UTF-8"),
-    "a.yaml": (b"a: 1\nb: 2\n", "The file extension is not recognized; --format json, jsonl or"),
+    "a.yaml": (
+        b"a: 1\nb: 2\n",
+        "The file extension is not recognized; set the format with --format",
+    ),
     "b.json": (
         b'{"isLeader": true, "leaderId": "Node-1", "items": []}',
         "an API response",
@@ -152,7 +155,7 @@ class TestImport:
         path = tmp_path / name
         path.write_bytes(pack(b"A=1\n"))
         assert nobody("import", str(path), code=1).err == (
-            f"kvorum: {path} is packed. Put {advice.format(path)} in place of the file name\n"
+            f"kvorum: {path} is compressed. Put {advice.format(path)}\n"
         )
         from_input = nobody("import", "-", stdin=path.read_bytes(), code=1).err
         assert f"Put {advice.split(maxsplit=1)[0]} FILE |` before" in from_input

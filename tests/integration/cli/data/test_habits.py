@@ -61,7 +61,7 @@ class TestRequestId:
         words = ("put", own, "2", "--if-absent", "--request-id", own.strip("/"))
         assert "was already used" not in kvorum(*words, code=4).err
         kvorum("del", own)
-        assert "was used before" in kvorum(*words, code=4).err
+        assert "was already used" in kvorum(*words, code=4).err
         assert json.loads(kvorum(*words, "-o", "json", code=4).err)["exitCode"] == 4
 
     def test_several_keys_have_no_common_one(self, kvorum: CommandLine) -> None:
