@@ -1,4 +1,12 @@
-"""The data directory: one process, one node, one cluster."""
+"""Opening, reinitializing and restoring a node's data directory.
+
+``DataDirectory.open`` locks the directory and checks its identity. ``open_storage`` then loads the
+newest valid snapshot and recovers the WAL, and removes leftovers only after both succeeded.
+
+Operations that change several files use ``identity.json`` as their commit point. They first record
+in it that they are in progress, and clear that mark last. After a crash, the next ``open`` finishes
+the operation or, for a restore, refuses to start.
+"""
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
 from contextlib import aclosing, suppress
@@ -38,20 +46,10 @@ from kvorum.storage.snapshot_store import SnapshotFiles, Snapshots, open_snapsho
 from kvorum.storage.wal import Observe, Wal, continue_log, create_log, ignore, no_room, open_log
 from kvorum.storage.worker import Unfinished, Worker
 
-# --- begin_anew:
-# A data directory begins anew for another member; what it held is put aside.
-#
-# For a node that was removed from its cluster for good, and whose address was added anew: its
-# former id never comes back, so nobody will ever ask for what its disk remembers under it (§3.8).
-# The directory then is as an empty one is, which may take the id of a learner that never voted.
-#
-# What it held is kept in ``former-<member>``, a complete data directory of its own, until the next
-# one takes its place. ``identity.json`` decides: until it names the new member, nothing
-# has happened;
-# from then on the rest is done by whoever opens the directory next, if a crash came between.
+# --- Reinitializing for a new member ------------------------------------------------------
 
 FORMER = "former-"
-"""How the name of a directory begins that holds what was put aside."""
+"""The name prefix of the subdirectory that archives a former member's data."""
 
 _PARTS = (WAL, SNAPSHOTS)
 
@@ -59,59 +57,64 @@ _PARTS = (WAL, SNAPSHOTS)
 def begin_anew(
     fs: FileSystem, path: Path, identity: Identity, new: Identity, *, segment_bytes: int
 ) -> Identity:
-    """``path`` becomes the directory of ``new``, with an empty log; the identity recorded then.
+    """Archive a removed member's data, give the directory to ``new``, and return its identity.
 
-    The caller holds the lock. Raises DataDirectoryError, OSError.
+    This is for a node that was removed from the cluster and whose address was added again. The old
+    member ID is never reused, so its votes and entries are no longer needed (thesis §3.8). Like an
+    empty directory, the result may take the ID of a learner that has never voted.
+
+    The old data stays in ``former-<member>``, a complete data directory, until the next archive
+    replaces it. The caller must hold the lock. Raises DataDirectoryError or OSError.
     """
-    aside = path / f"{FORMER}{identity.member_id}"
-    make_durably(fs, aside)
-    if fs.exists(aside / WAL):
+    archive = path / f"{FORMER}{identity.member_id}"
+    make_durably(fs, archive)
+    if fs.exists(archive / WAL):
         raise DataDirectoryError(
-            f"{aside} holds data already, so those of {identity.member_id} cannot be put there. "
+            f"{archive} already holds data, so the data of {identity.member_id} cannot go there. "
             "Move it away, and start this node again."
         )
-    write_identity(fs, aside, identity)
-    begun = replace(new, putting_aside=PutAside(identity.member_id))
-    write_identity(fs, path, begun)
-    return finish_begin_anew(fs, path, begun, segment_bytes=segment_bytes)
+    write_identity(fs, archive, identity)
+    pending = replace(new, putting_aside=PutAside(identity.member_id))
+    write_identity(fs, path, pending)
+    return finish_begin_anew(fs, path, pending, segment_bytes=segment_bytes)
 
 
 def finish_begin_anew(
     fs: FileSystem, path: Path, identity: Identity, *, segment_bytes: int
 ) -> Identity:
-    """Carry out what ``identity.putting_aside`` says, wherever it was interrupted.
+    """Complete the archiving in ``identity.putting_aside``, from wherever it was interrupted.
 
-    The caller holds the lock. Raises OSError.
+    The caller must hold the lock. Raises OSError.
     """
-    begun = identity.putting_aside
-    assert begun is not None, "nothing was begun"
-    aside = path / f"{FORMER}{begun.member_id}"
-    if not begun.is_done:
+    pending = identity.putting_aside
+    assert pending is not None, "no archiving is in progress"
+    archive = path / f"{FORMER}{pending.member_id}"
+    if not pending.is_done:
         for part in _PARTS:
-            _move(fs, path / part, aside / part)
-        identity = replace(identity, putting_aside=replace(begun, is_done=True))
-        write_identity(fs, path, identity)  # what lies in the log's place from now on is new
+            _move(fs, path / part, archive / part)
+        identity = replace(identity, putting_aside=replace(pending, is_done=True))
+        write_identity(fs, path, identity)  # From here on, the WAL is the new member's.
     make_empty(fs, path / WAL)
     create_log(fs, path / WAL, segment_bytes=segment_bytes)
-    _remove_others(fs, path, aside)
+    _remove_others(fs, path, archive)
     finished = replace(identity, putting_aside=None)
     write_identity(fs, path, finished)
     return finished
 
 
-def _move(fs: FileSystem, here: Path, there: Path) -> None:
-    """File by file, so that it can be gone on with."""
-    if not fs.exists(here):
+def _move(fs: FileSystem, source: Path, target: Path) -> None:
+    """Move a directory's files one at a time, so that an interrupted move can be resumed."""
+    if not fs.exists(source):
         return
-    make_durably(fs, there)
-    for name in fs.names(here):
-        fs.rename(here / name, there / name)
-    fs.sync_directory(there)
-    fs.sync_directory(here)
+    make_durably(fs, target)
+    for name in fs.names(source):
+        fs.rename(source / name, target / name)
+    fs.sync_directory(target)
+    fs.sync_directory(source)
 
 
 def _remove_others(fs: FileSystem, path: Path, kept: Path) -> None:
-    """What was put aside earlier: the data of one former member are kept, not of all."""
+    """Remove all archives of former members except ``kept``."""
     for name in fs.names(path):
         former = path / name
         if not name.startswith(FORMER) or former == kept:
@@ -121,7 +124,7 @@ def _remove_others(fs: FileSystem, path: Path, kept: Path) -> None:
                 _remove_files(fs, part, fs.names(part))
                 fs.remove_directory(part)
         _remove_files(fs, former, [each for each in fs.names(former) if each.startswith(IDENTITY)])
-        if not fs.names(former):  # else somebody put something there, and may miss it
+        if not fs.names(former):  # Keep files that an operator put there.
             fs.remove_directory(former)
     fs.sync_directory(path)
 
@@ -132,13 +135,11 @@ def _remove_files(fs: FileSystem, directory: Path, names: list[str]) -> None:
     fs.sync_directory(directory)
 
 
-# --- data_directory
-
-__all__ = ["DataDirectory", "Identity"]
+# --- Opening the directory ----------------------------------------------------------------
 
 
 class DataDirectory:
-    """An open, locked directory. ``identity`` is the recorded one."""
+    """An open, locked data directory and its recorded identity."""
 
     def __init__(self, fs: FileSystem, path: Path, identity: Identity, lock: File) -> None:
         self.path = path
@@ -167,11 +168,11 @@ class DataDirectory:
         uid: str,
         segment_bytes: int = SEGMENT_BYTES,
     ) -> "DataDirectory":
-        """Create or open, lock, and check whose it is.
+        """Create or open the directory, lock it, and check that it belongs to this node.
 
-        After the first start, what is recorded counts: ``cluster_id``, ``members`` and ``uid``
-        are for a new directory (``uid`` also for one that has none yet). Raises
-        DataDirectoryError; CorruptLog if a log without identity is damaged.
+        ``cluster_id``, ``members`` and ``uid`` apply only to a new directory (``uid`` also to one
+        in format 1); afterwards the recorded values are used. Raises DataDirectoryError, or
+        CorruptLog if there is a damaged log without an identity.
         """
         given = Identity(FORMAT_VERSION, node_id, address, uid, cluster_id, tuple(members))
         try:
@@ -186,9 +187,9 @@ class DataDirectory:
             raise _unusable(path, cause) from cause
 
     def adopt(self, member_id: str, cluster_id: str) -> None:
-        """The cluster that this node joins has given it an id.
+        """Record the member ID and cluster ID that this node was assigned when it joined.
 
-        Only for a node whose log is empty; term and vote stay. Raises DataDirectoryError.
+        The log must have no entries. The term and vote are kept. Raises DataDirectoryError.
         """
         if address_of(NodeId(member_id)) != address_of(NodeId(self.identity.member_id)):
             raise DataDirectoryError(
@@ -197,7 +198,7 @@ class DataDirectory:
         try:
             if recover(self._fs, self.wal_path).entries:
                 raise DataDirectoryError(
-                    f"{self.path} has a log already: it cannot become that of {member_id} in "
+                    f"{self.path} already has a log, so it cannot be used for {member_id} in "
                     f"cluster {cluster_id}. Give a node that joins a new DATA_DIR."
                 )
             identity = replace(
@@ -209,10 +210,9 @@ class DataDirectory:
         self.identity = identity
 
     def begin_anew(self, member_id: str, uid: str, *, segment_bytes: int = SEGMENT_BYTES) -> None:
-        """The member that lived here was removed for good; a new one lives at its address.
+        """Archive the data of a removed member, and start empty as the new member ``member_id``.
 
-        What the former one had is put aside (:mod:`kvorum.storage.datadir`). Raises
-        DataDirectoryError.
+        Raises DataDirectoryError.
         """
         new = replace(self.identity, member_id=member_id, uid=uid, members=())
         try:
@@ -223,9 +223,9 @@ class DataDirectory:
             raise _unusable(self.path, cause) from cause
 
     def use_level(self, level: int) -> None:
-        """From now on it may hold things of that format level: older releases refuse it.
+        """Durably record that the directory may hold data of this format level.
 
-        Durable when it returns. Raises ``OSError``.
+        Releases that do not support the level will refuse to open it. Raises ``OSError``.
         """
         version = format_at(level)
         if version > self.identity.format_version:
@@ -239,10 +239,10 @@ class DataDirectory:
 
 
 def make_directories(fs: FileSystem, path: Path) -> None:
-    """The directory and its parents, durably.
+    """Create a directory and its parents durably.
 
-    Whoever made one that exists may have been killed before its name was durable. Above it may be
-    what this process may not sync: that keeps no node from starting.
+    Existing directories are synced too, because an earlier process may have died before syncing
+    them. Errors from those syncs are ignored, since this process may lack access to an ancestor.
     """
     if path.parent == path:
         return
@@ -256,7 +256,10 @@ def make_directories(fs: FileSystem, path: Path) -> None:
 
 
 def _settle(fs: FileSystem, path: Path, given: Identity, segment_bytes: int) -> Identity:
-    """The recorded identity, after checking it; on the first start, record it."""
+    """Check and return the recorded identity, or record ``given`` on the first start.
+
+    Also upgrades format 1 and finishes an interrupted reinitialization or recovery.
+    """
     remove_leftover(fs, path)
     if not fs.exists(path / IDENTITY):
         _prepare_log(fs, path, segment_bytes)
@@ -279,19 +282,19 @@ def _settle(fs: FileSystem, path: Path, given: Identity, segment_bytes: int) -> 
         return finish_rescue(fs, path, recorded, segment_bytes=segment_bytes)
     except SnapshotDamaged as damage:
         raise DataDirectoryError(
-            f"a rescue that was begun cannot be finished: {damage}"
+            f"a rescue that was pending cannot be finished: {damage}"
         ) from damage
 
 
 def _prepare_log(fs: FileSystem, path: Path, segment_bytes: int) -> None:
-    """A log before an identity: so an identity without a log means that it was lost."""
+    """Create the log before the identity, so that an identity without a log proves data loss."""
     wal = path / WAL
     make_durably(fs, wal)
     if not [name for name in fs.names(wal) if not name.endswith(TEMPORARY_SUFFIX)]:
         create_log(fs, wal, segment_bytes=segment_bytes)
     elif not is_empty(fs, wal):
         raise DataDirectoryError(
-            f"{path} holds a log, but {IDENTITY} is missing, so that nobody knows whose it is. "
+            f"{path} holds a log, but {IDENTITY} is missing, so its owner is unknown. "
             "Restore that file, or choose another DATA_DIR."
         )
 
@@ -310,17 +313,17 @@ def _check_address(path: Path, possible: Sequence[str], given: Identity) -> None
             f"{path} belongs to the member at {' or '.join(possible)}, but SELF_ADDRESS is "
             f"{given.member_id}. A member keeps its address: set it back. To move a node, "
             "add it at its new address with a new DATA_DIR and promote it, then remove this member."
-            " If it is alone and others cannot reach its old address, save a backup of it, and "
-            "restore that into a new DATA_DIR on every node of the new cluster before any starts."
+            " If it is the only member and its old address is unreachable, save a backup and "
+            "restore it into a new DATA_DIR on every node of the new cluster before any starts."
         )
 
 
 def _unusable(path: Path, cause: OSError) -> DataDirectoryError:
     match cause:
         case PermissionError():
-            advice = "Give the user of this process the right to write there"
+            advice = "Give this process's user write permission"
         case NotADirectoryError() | FileExistsError():
-            advice = "It, or one of its parents, is a file. Remove that"
+            advice = "It, or one of its parents, is a file. Remove that file"
         case _:
             advice = "Repair it"
     where = cause.filename or path
@@ -330,16 +333,13 @@ def _unusable(path: Path, cause: OSError) -> DataDirectoryError:
     )
 
 
-# --- from_backup:
-# The data directory of a member of a new cluster, made of a backup.
-#
-# ``identity.json`` decides, as everywhere: it is written first, saying that a restore is under way,
-# so that no node starts from what a crash leaves; and last, when everything else is durable. The
-# log begins behind the snapshot, and says so: should the snapshot be lost, the log refuses to be
-# without it.
+# --- Restoring a backup -------------------------------------------------------------------
 
 _NOBODYS = frozenset({LOCK, IDENTITY + TEMPORARY_SUFFIX, "lost+found"})
-"""What may be in a directory that counts as empty; ext4 puts the last into every new volume."""
+"""Names that a directory may contain and still count as empty.
+
+Every new ext4 volume has ``lost+found``.
+"""
 
 
 def restore_directory(
@@ -351,10 +351,10 @@ def restore_directory(
     *,
     segment_bytes: int = SEGMENT_BYTES,
 ) -> Snapshot:
-    """Make ``path`` the data directory of ``identity``, whose state at ``head`` is ``blocks``.
+    """Create the data directory of a new cluster's member from the blocks of a backup.
 
-    The directory is missing, empty, or left by a restore that was interrupted. Raises
-    DataDirectoryError.
+    ``path`` must be missing, empty, or left by an interrupted restore. The new log records the
+    snapshot as its base, so recovery detects it if the snapshot is lost. Raises DataDirectoryError.
     """
     try:
         refuse_occupied(fs, path)
@@ -373,12 +373,12 @@ def restore_directory(
             lock.close()
     except OSError as cause:
         raise DataDirectoryError(
-            f"{cause.filename or path}: {cause.strerror}. Repair that, then restore again."
+            f"{cause.filename or path}: {cause.strerror}. Fix the error, then restore again."
         ) from cause
 
 
 def refuse_occupied(fs: FileSystem, path: Path) -> None:
-    """Raises DataDirectoryError if somebody's data may be there; OSError."""
+    """Raise DataDirectoryError unless ``path`` is missing, empty or an unfinished restore."""
     if not fs.exists(path):
         return
     occupants = sorted(set(fs.names(path)) - _NOBODYS)
@@ -405,24 +405,23 @@ def _write_log(fs: FileSystem, directory: Path, snapshot: Snapshot, segment_byte
     continue_log(fs, recovered, segment_bytes=segment_bytes).close()
 
 
-# --- open_storage:
-# The whole order in which a node's data come back: snapshot, log, then leftovers go.
-#
-# The newest sound snapshot is loaded; the log must continue it. Nothing is removed before it is
-# certain that both are good.
+# --- Loading the snapshot and the log -----------------------------------------------------
 
 T = TypeVar("T")
 
 Load = Callable[[Snapshot, AsyncIterator[bytes]], Awaitable[T]]
-"""Makes a state of a snapshot's blocks. It reads them to the end, or what it made is void; it
-may raise SnapshotDamaged for what it cannot read."""
+"""A function that builds a state from a snapshot's blocks.
+
+It must read all of them, or the result is unverified. It may raise SnapshotDamaged for content that
+it cannot decode.
+"""
 
 
 class Storage(Struct, Generic[T], frozen=True):
-    """Everything that a node has on its disk, ready to be continued.
+    """A node's recovered log and snapshots, ready for use.
 
-    ``state`` is what was made of ``snapshot``; both are None if there is none. The log's
-    ``recovered.entries`` follow it.
+    ``state`` was loaded from ``snapshot``; both are None if there is no snapshot.
+    ``recovered.entries`` are the log entries after it.
     """
 
     log: Wal
@@ -434,7 +433,7 @@ class Storage(Struct, Generic[T], frozen=True):
     warnings: list[str]
 
     async def close(self) -> None:
-        """Finish what is queued; the workers belong to whoever made them."""
+        """Finish the queued work and close the files. The caller closes the workers."""
         await self.log.close()
         await self.snapshots.close()
 
@@ -450,12 +449,13 @@ async def open_storage(
     observe: Observe = ignore,
     unfinished: Unfinished | None = None,
 ) -> Storage[T]:
-    """Load the newest sound snapshot, recover the log behind it.
+    """Load the newest valid snapshot and recover the log that follows it.
 
-    A damaged snapshot is passed over with a warning if the log reaches back to the older one. With
-    ``unfinished``, which needs workers that have a thread each, snapshots that are being written,
-    received or downloaded give way to the log on a full disk.
-    Raises DataDirectoryError, and CorruptLog, which is one.
+    A damaged snapshot is skipped with a warning if the log reaches back to the older one. With
+    ``unfinished``, snapshots that are being written, received or downloaded are dropped when the
+    log needs their disk space; this requires a thread for each worker.
+
+    Raises DataDirectoryError or its subclass CorruptLog.
     """
     try:
         mark = StateMark(fs, directory.path, directory.identity.member_id, log_worker)
@@ -479,8 +479,8 @@ async def open_storage(
                 use_level=directory.use_level,
                 make_room=no_room if unfinished is None else unfinished.give_way,
             )
-        except CorruptLog as refusal:
-            raise with_damage(refusal, damage) from refusal
+        except CorruptLog as corrupt:
+            raise with_damage(corrupt, damage) from corrupt
         try:
             await snapshots.tidy()
         except BaseException:
@@ -493,8 +493,8 @@ async def open_storage(
     except OSError as error:
         raise DataDirectoryError(
             f"the data in {directory.path} cannot be opened: {error.strerror} "
-            f"({error.filename or directory.path}). Repair that; or, while a majority of the "
-            "members is well, start with an empty directory: the node is replaced."
+            f"({error.filename or directory.path}). Fix the error or, if a majority of the "
+            "members is healthy, start with an empty directory to replace this member."
         ) from error
     warnings = [*damage, *recovered.warnings]
     return Storage(log, snapshots, mark, snapshot, state, recovered, warnings)
@@ -503,7 +503,7 @@ async def open_storage(
 async def _load_newest(
     snapshots: Snapshots, load: Load[T]
 ) -> tuple[Snapshot | None, T | None, list[str]]:
-    """The newest snapshot that can be loaded, and what was wrong with newer ones."""
+    """Load the newest usable snapshot. Return it, its state, and warnings about damaged ones."""
     damage = list(snapshots.warnings)
     while (snapshot := snapshots.newest) is not None:
         try:
@@ -511,6 +511,6 @@ async def _load_newest(
                 return snapshot, await load(snapshot, blocks), damage
         except (SnapshotDamaged, OSError) as error:
             await snapshots.distrust(snapshot)
-            next_best = "the snapshot before it" if snapshots.newest else "the log alone"
-            damage.append(f"{error}. What is left is {next_best}.")
+            next_best = "the previous snapshot" if snapshots.newest else "the log alone"
+            damage.append(f"{error}. Falling back to {next_best}.")
     return None, None, damage

@@ -1,14 +1,17 @@
-"""The file system as a port: all disk access of the storage goes through here.
+"""The file system port, through which all storage code accesses the disk.
 
-A simulator supplies its own, to lose, tear and refuse writes. Every call may raise
-``OSError``; nothing is ever retried.
+``OsFileSystem`` is the real implementation; the simulator has its own, which loses, tears and fails
+writes. Every call may raise ``OSError``, and a failed write or sync is never retried.
 
-**The page cache is not the disk.** When Linux cannot write a page back, it says so once and takes
-the page for written: it stays readable, no later sync writes it or fails, and the next reboot
-takes it away. So whatever is read here comes from the disk.
+**Reads bypass the page cache.** When Linux fails to write a page back, it reports the error once
+and marks the page clean. The page stays readable and later syncs succeed, but it is gone after a
+reboot. Only data read from the disk can be trusted.
 
-**A failed write can leave blocks unreadable** (:func:`~kvorum.storage.fs.failed_writes`).
-A ``Reader`` returns zeros for them, as the file system does after a remount.
+**A failed write can leave blocks unreadable** (:func:`failed_writes`). A ``Reader`` returns zeros
+for them, as the file system does after a remount.
+
+The client-only package ships this module, so it must use only the standard library and be
+importable on macOS.
 """
 
 import errno
@@ -21,8 +24,7 @@ from pathlib import Path
 from struct import Struct as Layout
 from typing import Final, Protocol
 
-# --- linux:
-# What Linux reports about an open file: its file system, and blocks that a write failed on.
+# --- Linux: file system type and failed writes --------------------------------------------
 
 # See Documentation/filesystems/fiemap.rst in the kernel.
 _FS_IOC_FIEMAP: Final = 0xC020660B
@@ -92,33 +94,36 @@ def _is_readable(descriptor: int, extent: range) -> bool:
     return True
 
 
-# --- disk_reader:
-# A file read from the disk, by one after the other or by several at once.
+# --- Direct reads -------------------------------------------------------------------------
 
 WINDOW_BYTES: Final = 4 << 20
-"""Read at once for whoever goes on from where it was, into two pages of memory: the usual small
-ones would take longer to get than the disk takes to fill them."""
+"""Read-ahead size for sequential reads: two huge pages.
+
+Allocating ordinary pages would take longer than the disk takes to fill them.
+"""
 WINDOWS_MAX: Final = 8
 _ALIGNMENT: Final = 1 << 16
-"""No file system wants more of a read that passes its cache by."""
+"""An alignment that satisfies O_DIRECT on every file system."""
 _ADVICE: Final = ("MADV_DONTFORK", "MADV_HUGEPAGE")
-"""A forked copy of the window could get what is read. Not every system has both."""
+"""MADV_DONTFORK keeps a direct read from landing in a forked copy of the window.
+
+Not every system has both flags.
+"""
 
 
 class OsReader:
-    """A file descriptor that passes the page cache by, and parts of the file in memory.
+    """A reader that bypasses the page cache and keeps its own read-ahead windows.
 
-    Several may read the file, each at its own place. Whoever comes from elsewhere, or after too
-    many others, gets no more from the disk than was asked for.
+    Up to ``WINDOWS_MAX`` sequential readers can share it, each at its own offset. A read that does
+    not continue an existing window gets no read-ahead.
     """
 
     def __init__(self, descriptor: int, path: Path) -> None:
-        """``path``: for errors, which then say what cannot be read."""
         self._descriptor = descriptor
         self._path = path
         wanted = min(self.size_bytes(), WINDOW_BYTES)
         self._window_bytes = max(1, -(-wanted // _ALIGNMENT)) * _ALIGNMENT
-        self._windows = [_Window(self._window_bytes)]  # the one that was used last is the last
+        self._windows = [_Window(self._window_bytes)]  # least recently used first
 
     def size_bytes(self) -> int:
         return os.fstat(self._descriptor).st_size
@@ -136,33 +141,33 @@ class OsReader:
         return b"".join(parts)
 
     def _part(self, offset: int, size_bytes: int) -> bytes:
-        """As much as one window shows; nothing only behind the end of the file."""
+        """Read from a single window. The result is empty only at the end of the file."""
         windows = self._windows
         window = windows[-1]
-        if not window.begin <= offset < window.end:
-            shown = next((one for one in windows if one.begin <= offset < one.end), None)
-            window = self._read_window(offset, size_bytes) if shown is None else shown
+        if not window.start <= offset < window.end:
+            cached = next((one for one in windows if one.start <= offset < one.end), None)
+            window = self._read_window(offset, size_bytes) if cached is None else cached
             windows.remove(window)
             windows.append(window)
-        start = offset - window.begin
-        return window.memory[start : min(start + size_bytes, window.end - window.begin)]
+        skip = offset - window.start
+        return window.memory[skip : min(skip + size_bytes, window.end - window.start)]
 
     def _read_window(self, offset: int, size_bytes: int) -> "_Window":
-        """One that begins at ``offset``, or a little before it."""
+        """Fill and return a window that starts at ``offset``, rounded down to the alignment."""
         before = offset % _ALIGNMENT
         window = next((one for one in self._windows if one.end == offset), None)
         wanted = self._window_bytes
         if window is None:
             wanted = min(wanted, before + size_bytes)
             window = self._unused_window()
-        window.begin = window.end = offset - before  # it shows nothing if that fails
-        window.end += self._fill(window.memory, window.begin, wanted)
+        window.start = window.end = offset - before  # The window stays empty if the read fails.
+        window.end += self._fill(window.memory, window.start, wanted)
         if window.end <= offset < self.size_bytes():
-            raise OSError(errno.EIO, f"nothing can be read from byte {offset} on")
+            raise OSError(errno.EIO, f"read returned no data at byte {offset}")
         return window
 
     def _unused_window(self) -> "_Window":
-        """Another one, or that which nobody has used for longest."""
+        """Return a new window, or the least recently used one if there are too many."""
         first = self._windows[0]
         if not first.end or len(self._windows) >= WINDOWS_MAX:
             return first
@@ -170,45 +175,45 @@ class OsReader:
         return self._windows[0]
 
     def _fill(self, memory: mmap.mmap, offset: int, wanted: int) -> int:
-        """With so many bytes at least, as far as the file goes; returns how many there are."""
+        """Read at least ``wanted`` bytes, or up to the end of the file, and return the count."""
         filled = 0
         end = -(-wanted // _ALIGNMENT) * _ALIGNMENT
         while filled < end:
-            with memoryview(memory)[filled:end] as room:
-                count = self._read_into(room, offset + filled)
+            with memoryview(memory)[filled:end] as buffer:
+                count = self._read_into(buffer, offset + filled)
             filled += count
             if not count or count % _ALIGNMENT:
                 break
         return filled
 
-    def _read_into(self, room: memoryview, offset: int) -> int:
-        """Like ``preadv``, except that blocks whose first write failed read as zeros."""
+    def _read_into(self, buffer: memoryview, offset: int) -> int:
+        """Read like ``preadv``, but return zeros for blocks whose first write failed."""
         try:
-            return self._read_from_disk(room, offset)
+            return self._read_from_disk(buffer, offset)
         except OSError as cause:
             if cause.errno != errno.EIO or not (failed := failed_writes(self._descriptor)):
                 raise
-        position, end = offset, offset + len(room)
+        position, end = offset, offset + len(buffer)
         for extent in (*failed, range(end, end)):
             start, stop = min(extent.start, end), min(extent.stop, end)
             if position < start:
-                with room[position - offset : start - offset] as part:
+                with buffer[position - offset : start - offset] as part:
                     position += self._read_from_disk(part, position)
                 if position < start:  # the end of the file
                     break
             if position < stop:
-                room[position - offset : stop - offset] = bytes(stop - position)
+                buffer[position - offset : stop - offset] = bytes(stop - position)
                 position = stop
         return max(0, min(position, self.size_bytes()) - offset)
 
-    def _read_from_disk(self, room: memoryview, offset: int) -> int:
+    def _read_from_disk(self, buffer: memoryview, offset: int) -> int:
         try:
-            return os.preadv(self._descriptor, [room], offset)
+            return os.preadv(self._descriptor, [buffer], offset)
         except OSError as cause:
             if cause.errno != errno.EINVAL:
                 raise
-        fcntl.fcntl(self._descriptor, fcntl.F_SETFL, 0)  # not here: through the cache, then
-        return os.preadv(self._descriptor, [room], offset)
+        fcntl.fcntl(self._descriptor, fcntl.F_SETFL, 0)  # O_DIRECT is unsupported: turn it off.
+        return os.preadv(self._descriptor, [buffer], offset)
 
     def close(self) -> None:
         for window in self._windows:
@@ -217,57 +222,57 @@ class OsReader:
 
 
 class _Window:
-    """What ``memory`` holds of the file."""
+    """A buffer that holds the bytes of a file from ``start`` to ``end``."""
 
-    __slots__ = ("begin", "end", "memory")
+    __slots__ = ("end", "memory", "start")
 
     def __init__(self, size_bytes: int) -> None:
-        # It begins at a page, as direct reads want it.
+        # mmap returns page-aligned memory, which O_DIRECT requires.
         self.memory = mmap.mmap(-1, size_bytes, flags=mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS)
         for advice in _ADVICE:
             if hasattr(mmap, advice):
-                with suppress(OSError):  # a kernel without large pages
+                with suppress(OSError):  # a kernel without huge pages
                     self.memory.madvise(getattr(mmap, advice))
-        self.begin = self.end = 0
+        self.start = self.end = 0
 
 
-# --- file_system
+# --- The port and its OS implementation ---------------------------------------------------
 
 _Buffers = Sequence[bytes] | Sequence[memoryview]
 _Write = Callable[[int, _Buffers, int], int]
 
 TEMPORARY_SUFFIX = ".tmp"
-"""Of files that are not finished."""
+"""The suffix of files that are still being written."""
 
 _NOTHING_TO_SYNC = (errno.EINVAL, errno.EROFS)
-"""What fsync says where nothing is ever written."""
+"""The errors that fsync returns on read-only or special file systems."""
 
 _HONOUR_RWF_DSYNC = frozenset({"ext4", "xfs", "btrfs"})
 """Other file systems may accept the flag and not sync, as FUSE does with direct I/O."""
 
 
 class Content(Protocol):
-    """What a file holds: ``bytes``, or what gives them out part by part."""
+    """The content of a file: ``bytes``, or an object that reads slices on demand."""
 
     def __len__(self) -> int: ...
     def __getitem__(self, part: slice, /) -> bytes: ...
 
 
 class File(Protocol):
-    """A file open for writing at given places."""
+    """A file that is open for writing at explicit offsets."""
 
     def write(self, buffers: Sequence[bytes], offset: int) -> None:
-        """Write the buffers one after the other at ``offset``; durable after ``sync``."""
+        """Write the buffers contiguously at ``offset``. They are durable only after ``sync``."""
         ...
 
     def allocate(self, size_bytes: int) -> None:
-        """Make the file at least this long: new bytes are zero, space is reserved."""
+        """Extend the file with zeros to at least this size, and reserve the disk space."""
         ...
 
     def write_durably(self, buffers: Sequence[bytes], offset: int) -> None:
-        """Write the buffers one after the other at ``offset`` and wait until they are durable.
+        """Write the buffers contiguously at ``offset`` and wait until they are durable.
 
-        What was written before, without waiting, is not covered.
+        Earlier unsynced writes are not made durable.
         """
         ...
 
@@ -283,78 +288,81 @@ class File(Protocol):
         ...
 
     def shows(self, content: Content) -> bool:
-        """Whether the page cache has this content: later writes take whole pages from there."""
+        """Return whether the page cache holds exactly this content.
+
+        Later writes flush whole cached pages, so stale ones would reach the disk.
+        """
         ...
 
     def close(self) -> None: ...
 
 
 class Reader(Protocol):
-    """A file on the disk, open for reading; it stays readable when its name is removed."""
+    """A file that is open for reading from the disk. It stays readable after it is unlinked."""
 
     def size_bytes(self) -> int: ...
 
     def read(self, offset: int, size_bytes: int) -> bytes:
-        """Bytes from ``offset`` on; fewer only at the end of the file."""
+        """Read from ``offset``. Fewer bytes are returned only at the end of the file."""
         ...
 
     def close(self) -> None: ...
 
 
 class Opener(Protocol):
-    """All that is needed for reading one file."""
+    """The part of a file system that is needed to read a single file."""
 
     def open_to_read(self, path: Path) -> Reader:
-        """What is in memory of it is made durable first; fails if that fails."""
+        """Flush the file's cached pages and open it. Raises OSError if the flush fails."""
         ...
 
 
 class FileSystem(Opener, Protocol):
-    """Files and directories, by path."""
+    """Operations on files and directories."""
 
     def create(self, path: Path) -> File:
-        """Create an empty file, for this user only; an old one is emptied."""
+        """Create or truncate a file. A new file is accessible only to its owner."""
         ...
 
     def open(self, path: Path) -> File:
-        """Open an existing file for writing, unchanged."""
+        """Open an existing file for writing, without truncating it."""
         ...
 
     def lock(self, path: Path) -> File | None:
-        """Create or open a file and lock it until it is closed; None: another holds it."""
+        """Create or open a file and lock it until it is closed. Return None if it is locked."""
         ...
 
     def read(self, path: Path) -> bytes:
-        """The whole file, as ``open_to_read`` gives it."""
+        """Read a whole file from the disk, like ``open_to_read``."""
         ...
 
     def names(self, directory: Path) -> list[str]:
-        """Of files and directories."""
+        """List the names of the files and subdirectories in a directory."""
         ...
 
     def exists(self, path: Path) -> bool: ...
 
     def rename(self, old: Path, new: Path) -> None:
-        """Replaces ``new`` atomically; durable after ``sync_directory``."""
+        """Replace ``new`` atomically. The change is durable after ``sync_directory``."""
         ...
 
     def remove(self, path: Path) -> None: ...
 
     def make_directory(self, path: Path) -> None:
-        """Create one directory, for this user only."""
+        """Create a directory that only its owner can access. Its parent must exist."""
         ...
 
     def remove_directory(self, path: Path) -> None:
-        """An empty one."""
+        """Remove an empty directory."""
         ...
 
     def sync_directory(self, path: Path) -> None:
-        """Make names that were created, renamed or removed in it durable."""
+        """Make the creations, renames and removals in a directory durable."""
         ...
 
 
 class OsFile:
-    """A file descriptor."""
+    """A ``File`` backed by a file descriptor."""
 
     def __init__(self, descriptor: int) -> None:
         self._descriptor = descriptor
@@ -374,11 +382,11 @@ class OsFile:
         except OSError as cause:
             if cause.errno != errno.EOPNOTSUPP or self._write is _write_then_sync:
                 raise
-            self._write = _write_then_sync  # nothing was written: the flag is not known here
+            self._write = _write_then_sync  # RWF_DSYNC is unsupported; nothing was written.
             self._write_all(self._write, buffers, offset)
 
     def _write_all(self, write: _Write, buffers: Sequence[bytes], offset: int) -> None:
-        """``write`` may take less than it is given."""
+        """Call ``write`` until all bytes are written, continuing after short writes."""
         written = write(self._descriptor, buffers, offset)
         if written == sum(map(len, buffers)):
             return
@@ -408,7 +416,7 @@ class OsFile:
 
 
 class OsFileSystem:
-    """The real one."""
+    """The operating system's file system."""
 
     def create(self, path: Path) -> OsFile:
         return OsFile(_open(path, os.O_RDWR | os.O_CREAT | os.O_TRUNC))
@@ -484,14 +492,17 @@ def write_file(fs: FileSystem, path: Path, content: bytes) -> None:
 
 
 def make_durably(fs: FileSystem, directory: Path) -> None:
-    """It may be there: whoever made it may have been killed before its name was durable."""
+    """Create a directory if it is missing, and sync its parent.
+
+    The parent is always synced, because an earlier process may have died between the two steps.
+    """
     if not fs.exists(directory):
         fs.make_directory(directory)
     fs.sync_directory(directory.parent)
 
 
 def make_empty(fs: FileSystem, directory: Path) -> None:
-    """Whatever an interrupted attempt left in it goes."""
+    """Create a directory, or remove the files that an interrupted attempt left in it."""
     make_durably(fs, directory)
     for name in fs.names(directory):
         fs.remove(directory / name)
@@ -502,16 +513,16 @@ def _open(path: Path, flags: int) -> int:
 
 
 def _forget_cached(descriptor: int, path: Path) -> None:
-    """What is read from here on comes from the disk.
+    """Flush and drop a file's cached pages, and enable O_DIRECT, so reads come from the disk.
 
-    Dropping pages is only advice: those that somebody has mapped or uses just then stay. Direct
-    reads do without them; not all file systems have those (tmpfs), or keep to them in all files.
+    Both are needed. Dropping pages is only advice, and pages that are mapped or in use stay.
+    O_DIRECT avoids those, but some file systems lack it (tmpfs) or ignore it for some files.
     """
     try:
         os.fsync(descriptor)
     except OSError as cause:
         if cause.errno not in _NOTHING_TO_SYNC:
-            reason = f"what was in memory of it cannot be written: {cause.strerror}"
+            reason = f"cannot flush its cached pages: {cause.strerror}"
             raise OSError(cause.errno, reason, str(path)) from cause
     if not hasattr(os, "posix_fadvise"):  # macOS, where commands read backups
         return
@@ -537,18 +548,17 @@ def _write_then_sync(descriptor: int, buffers: _Buffers, offset: int) -> int:
     return written
 
 
-# --- sequential_file:
-# A file that is written from its beginning to its end, as snapshots and exports are.
+# --- Wrappers and variants ----------------------------------------------------------------
 
 SYNC_BYTES = 8 << 20
-"""Synced whenever that much was written: a large sync would hold up those of the log."""
+"""A ``SequentialFile`` syncs after this many bytes, because a large sync would delay the WAL's."""
 
 
 class SequentialFile:
-    """Appends to a file, and never leaves much to be synced at once."""
+    """An append-only file, such as a snapshot or an export, that syncs every ``SYNC_BYTES``."""
 
     def __init__(self, file: File, size_bytes: int = 0) -> None:
-        """``size_bytes``: where it goes on."""
+        """Prepare to append at offset ``size_bytes``."""
         self._file = file
         self.size_bytes = size_bytes
         self._unsynced_bytes = 0
@@ -567,18 +577,17 @@ class SequentialFile:
         self._unsynced_bytes = 0
 
     def close(self) -> None:
-        """May be called again."""
+        """Close the file. This is idempotent."""
         if self._is_open:
             self._is_open = False
             self._file.close()
 
 
-# --- for_owner:
-# For commands that root runs on the data of a node whose user is another one.
-
-
 class OwnersFileSystem(OsFileSystem):
-    """What root makes belongs to the owner of the directory that it is in."""
+    """A file system for commands that root runs on the data directory of another user.
+
+    New files and directories get the owner of their parent directory.
+    """
 
     def create(self, path: Path) -> OsFile:
         _make_for_owner(path)
@@ -594,13 +603,16 @@ class OwnersFileSystem(OsFileSystem):
 
 
 def _make_for_owner(path: Path) -> None:
-    """A file that is there stays whose it is."""
+    """Create a file owned by its directory's owner. An existing file keeps its owner."""
     with suppress(FileExistsError):
         _give(path, os.O_CREAT | os.O_EXCL)
 
 
 def _give(path: Path, flags: int) -> None:
-    """Never what a symbolic link leads to: the owner of the directory may have put it there."""
+    """If running as root, open ``path`` and give it the owner of its parent directory.
+
+    Symbolic links are not followed, because the directory's owner could have planted one.
+    """
     if os.geteuid() != 0 or (owner := path.parent.stat()).st_uid == 0:
         return
     descriptor = os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_CLOEXEC | flags, 0o600)
@@ -611,39 +623,34 @@ def _give(path: Path, flags: int) -> None:
         os.close(descriptor)
 
 
-# --- dry_run:
-# A file system on which every change is only claimed: to ask what recovery would do.
-
-
 class UntouchedFile:
-    """Takes everything, keeps nothing."""
+    """A file that discards all writes."""
 
     def write(self, buffers: Sequence[bytes], offset: int) -> None:
-        """Claimed."""
+        pass
 
     def allocate(self, size_bytes: int) -> None:
-        """Claimed."""
+        pass
 
     def write_durably(self, buffers: Sequence[bytes], offset: int) -> None:
-        """Claimed."""
+        pass
 
     def sync(self) -> None:
-        """Claimed."""
+        pass
 
     def clear_failed_writes(self) -> int:
         return 0
 
     def shows(self, content: Content) -> bool:
-        """Claimed."""
         del content
         return True
 
     def close(self) -> None:
-        """Nothing is held."""
+        pass
 
 
 class DryRun:
-    """Reads from ``fs``; of writes only that they were asked for is true."""
+    """A file system that reads from ``fs`` and discards all changes, to preview recovery."""
 
     def __init__(self, fs: FileSystem) -> None:
         self._fs = fs
@@ -673,16 +680,16 @@ class DryRun:
         return self._fs.exists(path)
 
     def rename(self, old: Path, new: Path) -> None:
-        """Claimed."""
+        pass
 
     def remove(self, path: Path) -> None:
-        """Claimed."""
+        pass
 
     def make_directory(self, path: Path) -> None:
-        """Claimed."""
+        pass
 
     def remove_directory(self, path: Path) -> None:
-        """Claimed."""
+        pass
 
     def sync_directory(self, path: Path) -> None:
-        """Claimed."""
+        pass

@@ -1,10 +1,10 @@
-"""What is in a data directory, sound or not: for people who look into it. Changes nothing.
+"""Read-only inspection of a possibly damaged data directory, for ``kvorum wal`` commands.
 
-Recovery stops at the first damage, since it must not guess. Here reading goes on behind it,
-with the next record that is sound by itself; whether a node would start is asked of recovery
-all the same (:func:`judge`).
+Recovery stops at the first damage, because it must not guess. Inspection resumes at the next record
+whose checksums are valid. :func:`judge` runs the real recovery as a dry run to find out whether a
+node would start.
 
-The node may run meanwhile: it writes, begins new files and removes old ones.
+The node may be running, so files can change, appear and disappear while they are read.
 """
 
 from collections.abc import Iterator
@@ -40,7 +40,7 @@ from kvorum.storage.snapshot_store import SUFFIX, SnapshotFiles
 
 
 class FoundSegment(Struct, frozen=True):
-    """``following``: the first record of the next segment, None if this one was never full."""
+    """A segment file. ``following`` is the next segment's first record, or None if unsealed."""
 
     path: Path
     first: int
@@ -49,7 +49,7 @@ class FoundSegment(Struct, frozen=True):
 
 
 class FoundRecord(Struct, frozen=True):
-    """A record that is sound by itself."""
+    """A record whose own checksums are valid."""
 
     path: Path
     offset: int
@@ -59,7 +59,7 @@ class FoundRecord(Struct, frozen=True):
 
 
 class Damage(Struct, frozen=True):
-    """What is not as it was written, or was never written completely."""
+    """A location in the log that is corrupt or was never completely written."""
 
     path: Path
     offset: int
@@ -67,7 +67,7 @@ class Damage(Struct, frozen=True):
 
 
 class FoundSnapshot(Struct, frozen=True):
-    """``damage`` "" if it was read to its end and is sound."""
+    """A snapshot file. ``damage`` is empty if the whole file was verified."""
 
     path: Path
     size_bytes: int
@@ -77,10 +77,10 @@ class FoundSnapshot(Struct, frozen=True):
 
 
 class Verdict(Struct, frozen=True):
-    """What a start would make of the log; ``refusal`` says why there is none.
+    """The predicted result of starting a node. ``refusal`` is the reason if it would not start.
 
-    ``wrong_at``: the entry at which the node's state differed from the majority's.
-    ``as_last_copy``: what a rescue would keep of a log from which no node starts.
+    ``wrong_at`` is the index at which the node's state diverged from the majority's.
+    ``as_last_copy`` is what ``kvorum recover`` would keep of a log that cannot be started from.
     """
 
     recovered: Recovered | None
@@ -94,13 +94,13 @@ Found = FoundSegment | FoundRecord | Damage
 
 
 def read_log(fs: FileSystem, directory: Path) -> Iterator[Found]:
-    """All that can be read of the segments in ``directory``, in their order. Raises OSError."""
+    """Yield the segments, records and damage in a WAL directory, in order. Raises OSError."""
     sequence, checksum = 0, None
     for first in sorted(f for name in fs.names(directory) if (f := first_sequence(name))):
         path = segment_path(directory, first)
         try:
             data = fs.read(path)
-        except FileNotFoundError:  # released meanwhile, and so is all before it
+        except FileNotFoundError:  # The node has just removed it, and all earlier segments.
             sequence, checksum = 0, None
             continue
         if sequence and first != sequence:
@@ -112,10 +112,10 @@ def read_log(fs: FileSystem, directory: Path) -> Iterator[Found]:
 
 
 class _Reading:
-    """One pass over one segment, which gives up nowhere."""
+    """A single pass over a segment that continues after damage."""
 
     def __init__(self, path: Path, data: bytes, first: int, checksum: int | None) -> None:
-        """``checksum``: of the record before, None if it is not known."""
+        """Prepare to read. ``checksum`` is the preceding record's, or None if it is unknown."""
         self._path = path
         self._data = data
         self._offset = RECORDS_OFFSET
@@ -152,17 +152,17 @@ class _Reading:
             yield Damage(self._path, len(self._data), reason)
 
     def _next(self) -> tuple[str, Header | None]:
-        """What is wrong with the record here, and its header if it can be read all the same."""
+        """Check the current record. Return its defect or "", and its header if it is readable."""
         try:
             header = decode_header(self._data, self._offset)
         except BadRecord as bad:
             return str(bad), None
         if header is None:
-            return f"record {self.sequence} is missing, but something follows", None
+            return f"record {self.sequence} is missing, but data follows", None
         if crc32c(self._payload(header)) != header.payload_crc:
             return f"record {header.sequence} is damaged, or was never written completely", None
         if header.sequence != self.sequence:
-            return f"record {header.sequence} stands where {self.sequence} belongs", header
+            return f"expected record {self.sequence}, found {header.sequence}", header
         if self.checksum not in (None, header.previous):
             return f"record {header.sequence} does not continue the record before it", header
         return "", header
@@ -183,7 +183,7 @@ class _Reading:
         return FoundRecord(self._path, offset, size, header.sequence, batch)
 
     def _skip(self, end: int) -> None:
-        """To the next record that is sound by itself and comes later in the log."""
+        """Advance to the next record with valid checksums and a sequence number not yet seen."""
         self.checksum = None
         self._offset += ALIGNMENT
         while self._offset < end:
@@ -204,16 +204,16 @@ class _Reading:
 
 
 def read_snapshots(fs: FileSystem, directory: Path) -> Iterator[FoundSnapshot]:
-    """Every snapshot file, read to its end, the oldest first. Raises OSError."""
+    """Verify and yield every snapshot file, oldest first. Raises OSError."""
     names = sorted(fs.names(directory)) if fs.exists(directory) else []
     for name in names:
         if name.endswith(SUFFIX):
-            with suppress(FileNotFoundError):  # a newer one has taken its place meanwhile
+            with suppress(FileNotFoundError):  # The node has just replaced it.
                 yield _read_snapshot(fs, directory / name)
 
 
 def _read_snapshot(fs: FileSystem, path: Path) -> FoundSnapshot:
-    """Raises FileNotFoundError."""
+    """Verify one snapshot file. Raises FileNotFoundError if it has been removed."""
     size, head, blocks = 0, None, 0
     try:
         reader = fs.open_to_read(path)
@@ -239,7 +239,7 @@ def _read_snapshot(fs: FileSystem, path: Path) -> FoundSnapshot:
 
 def _compare_name(path: Path, scan: SnapshotScan) -> None:
     if parse_name(path.name.removesuffix(SUFFIX)) != (scan.head.last, scan.checksum):
-        raise SnapshotDamaged(f"{path}: it is sound, but its name belongs to another one")
+        raise SnapshotDamaged(f"{path}: its content is valid, but does not match its name")
 
 
 def judge(
@@ -248,10 +248,10 @@ def judge(
     snapshots: list[FoundSnapshot],
     identity: Identity | FormerIdentity,
 ) -> Verdict:
-    """Whether a node could start from the data directory ``path`` of ``identity``.
+    """Predict whether a node would start from the data directory ``path``.
 
-    Files that change while they are read can look damaged. Real damage stays, so only what is
-    found twice counts.
+    A file that changes while it is read can look damaged, so a failure is reported only if two
+    consecutive attempts find the same one.
     """
     damage = {found.path: found.damage for found in snapshots}
     before = None
@@ -274,9 +274,10 @@ def _judge_once(
     *,
     is_last_copy: bool = False,
 ) -> Verdict:
-    """``damage``: of each snapshot that was read; those that are new are added."""
+    """Dry-run recovery once. ``damage`` caches each snapshot's defect and is updated in place."""
     log, directory = path / WAL, path / SNAPSHOTS
-    rescue = identity.rescue if isinstance(identity, Identity) else None  # a start finishes it
+    # A start would finish the recovery.
+    rescue = identity.rescue if isinstance(identity, Identity) else None
     former = () if rescue is None else (rescue.former_cluster_id,)
     base = ORIGIN
     try:
@@ -296,30 +297,30 @@ def _judge_once(
         return Verdict(None, base, f"{gone.filename} is missing")
     except ForeignFile as foreign:
         return Verdict(None, base, str(foreign))
-    except CorruptLog as refusal:
-        reason = f"{refusal.file}: damaged at byte {refusal.offset}: {refusal.reason}"
+    except CorruptLog as error:
+        reason = f"{error.file}: damaged at byte {error.offset}: {error.reason}"
         return Verdict(None, base, reason)
 
 
 class _StillLog(DryRun):
-    """Shows the newest segment as it was when the names were asked for, whoever writes to it."""
+    """A dry-run file system that freezes the newest segment when the directory is listed."""
 
     def __init__(self, fs: FileSystem) -> None:
         super().__init__(fs)
-        self._still: dict[Path, _StillFile] = {}
+        self._frozen: dict[Path, _StillFile] = {}
 
     def names(self, directory: Path) -> list[str]:
         names = super().names(directory)
         for newest in sorted(filter(first_sequence, names))[-1:]:
-            self._still[directory / newest] = _StillFile(self.read(directory / newest))
+            self._frozen[directory / newest] = _StillFile(self.read(directory / newest))
         return names
 
     def open_to_read(self, path: Path) -> Reader:
-        return self._still.get(path) or super().open_to_read(path)
+        return self._frozen.get(path) or super().open_to_read(path)
 
 
 class _StillFile:
-    """A file of which all was read at once."""
+    """A ``Reader`` over an in-memory copy of a file."""
 
     def __init__(self, content: bytes) -> None:
         self._content = content
@@ -331,4 +332,4 @@ class _StillFile:
         return self._content[offset : offset + size_bytes]
 
     def close(self) -> None:
-        """Nothing is held."""
+        pass

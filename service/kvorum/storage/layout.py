@@ -1,4 +1,4 @@
-"""The names of what lies in a data directory."""
+"""The layout of the data directory, and its small files: lock, identity and mismatch mark."""
 
 import os
 from asyncio import Future
@@ -14,7 +14,6 @@ from kvorum.raft.types import Index
 from kvorum.storage.fs import TEMPORARY_SUFFIX, File, FileSystem, write_file
 from kvorum.storage.worker import Worker
 
-# --- layout
 
 IDENTITY = "identity.json"
 MISMATCH = "mismatch.json"
@@ -23,14 +22,16 @@ WAL = "wal"
 SNAPSHOTS = "snapshots"
 
 
-# --- lock:
-# One process per data directory.
+# --- LOCK ---------------------------------------------------------------------------------
 
 LOCK = "LOCK"
 
 
 def lock_directory(fs: FileSystem, path: Path) -> File:
-    """Held until the file is closed. Raises DataDirectoryError if another process holds it."""
+    """Lock the data directory until the returned file is closed.
+
+    Raises DataDirectoryError if another process holds the lock.
+    """
     lock_path = path / LOCK
     lock = fs.lock(lock_path)
     if lock is None:
@@ -46,15 +47,14 @@ def lock_directory(fs: FileSystem, path: Path) -> File:
     return lock
 
 
-# --- identity:
-# Whose data these are: ``identity.json``, read, checked and replaced as a whole.
+# --- identity.json ------------------------------------------------------------------------
 
 FORMAT_VERSION = 2
-"""Of a directory at the first format level; from the second on it is the level's number."""
+"""The directory's format version at the first format level. Later versions equal the level."""
 
 
 class Rescue(Struct, frozen=True, gc=False):
-    """A new cluster is being made of this survivor; it ends with entry ``index`` of ``term``."""
+    """A ``kvorum recover`` in progress, which appends the new membership at ``index``, ``term``."""
 
     former_cluster_id: str
     term: int
@@ -62,9 +62,9 @@ class Rescue(Struct, frozen=True, gc=False):
 
 
 class PutAside(Struct, frozen=True, gc=False):
-    """The directory held the data of the member ``member_id``, which are put aside.
+    """An archiving in progress of the data that belonged to the former member ``member_id``.
 
-    ``is_done``: what is in the log's place is not theirs any more.
+    ``is_done`` means that its files have been moved, so the ``wal`` directory is the new member's.
     """
 
     member_id: str
@@ -74,13 +74,15 @@ class PutAside(Struct, frozen=True, gc=False):
 class Identity(
     Struct, frozen=True, gc=False, omit_defaults=True, rename={"format_version": "format"}
 ):
-    """Who lives here.
+    """The content of ``identity.json``: the node, member and cluster that own the directory.
 
-    ``member_id`` is its name in the log, ``uid`` that of this very directory, so that one
-    made anew in its place is told from it. ``members`` are those of the cluster's first
-    start, none if this node joined a cluster that existed. ``rescue`` is being carried out;
-    ``restoring``: of a backup, and nothing in the directory counts yet. ``putting_aside`` what
-    the directory held for a former member is being carried out as well.
+    ``member_id`` is the member's ID in the Raft log. ``uid`` identifies this directory, so that a
+    re-created one can be detected. ``members`` is the initial membership, and is empty if the node
+    joined an existing cluster.
+
+    The last three fields mark an operation in progress: ``rescue`` a ``kvorum recover``,
+    ``restoring`` a restore from a backup (nothing in the directory is valid yet), and
+    ``putting_aside`` the archiving of a former member's data.
     """
 
     format_version: int
@@ -95,7 +97,7 @@ class Identity(
 
 
 class FormerIdentity(Struct, frozen=True, gc=False):
-    """Format 1: the member was one of ``members``, by the address given at the start."""
+    """An identity in format 1, where the member ID was the configured address, one of ``members``."""
 
     node_id: str
     cluster_id: str
@@ -103,7 +105,7 @@ class FormerIdentity(Struct, frozen=True, gc=False):
 
 
 def format_at(level: int) -> int:
-    """The format version of a directory that may hold things of this level."""
+    """Return the format version of a directory that may hold data of this format level."""
     return FORMAT_VERSION if level <= FIRST_LEVEL else level
 
 
@@ -112,7 +114,7 @@ class _AnyIdentity(Struct):
 
 
 def read_identity(fs: FileSystem, path: Path) -> Identity | FormerIdentity:
-    """Of the data directory ``path``. Raises DataDirectoryError."""
+    """Read the identity of the data directory ``path``. Raises DataDirectoryError."""
     file = path / IDENTITY
     content = fs.read(file)
     try:
@@ -126,28 +128,28 @@ def read_identity(fs: FileSystem, path: Path) -> Identity | FormerIdentity:
             f"{file} is damaged ({cause}). Restore the file, or choose another DATA_DIR."
         ) from cause
     raise DataDirectoryError(
-        f"{file} has format version {version}, this release knows only up to {NEWEST_LEVEL}. "
+        f"{file} has format version {version}, but this release supports up to {NEWEST_LEVEL}. "
         "Use the release that wrote it, or choose another DATA_DIR."
     )
 
 
 def refuse_unfinished(path: Path, identity: Identity) -> None:
-    """Raises DataDirectoryError for a directory in which a restore was interrupted."""
+    """Raise DataDirectoryError if a restore into the directory was interrupted."""
     if identity.restoring:
         raise DataDirectoryError(
-            f"a backup was being restored into {path}, and that was interrupted. Run `kvorum "
+            f"restoring a backup into {path} was interrupted. Run `kvorum "
             "snapshot restore` again, with the same arguments."
         )
 
 
 def write_identity(fs: FileSystem, path: Path, identity: Identity) -> None:
-    """Atomically and durably."""
+    """Replace ``identity.json`` atomically and durably."""
     content = msgspec.json.format(msgspec.json.encode(identity)) + b"\n"
     write_file(fs, path / IDENTITY, content)
 
 
 def remove_leftover(fs: FileSystem, path: Path) -> None:
-    """What a crash left of a new identity; the one that has its name has it durably from now on."""
+    """Remove temporary identity and mismatch files left by a crash, and sync the directory."""
     for name in (IDENTITY, MISMATCH):
         leftover = path / (name + TEMPORARY_SUFFIX)
         if fs.exists(leftover):
@@ -155,11 +157,7 @@ def remove_leftover(fs: FileSystem, path: Path) -> None:
     fs.sync_directory(path)
 
 
-# --- state_mark:
-# Whether the state in a data directory was found to be wrong: ``mismatch.json``.
-#
-# The file names the member whose state that is: it says nothing of another one, which the directory
-# has become since. Releases that do not know it pass it over.
+# --- mismatch.json ------------------------------------------------------------------------
 
 
 class _Mismatch(Struct, frozen=True, gc=False):
@@ -168,10 +166,14 @@ class _Mismatch(Struct, frozen=True, gc=False):
 
 
 class StateMark:
-    """The port ``StateMark`` on disk."""
+    """The on-disk ``StateMark``: records that this member's state diverged from the majority's.
+
+    The file names the member, so it does not apply to a later owner of the directory. Releases that
+    do not know the file ignore it.
+    """
 
     def __init__(self, fs: FileSystem, path: Path, member_id: str, worker: Worker) -> None:
-        """Of the data directory ``path``, where ``member_id`` lives. Blocks; raises OSError."""
+        """Read the mark of ``member_id`` from the directory ``path``. Blocks; raises OSError."""
         self.wrong_at = wrong_state_at(fs, path, member_id)
         self._fs = fs
         self._file = path / MISMATCH
@@ -191,11 +193,11 @@ class StateMark:
 
 
 def wrong_state_at(fs: FileSystem, path: Path, member_id: str) -> Index | None:
-    """The entry at which the state of ``member_id`` differed; None: nothing speaks against it."""
+    """Return the log index at which the member's state diverged, or None if none is recorded."""
     try:
         mismatch = msgspec.json.decode(fs.read(path / MISMATCH), type=_Mismatch)
     except FileNotFoundError:  # a running node may remove it at any time
         return None
     except (msgspec.DecodeError, UnicodeDecodeError):
-        return Index(0)  # whoever wrote that had a reason
+        return Index(0)  # An unreadable mark still means that a mismatch was found.
     return mismatch.index if mismatch.member_id == member_id else None

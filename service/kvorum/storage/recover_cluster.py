@@ -1,12 +1,11 @@
-"""A new cluster made of one survivor's data, after the majority was lost for good.
+"""Recovery from permanent quorum loss (``kvorum recover``): a new cluster from one survivor.
 
-What no majority can confirm any more is decided by this one log: its entries all stay, those
-that were not known to be committed too, and behind them stands a membership whose only voter is
-this node. The new cluster has a new id, so that members of the old one that come back
-after all are strangers.
+The survivor's log becomes authoritative. All its entries are kept, including those not known to be
+committed, and a membership with this node as the only voter is appended. The cluster gets a new ID,
+so that members of the old cluster are rejected if they come back.
 
-``identity.json`` decides: until it names the new cluster, nothing has happened; from then on
-the rest is done by whoever opens the directory next, if a crash came between.
+``identity.json`` is the commit point. Nothing changes until it names the new cluster. If a crash
+follows, the next process that opens the directory finishes the remaining steps.
 """
 
 from pathlib import Path
@@ -39,10 +38,10 @@ from kvorum.storage.wal import continue_log
 
 
 class RescueReport(Struct, frozen=True):
-    """What the new cluster begins with.
+    """A summary of the data that the new cluster starts with.
 
-    ``last`` is the last entry kept. The last ``unconfirmed`` entries were not known to be
-    committed: they are now. ``snapshot`` is the last entry that the snapshot covers.
+    ``last`` is the last entry kept. The final ``unconfirmed`` entries were not known to be
+    committed, and now are. ``snapshot`` is the last entry that the snapshot covers.
     """
 
     cluster_id: str
@@ -54,16 +53,15 @@ class RescueReport(Struct, frozen=True):
 
 
 def rescue(fs: FileSystem, path: Path, *, cluster_id: str, uid: str) -> RescueReport:
-    """Make a new cluster of the data directory ``path``, whose node is not running.
+    """Turn the data directory of a stopped node into a new single-member cluster.
 
-    The node becomes a new member with a new id, of which ``uid`` is the directory. A rescue that
-    was interrupted is finished instead, under the ids that it was begun with; one that is
-    complete (``cluster_id`` is that of the directory) is only reported. Raises
-    DataDirectoryError.
+    The node gets a new member ID, and its directory gets ``uid``. An interrupted recovery is
+    finished with its original IDs. If the directory already has ``cluster_id``, the result is only
+    reported. Raises DataDirectoryError.
     """
     try:
         if not fs.exists(path / IDENTITY):
-            raise DataDirectoryError(f"{path} is no data directory: {IDENTITY} is missing")
+            raise DataDirectoryError(f"{path} is not a data directory: {IDENTITY} is missing")
         lock = lock_directory(fs, path)
         try:
             return _rescue(fs, path, cluster_id, uid)
@@ -71,7 +69,7 @@ def rescue(fs: FileSystem, path: Path, *, cluster_id: str, uid: str) -> RescueRe
             lock.close()
     except OSError as cause:
         raise DataDirectoryError(
-            f"{cause.filename or path}: {cause.strerror}. Repair that, then try again."
+            f"{cause.filename or path}: {cause.strerror}. Fix the error, then try again."
         ) from cause
     except ForeignFile as foreign:
         raise DataDirectoryError(f"{foreign}. Move that file away, then try again.") from foreign
@@ -82,9 +80,9 @@ def rescue(fs: FileSystem, path: Path, *, cluster_id: str, uid: str) -> RescueRe
 def finish_rescue(
     fs: FileSystem, path: Path, identity: Identity, *, segment_bytes: int = SEGMENT_BYTES
 ) -> Identity:
-    """Carry out what ``identity.rescue`` says, wherever it was interrupted.
+    """Complete the recovery recorded in ``identity.rescue``, from wherever it was interrupted.
 
-    The caller holds the lock. Raises CorruptLog, SnapshotDamaged, OSError.
+    The caller must hold the lock. Raises CorruptLog, SnapshotDamaged or OSError.
     """
     survey = _SurvivingData(fs, path, identity)
     survey.append_membership(segment_bytes)
@@ -105,13 +103,13 @@ def _rescue(fs: FileSystem, path: Path, cluster_id: str, uid: str) -> RescueRepo
     refuse_unfinished(path, identity)
     if identity.putting_aside is not None:
         raise DataDirectoryError(
-            f"{path} was about to begin anew as {identity.member_id}. Start its node to finish "
-            f"that; the data that were there are in former-{identity.putting_aside.member_id}"
+            f"{path} was being reinitialized as {identity.member_id}. Start its node to finish "
+            f"that; its previous data is in former-{identity.putting_aside.member_id}"
         )
-    # Nothing is mended before it is the new cluster's: the node may yet start in the old one.
+    # Repair nothing before the commit point: the node may still restart in the old cluster.
     survey = _SurvivingData(DryRun(fs), path, identity)
     if identity.rescue is None and identity.cluster_id != cluster_id:
-        identity = survey.begun(cluster_id, uid)
+        identity = survey.new_identity(cluster_id, uid)
         write_identity(fs, path, identity)
     report = survey.report(identity)
     if identity.rescue is not None:
@@ -120,7 +118,7 @@ def _rescue(fs: FileSystem, path: Path, cluster_id: str, uid: str) -> RescueRepo
 
 
 class _SurvivingData:
-    """What is there: the newest sound snapshot and the log behind it. As careful as any start."""
+    """The survivor's newest valid snapshot and its log, verified as at a normal start."""
 
     def __init__(self, fs: FileSystem, path: Path, identity: Identity) -> None:
         self._fs = fs
@@ -133,12 +131,12 @@ class _SurvivingData:
         base = self._snapshot or ORIGIN
         try:
             self._log: Recovered = recover(fs, path / WAL, base, is_last_copy=True)
-        except CorruptLog as refusal:
-            raise with_damage(refusal, self._warnings) from refusal
+        except CorruptLog as corrupt:
+            raise with_damage(corrupt, self._warnings) from corrupt
         self._warnings += self._log.warnings
 
-    def begun(self, cluster_id: str, uid: str) -> Identity:
-        """Once that is written, this is the new cluster."""
+    def new_identity(self, cluster_id: str, uid: str) -> Identity:
+        """Build the identity that commits the directory to the new cluster once it is written."""
         identity, last = self._identity, self._last_id()
         term, index = max(self._log.hard_state.term, last.term) + 1, Index(last.index + 1)
         return replace(
@@ -151,7 +149,7 @@ class _SurvivingData:
         )
 
     def report(self, identity: Identity) -> RescueReport:
-        """``identity``: as it is meanwhile."""
+        """Summarize the surviving data under the given, current identity."""
         last, commit = self._last_id(), self._log.hard_state.commit
         return RescueReport(
             identity.cluster_id,
@@ -163,14 +161,14 @@ class _SurvivingData:
         )
 
     def append_membership(self, segment_bytes: int) -> None:
-        """Behind everything else that is in the log, if it is not there yet."""
+        """Append the single-voter membership entry to the log, unless it is already there."""
         entry, log = self._entry(), self._log
         if log.entries and log.entries[-1] == entry:
             return
         if self._last_id().index + 1 != entry.index:
             raise DataDirectoryError(
-                f"{self._path}: the log was changed while the node was rescued: it ends with entry "
-                f"{self._last_id().index}. Restore the directory from a copy and begin again."
+                f"{self._path}: the log changed during recovery and now ends with entry "
+                f"{self._last_id().index}. Restore the directory from a copy and try again."
             )
         state = HardState(entry.term, NodeId(self._identity.member_id), log.hard_state.commit)
         writer = continue_log(self._fs, log, segment_bytes=segment_bytes)
@@ -180,9 +178,9 @@ class _SurvivingData:
             writer.close()
 
     def rename_snapshots(self) -> None:
-        """Those of the former cluster are written anew for the new one; others go.
+        """Rewrite the kept snapshots with the new cluster ID, and remove all others.
 
-        The one that the log continues comes first. Nothing goes before it is there.
+        The snapshot that the log continues is rewritten first, and nothing is removed before that.
         """
         if self._files is None:
             return
@@ -202,7 +200,7 @@ class _SurvivingData:
         directory, identity = self._path / SNAPSHOTS, self._identity
         if not self._fs.exists(directory):
             return None
-        self._fs.sync_directory(directory)  # names of snapshots count from here on
+        self._fs.sync_directory(directory)  # Make the snapshots' names durable before use.
         former = () if identity.rescue is None else (identity.rescue.former_cluster_id,)
         files = SnapshotFiles(self._fs, directory, identity.cluster_id, former)
         self._warnings += files.warnings
@@ -215,21 +213,21 @@ class _SurvivingData:
             try:
                 verify(self._fs, files.path_of(snapshot), snapshot, files.cluster_ids)
             except (SnapshotDamaged, OSError) as damage:
-                self._warnings.append(f"{damage}. It is left out.")
+                self._warnings.append(f"{damage}. It is not used.")
                 files.distrust(snapshot)
             else:
                 return snapshot
         return None
 
     def _last_id(self) -> EntryId:
-        """The last entry kept; the new membership is not among them."""
+        """Return the ID of the last surviving entry, not counting the new membership."""
         rescue = self._identity.rescue
         kept = [e for e in self._log.entries[-2:] if rescue is None or e.index < rescue.index]
         return kept[-1].id if kept else self._log.base
 
     def _entry(self) -> Entry:
         identity = self._identity
-        assert identity.rescue is not None, "a rescue was begun"
+        assert identity.rescue is not None, "a recovery is in progress"
         membership = Membership((NodeId(identity.member_id),))
         return Entry(
             Term(identity.rescue.term),

@@ -1,7 +1,23 @@
-"""What the log says after a restart: read, judge, mend the tail, nothing else.
+"""WAL recovery: rebuild the hard state and the log entries after a restart.
 
-The decisions are those of the table in the package's docstring. Segments are read one
-at a time. Nothing is written before everything has been judged.
+The writer syncs each record before it writes the next, so a crash can tear only the last record,
+which was never acknowledged. Segments are preallocated with zeros and no sector of a complete
+record is all zeros. A torn record therefore has a zero sector, which distinguishes it from a record
+that was corrupted after it was written. Recovery discards a torn record. It refuses to start on
+corruption, because a node that forgets acknowledged entries or votes breaks Raft's safety (thesis
+§3.8).
+
+:func:`recover` works in four steps, and writes nothing before the last:
+
+1. :class:`SegmentScan` reads one segment at a time and verifies each record's checksums, sequence
+   number and link to the preceding record.
+2. :class:`Replay` applies the batches in order. Later entries replace earlier ones with the same
+   index, and only entries after the snapshot are kept.
+3. The bytes after the last valid record are classified as clean, torn or corrupt, and the log is
+   checked against the snapshot.
+4. A torn tail is zeroed, temporary files are removed, and everything that was read is synced.
+
+The tables in :mod:`kvorum.storage` list every case and its outcome.
 """
 
 import errno
@@ -39,15 +55,12 @@ from kvorum.storage.segment import (
     segment_path,
 )
 
-# --- file_content:
-# A file on the disk that is used like bytes in memory.
-
 
 class FileContent:
-    """A part is read when it is asked for; those who go on from where they are read least."""
+    """A view of a file that can be sliced like ``bytes``. Sequential access is the fastest."""
 
     def __init__(self, reader: Reader) -> None:
-        """``reader`` is open for as long as this is used."""
+        """Wrap ``reader``, which must stay open while the view is in use."""
         self._reader = reader
         self._size_bytes = reader.size_bytes()
 
@@ -56,41 +69,37 @@ class FileContent:
 
     def __getitem__(self, part: slice, /) -> bytes:
         start, stop, step = part.indices(self._size_bytes)
-        assert step == 1, "bytes that follow on one another"
+        assert step == 1, "only contiguous slices are supported"
         return self._reader.read(start, max(0, stop - start))
-
-
-# --- segment_usage:
-# What each segment of the log is still needed for.
 
 
 class _Segment(Struct, gc=False):
     path: Path
     size_bytes: int
-    highest: int = 0  # the greatest index of which it speaks; 0: of none that counts
+    highest: int = 0  # the highest valid log index in the segment, or 0
     has_state: bool = False
 
 
 class SegmentUsage:
-    """All segments, the oldest first. Records are noted in their order."""
+    """Tracks what each segment contains, to decide when the oldest can be removed."""
 
     def __init__(self) -> None:
         self._segments: list[_Segment] = []
-        self.size_bytes = 0  # of all of them, space reserved included
+        self.size_bytes = 0  # total of all segments, including preallocated space
 
     @property
     def oldest(self) -> Path:
         return self._segments[0].path
 
     def begin(self, path: Path, size_bytes: int) -> None:
-        """What is noted next is in this segment; an empty one may be replaced by its like."""
+        """Make this the current segment. Naming the current one again only updates its size."""
         if not self._segments or self._segments[-1].path != path:
             self._segments.append(_Segment(path, 0))
         self.size_bytes += size_bytes - self._segments[-1].size_bytes
         self._segments[-1].size_bytes = size_bytes
 
     def note(self, batch: Batch) -> None:
-        """The next record; one with a base makes void whatever was noted before."""
+        """Record a batch in the current segment. A base invalidates all earlier entries."""
         if batch.base is not None:
             for before in self._segments:
                 before.highest = 0
@@ -99,34 +108,34 @@ class SegmentUsage:
         segment.has_state |= batch.hard_state is not None
 
     def releasable(self, index: int) -> Path | None:
-        """The oldest segment, if no entry behind ``index`` is in it, nor the only hard state."""
+        """Return the oldest segment if it can be removed, otherwise None.
+
+        It must have no entry after ``index``, and a later segment must contain a hard state.
+        """
         first, *later = self._segments
         if first.highest <= index and any(segment.has_state for segment in later):
             return first.path
         return None
 
     def released(self) -> None:
-        """The oldest segment is gone."""
+        """Record that the oldest segment was removed."""
         self.size_bytes -= self._segments[0].size_bytes
         del self._segments[0]
 
 
-# --- segment_scan:
-# One segment, read once: its records, and what to make of its end.
-#
-# The decisions are those of the table in the package's docstring.
-
 _CHUNK = bytes(1 << 16)
 _READS = 8
-"""So often at most, on average, is a byte read in the search for later records: what a client has
-stored may look like the headers of many large ones."""
+"""The search for later records reads each byte at most this many times on average.
+
+The limit is needed because a stored value can look like the headers of many large records.
+"""
 
 
 class SegmentScan:
-    """One pass over one segment; afterwards it stands behind the last sound record."""
+    """A single pass over a segment, which stops after the last valid record."""
 
     def __init__(self, path: Path, data: Content, checksum: int | None) -> None:
-        """``checksum`` is that of the record before; None: it is released, nobody knows."""
+        """Read the header. ``checksum`` is the preceding record's, or None if that was removed."""
         self.path = path
         self.data = data
         self.header: SegmentHeader = read_header(path, data)
@@ -134,32 +143,32 @@ class SegmentScan:
         self.offset = RECORDS_OFFSET
         self.sequence = self.header.first
         self.checksum = self.header.previous if checksum is None else checksum
-        self.used = 0  # end of the bytes that are not zero; known once the end is judged
+        self.used = 0  # end of the non-zero bytes; set by check_tail
         self.warnings: list[str] = []
         if self.header.previous != self.checksum:
             raise CorruptLog(str(path), 24, "the segment does not continue the one before it")
 
     def batches(self, following: int | None) -> Iterator[tuple[int, Batch]]:
-        """Offset and content of each record before number ``following``, if they are sound."""
+        """Yield the offset and batch of each valid record, up to sequence number ``following``."""
         while self.sequence != following and (found := self._next()) is not None:
             yield found
 
     def require(self, following: int) -> None:
-        """Of a segment that is not the newest, nothing may be missing."""
+        """Raise CorruptLog unless every record before the next segment's first was read."""
         if self.sequence != following:
             raise self._damage(
-                f"record {self.sequence} is damaged or missing, or a whole segment is"
+                f"record {self.sequence} is damaged or missing, or a segment is missing"
             )
 
     def refuse_seal(self) -> None:
-        """The newest segment is not sealed: that would have announced a newer one."""
+        """Raise CorruptLog if the newest segment is sealed, which means that a later one is lost."""
         seal = read_seal(self.path, self.data)
         if seal is not None:
             missing = segment_path(Path(), seal)
             raise self._damage(f"the segment {missing} that followed it is missing", SECTOR_BYTES)
 
     def _next(self) -> tuple[int, Batch] | None:
-        """The record here, stepping behind it; None: no sound record is here."""
+        """Decode the current record and advance. Return None if there is no complete record."""
         offset = self.offset
         header = self._header(offset)
         if header is None:
@@ -178,13 +187,13 @@ class SegmentScan:
         return offset, batch
 
     def _payload(self, offset: int, header: Header) -> bytes | None:
-        """What follows the header at ``offset``; None if it is not what was written."""
+        """Return the payload of the record at ``offset``, or None if it is short or fails its CRC."""
         payload = self.data[offset + HEADER_BYTES : offset + HEADER_BYTES + header.length]
         is_sound = len(payload) == header.length and crc32c(payload) == header.payload_crc
         return payload if is_sound else None
 
     def _header(self, offset: int) -> Header | None:
-        """Raises CorruptLog if there is one and it is bad: it lies within one sector."""
+        """Decode a record header. A bad one is corruption, because a sector cannot be torn."""
         try:
             return decode_header(self.data, offset)
         except BadRecord as bad:
@@ -193,25 +202,26 @@ class SegmentScan:
     def _check_place(self, header: Header) -> None:
         room = self.header.size_bytes - self.offset - HEADER_BYTES
         if header.sequence != self.sequence:
-            raise self._damage(f"record {header.sequence} stands where {self.sequence} belongs")
+            raise self._damage(f"expected record {self.sequence}, found {header.sequence}")
         if header.previous != self.checksum:
             raise self._damage(f"record {self.sequence} does not continue the record before it")
         if header.length > room or header.length % ALIGNMENT:
-            raise self._damage(f"a record of {header.length} bytes cannot be where {room} are left")
+            raise self._damage(f"invalid record length {header.length}, with {room} bytes left")
 
     def judge_end(self, *, is_last_copy: bool) -> None:
-        """Decide what stands where the next record would: nothing, a torn one, or damage.
+        """Classify the bytes after the last valid record as clean, torn or corrupt.
 
-        No crash cuts a file short, and acknowledged records may be gone with its end: a node that
-        votes without them can lose them for the whole cluster. The rest of a last copy is used.
+        A torn record adds a warning, and corruption raises CorruptLog. A truncated file is corrupt:
+        no crash shortens a file, and a node that votes without its acknowledged records can lose
+        them for the whole cluster. With ``is_last_copy``, the remaining records are used anyway.
         """
         self.used = max(self.offset, end_of_nonzero(self.data, self.offset))
         cause = "a crash interrupted its write. It had not been acknowledged."
         if len(self.data) < self.header.size_bytes:
-            short = f"the file was cut short, to {len(self.data)} of {self.header.size_bytes} bytes"
+            short = f"the file was truncated to {len(self.data)} of {self.header.size_bytes} bytes"
             if not is_last_copy:
-                raise self._damage(f"{short}; acknowledged records may be gone with its end")
-            cause = "the file was cut short. It may have been acknowledged."
+                raise self._damage(f"{short}; acknowledged records may have been lost")
+            cause = "the file was truncated. It may have been acknowledged."
             self.warnings.append(f"{self.path}: {short}. Records at its end may be lost.")
         if self.used == self.offset:
             return
@@ -225,24 +235,24 @@ class SegmentScan:
         )
 
     def _judge_payload(self, end: int) -> None:
-        """The header is sound, the payload is not: was a sector never written?"""
+        """Raise CorruptLog unless a record with a valid header and a bad payload is a torn tail."""
         if not self._has_unwritten_sector(end):
             raise self._damage(f"the checksum of record {self.sequence} is wrong")
         if self.used > end:
             raise self._damage(f"record {self.sequence} is bad, but it is not the last")
 
     def _judge_headless(self) -> None:
-        """There is no header, but something after it."""
+        """Raise CorruptLog unless the data after an all-zero header is a torn tail."""
         sector_end = _next_sector(self.offset)
         if any(self.data[self.offset : sector_end]):
-            raise self._damage(f"the header of record {self.sequence} is zero, what follows is not")
+            raise self._damage(f"the header of record {self.sequence} is zero, but its data is not")
         if self._has_later_record(sector_end):
-            raise self._damage(f"record {self.sequence} is missing, a later one is not")
+            raise self._damage(f"record {self.sequence} is missing, but a later one exists")
 
     def _has_later_record(self, start: int) -> bool:
-        """Whether a whole one is there that can follow the missing one.
+        """Return whether there is a complete record that could follow the missing one.
 
-        The data of a torn record may hold what looks like records, such as copies of a log.
+        The data of a torn record may contain what looks like records, such as a copy of a log.
         """
         unread_bytes = _READS * (self.used - start)
         for offset in range(start, self.used, ALIGNMENT):
@@ -257,7 +267,10 @@ class SegmentScan:
         return False
 
     def _later_header(self, offset: int) -> Header | None:
-        """One whose record ends before the zeros, with room for all records before it."""
+        """Return the header at ``offset`` if its length and sequence number are plausible.
+
+        The record must end within the non-zero bytes and leave space for all records before it.
+        """
         try:
             header = decode_header(self.data, offset)
         except BadRecord:
@@ -287,7 +300,7 @@ def _next_sector(offset: int) -> int:
 
 
 def end_of_nonzero(data: Content, start: int) -> int:
-    """End of the last byte from ``start`` on that is not zero; ``start`` if all are."""
+    """Return the offset after the last non-zero byte, or ``start`` if only zeros follow it."""
     end = len(data)
     while end > start:
         begin = max(start, end - len(_CHUNK))
@@ -298,25 +311,22 @@ def end_of_nonzero(data: Content, start: int) -> int:
     return start
 
 
-# --- replay:
-# What the batches of a log add up to, behind a snapshot.
-#
-# Later batches replace what earlier ones said. Only what stands behind the snapshot is
-# kept; of what is before, the terms, to see whether log and snapshot are of one history.
-
-
 class Replay:
-    """The state machine of a log; ``entries`` are those behind the snapshot."""
+    """Applies WAL batches in order to rebuild the hard state and the entries after a snapshot.
+
+    For entries that the snapshot covers, only the terms are kept, to check that the log and the
+    snapshot have the same history.
+    """
 
     def __init__(self, snapshot: EntryId, *, whole: bool) -> None:
-        """``snapshot``: the last entry it covers. ``whole``: nothing of the log was released."""
+        """Start a replay after ``snapshot``. ``whole`` means that no segment was ever removed."""
         self.hard_state = HardState()
         self.entries: list[Entry] = []
         self.usage = SegmentUsage()
         self._snapshot = snapshot
         self._whole = whole
-        # What is stored begins behind ``start``: the base that the log names, or whatever
-        # precedes its first entry, of unknown term then.
+        # The stored entries follow ``_start``. That is the log's last base, or else the index
+        # before its first entry, whose term is unknown.
         self._start: Index | None = Index(0) if whole else None
         self._start_term: Term | None = Term(0) if whole else None
         self._end = Index(0)  # the last entry stored, or the start
@@ -324,12 +334,12 @@ class Replay:
         self._has_state = False
 
     def apply(self, path: Path, size_bytes: int, batches: Iterator[tuple[int, Batch]]) -> None:
-        """All batches of one segment of that size, each with its offset."""
+        """Apply all batches of one segment. Each comes with its offset, for error messages."""
         self.usage.begin(path, size_bytes)
         for offset, batch in batches:
             if batch.hard_state is not None:
                 if batch.hard_state.term < self.hard_state.term:
-                    raise CorruptLog(str(path), offset, "the current term goes back")
+                    raise CorruptLog(str(path), offset, "the current term decreases")
                 self.hard_state = batch.hard_state
                 self._has_state = True
             if batch.base is not None:
@@ -347,7 +357,7 @@ class Replay:
     def _append(self, path: Path, offset: int, new: Sequence[Entry]) -> None:
         first = new[0].index
         if self._start is None or (self._start_term is None and first <= self._start):
-            # What precedes it was released, or is replaced together with all that is known.
+            # The preceding entries were removed, or this batch replaces all known entries.
             self._begin_behind(Index(max(0, first - 1)), None)
         if self._start is None or not self._start < first <= self._end + 1:
             reason = f"entry {first} follows entry {self._end}"
@@ -357,8 +367,8 @@ class Replay:
         for entry in new:
             if entry.term != term:
                 if entry.term < term:
-                    reason = f"entry {entry.index} is of term {entry.term}, the one before of "
-                    raise CorruptLog(str(path), offset, f"{reason}{term}")
+                    reason = f"entry {entry.index} has term {entry.term}, after term {term}"
+                    raise CorruptLog(str(path), offset, reason)
                 term = entry.term
                 self._runs.append((entry.index, term))
         self._end = new[-1].index
@@ -366,7 +376,7 @@ class Replay:
         self.entries += new[covered:] if covered else new
 
     def _truncate(self, first: Index) -> None:
-        """Entries from ``first`` on are replaced."""
+        """Drop the entries from index ``first`` onward."""
         if first > self._end:
             return
         while self._runs and self._runs[-1][0] >= first:
@@ -374,13 +384,14 @@ class Replay:
         if self.entries:
             del self.entries[max(0, first - self.entries[0].index) :]
 
-    # --- the end ---------------------------------------------------------------------------
+    # --- Checks against the snapshot ------------------------------------------------------
 
     def settle(self, path: Path, offset: int) -> bool:
-        """Judge the whole; whether the log is void, being older than the snapshot.
+        """Check the replayed log against the snapshot, and return whether the log is void.
 
-        Then a crash came between the snapshot and the record that names it as base, or the
-        snapshot covers entries that were committed elsewhere before they were stored here.
+        A void log does not continue the snapshot. Either a crash came between storing the snapshot
+        and recording it as the base, or the snapshot covers entries that were committed before this
+        node stored them. Raises CorruptLog if the two contradict each other.
         """
         snapshot = self._snapshot
         reason = self._impossible()
@@ -394,16 +405,17 @@ class Replay:
             self.entries.clear()
         commit = Index(max(self.hard_state.commit, snapshot.index))
         if self.hard_state.term < snapshot.term:
-            # That term had not been stored here: so no vote in it was given.
+            # This node never stored that term, so it cannot have voted in it.
             self.hard_state = HardState(snapshot.term, None, commit)
         else:
             self.hard_state = replace(self.hard_state, commit=commit)
         return void
 
     def _impossible(self) -> str | None:
+        """Describe a contradiction within the log or with the snapshot, or return None."""
         commit, snapshot = self.hard_state.commit, self._snapshot
         if not self._whole and not self._has_state:
-            return "no hard state is in the log, but its first segments were released"
+            return "the log has no hard state, and its first segments were removed"
         if commit > max(self._end, snapshot.index):
             return f"entry {commit} was committed, but the log ends with entry {self._end}"
         if self._start is None or not self._start <= snapshot.index <= self._end:
@@ -411,26 +423,27 @@ class Replay:
         settled = commit >= snapshot.index or self._start == snapshot.index
         if settled and not self._holds_snapshot():
             return (
-                f"its committed entry {snapshot.index} is not of term {snapshot.term} like that "
-                "with which the snapshot ends: they are not of one history"
+                f"its committed entry {snapshot.index} does not have the snapshot's term "
+                f"{snapshot.term}, so the log and the snapshot have different histories"
             )
         return None
 
     def _gap(self) -> str | None:
+        """Describe the entries missing between the snapshot and the log, or return None."""
         start, snapshot = self._start, self._snapshot.index
         if start is None and not snapshot:
-            return "what stood before it was released, and the snapshot that covers it is missing"
+            return "earlier segments were removed, and the snapshot that covers them is missing"
         if start is None or start <= snapshot:
             return None
         term = "" if self._start_term is None else f" of term {self._start_term}"
         found = f"ends with entry {snapshot}" if snapshot else "does not exist"
         return (
             f"the log continues a snapshot that ends with entry {start}{term}, "
-            f"but the newest sound one {found}"
+            f"but the newest valid one {found}"
         )
 
     def _holds_snapshot(self) -> bool:
-        """Whether what is stored behind the snapshot continues it."""
+        """Return whether the stored entries continue from the snapshot's last entry."""
         start, snapshot = self._start, self._snapshot
         if start is None or self._end < snapshot.index:
             return False
@@ -443,13 +456,11 @@ class Replay:
         return self._runs[run - 1][1] if run else self._start_term
 
 
-# --- recovery
-
 _ZEROS = bytes(1 << 16)
 
 
 class Tail(Struct, frozen=True, gc=False):
-    """Where the log continues."""
+    """The position at which the next record will be appended."""
 
     path: Path
     offset: int  # of the next record, bytes
@@ -459,11 +470,11 @@ class Tail(Struct, frozen=True, gc=False):
 
 
 class Recovered(Struct, frozen=True):
-    """What the log says behind a snapshot. ``warnings`` are for people, one sentence each.
+    """The result of WAL recovery: the hard state and the entries after the snapshot.
 
-    ``hard_state`` is never older than the snapshot. ``void``: the log on disk does not
-    continue the snapshot, so there are no ``entries``, and whoever goes on with the log must
-    first write down the base.
+    ``hard_state`` is never older than the snapshot. ``warnings`` are messages for the operator. If
+    ``void`` is set, the log on disk does not continue the snapshot: ``entries`` is empty, and a
+    base record must be written before anything is appended.
     """
 
     base: EntryId  # the last entry that the snapshot covers
@@ -478,11 +489,11 @@ class Recovered(Struct, frozen=True):
 def recover(
     fs: FileSystem, directory: Path, base: EntryId = ORIGIN, *, is_last_copy: bool = False
 ) -> Recovered:
-    """Read the log behind ``base``, cut a torn tail, and make durable what is returned.
+    """Read the log after ``base``, discard a torn tail, and make the result durable.
 
-    Of a last copy whatever is left is used, though records may be missing at its end.
-    Raises CorruptLog, having changed nothing, if acknowledged batches are damaged or
-    missing; OSError if the disk fails.
+    With ``is_last_copy``, a truncated last segment is accepted although records may be lost. Raises
+    CorruptLog, without changing anything, if acknowledged batches are damaged or missing. Raises
+    OSError if the disk fails.
     """
     names = fs.names(directory)
     firsts = sorted(first for name in names if (first := first_sequence(name)) is not None)
@@ -512,7 +523,7 @@ def recover(
 def _replay_full(
     fs: FileSystem, path: Path, checksum: int | None, following: int, replay: Replay
 ) -> tuple[int, bool]:
-    """One segment that is not the newest; its last checksum, and whether it is sealed."""
+    """Replay a segment other than the newest. Return its last checksum and whether it is sealed."""
     with closing(fs.open_to_read(path)) as reader:
         scan = SegmentScan(path, FileContent(reader), checksum)
         replay.apply(path, scan.header.size_bytes, scan.batches(following))
@@ -520,16 +531,19 @@ def _replay_full(
     return scan.checksum, scan.sealed
 
 
-def with_damage(refusal: CorruptLog, damage: list[str]) -> CorruptLog:
-    """``damage``: of snapshots. The log may be well, and only a snapshot lost."""
+def with_damage(error: CorruptLog, damage: list[str]) -> CorruptLog:
+    """Add snapshot warnings to a log error, because a lost snapshot may be its real cause."""
     if not damage:
-        return refusal
-    reason = " ".join([refusal.reason + ".", *damage]).removesuffix(".")
-    return CorruptLog(refusal.file, refusal.offset, reason)
+        return error
+    reason = " ".join([error.reason + ".", *damage]).removesuffix(".")
+    return CorruptLog(error.file, error.offset, reason)
 
 
 def _is_whole(directory: Path, firsts: list[int], base: EntryId) -> bool:
-    """Whether the log begins with its first record; only a snapshot lets go of that."""
+    """Return whether the log still has its first segment.
+
+    Raises CorruptLog if there are no segments, or if the first is missing and there is no snapshot.
+    """
     whole = bool(firsts) and firsts[0] == FIRST_SEQUENCE
     if not firsts or not (whole or base.index):
         missing = segment_path(directory, FIRST_SEQUENCE)
@@ -542,10 +556,10 @@ def _is_whole(directory: Path, firsts: list[int], base: EntryId) -> bool:
 
 
 def _repair(fs: FileSystem, directory: Path, scan: SegmentScan, leftovers: list[str]) -> None:
-    """Bring the disk to what was decided, and make durable what was only read.
+    """Zero the torn tail, remove temporary files, and sync the segment and the directory.
 
-    The process may have died between a write and its sync, or between a rename and the
-    sync of the directory: what was read may so far exist in memory only.
+    The sync is needed even if nothing changed. The process may have died between a write or rename
+    and its sync, so what was read may exist only in memory.
     """
     file = fs.open(scan.path)
     try:
@@ -568,10 +582,13 @@ def _repair(fs: FileSystem, directory: Path, scan: SegmentScan, leftovers: list[
 
 
 def _refuse_stale_pages(file: File, scan: SegmentScan) -> None:
-    """What a failed write left in memory would come to the disk with the records that follow."""
+    """Raise OSError if the page cache differs from the disk.
+
+    Pages left by a failed write would otherwise be flushed along with the next records.
+    """
     if not file.shows(scan.data):
         reason = (
-            "the system keeps pages of it in memory that are not on the disk. End every other "
+            "its pages in the page cache differ from the disk. Stop every other "
             "program that reads this file, or restart the machine"
         )
         raise OSError(errno.EBUSY, reason, str(scan.path))
@@ -586,6 +603,6 @@ def _seal(fs: FileSystem, path: Path, following: int) -> None:
 
 
 def is_empty(fs: FileSystem, directory: Path) -> bool:
-    """Whether no record was ever written. Raises CorruptLog if the only segment is bad."""
+    """Return whether no record was ever written. Raises CorruptLog if the only segment is bad."""
     firsts = [first for name in fs.names(directory) if (first := first_sequence(name)) is not None]
     return firsts == [FIRST_SEQUENCE] and recover(fs, directory).tail.sequence == FIRST_SEQUENCE

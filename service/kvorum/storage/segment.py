@@ -1,4 +1,7 @@
-"""Segment files: names, headers, seals, and how one comes into being durably."""
+"""Encoding of WAL records, and the names, headers and seals of segment files.
+
+The format is specified in :mod:`kvorum.storage`.
+"""
 
 import struct
 from collections.abc import Callable, Sequence
@@ -12,10 +15,7 @@ from kvorum.errors import CorruptLog
 from kvorum.raft.types import Entry, EntryId, EntryKind, HardState, Index, NodeId, Term
 from kvorum.storage.fs import TEMPORARY_SUFFIX, Content, File, FileSystem
 
-# --- record:
-# Records of the log: bytes in, bytes out. The format is specified in the package.
-#
-# Pure functions; nothing here touches a disk.
+# --- Records ------------------------------------------------------------------------------
 
 crc32c: Callable[[bytes], int] = google_crc32c.value
 
@@ -43,11 +43,11 @@ _KINDS = tuple(EntryKind)
 
 
 class BadRecord(ValueError):
-    """Not what the writer wrote, or not what it should have written."""
+    """A WAL record is corrupt or malformed."""
 
 
 class Header(Struct, frozen=True, gc=False):
-    """A record header whose own checksum is right."""
+    """A record header whose own checksum has been verified."""
 
     length: int  # of the payload, bytes
     previous: int
@@ -59,7 +59,7 @@ class Header(Struct, frozen=True, gc=False):
 
 
 class Batch(Struct, frozen=True, gc=False):
-    """What one record holds; ``base`` makes void what was there before, entries follow it."""
+    """The content of one record. A ``base`` invalidates all earlier entries."""
 
     hard_state: HardState | None
     entries: Sequence[Entry]
@@ -67,14 +67,14 @@ class Batch(Struct, frozen=True, gc=False):
 
     @property
     def highest(self) -> int:
-        """The greatest index that it speaks of, 0 if of none."""
+        """The highest log index in the batch, or 0 if it has neither entries nor a base."""
         if self.entries:
             return self.entries[-1].index
         return 0 if self.base is None else self.base.index
 
 
 class Frame(Struct, frozen=True, gc=False):
-    """A batch as a record; ``checksum`` is what the next record is chained to."""
+    """An encoded record. The next record is chained to its ``checksum``."""
 
     sequence: int
     previous: int
@@ -95,7 +95,7 @@ def encode(
     entries: Sequence[Entry],
     base: EntryId | None = None,
 ) -> Frame:
-    """One record; raises ValueError if the batch is over 2^28 bytes or has index gaps."""
+    """Encode a batch as a record. Raises ValueError if it exceeds 2^28 bytes or has index gaps."""
     flags, parts = _encode_state(hard_state)
     if base is not None:
         flags |= _HAS_BASE
@@ -111,7 +111,7 @@ def encode(
     payload = body + _PADDING * (2 + -(len(body) + 2) % ALIGNMENT)
     if len(payload) > PAYLOAD_BYTES_MAX:
         raise ValueError(
-            f"a batch of {len(payload)} bytes cannot be logged, {PAYLOAD_BYTES_MAX} is the most"
+            f"a batch of {len(payload)} bytes exceeds the record limit of {PAYLOAD_BYTES_MAX}"
         )
     head = _HEADER.pack(len(payload), previous, sequence, crc32c(payload), len(entries), flags)
     checksum = crc32c(head)
@@ -121,9 +121,12 @@ def encode(
 
 
 def decode_header(data: Content, offset: int) -> Header | None:
-    """The header at ``offset``; None if it is all zero. Raises BadRecord."""
+    """Decode the record header at ``offset``, or return None if it is all zeros.
+
+    Raises BadRecord if its checksum is wrong.
+    """
     header = data[offset : offset + HEADER_BYTES]
-    if len(header) < HEADER_BYTES:  # the end of the file: what is missing counts as zero
+    if len(header) < HEADER_BYTES:  # Bytes past the end of the file count as zeros.
         header = header.ljust(HEADER_BYTES, b"\0")
     if header == _ZERO_HEADER:
         return None
@@ -135,12 +138,9 @@ def decode_header(data: Content, offset: int) -> Header | None:
 
 
 def decode_payload(header: Header, payload: bytes) -> Batch:
-    """What the record holds; raises BadRecord if the payload's CRC is right but it makes no sense.
-
-    The caller has compared the CRC.
-    """
+    """Decode a payload whose CRC the caller has verified. Raises BadRecord if it is malformed."""
     if header.flags & ~_KNOWN_FLAGS:
-        raise BadRecord(f"the record has flags that this release does not know: {header.flags}")
+        raise BadRecord(f"the record has flags unknown to this release: {header.flags}")
     try:
         body = _unstuff(payload) if header.flags & _STUFFED else payload
         hard_state, position = _decode_state(header.flags, body)
@@ -167,7 +167,7 @@ def _encode_entries(entries: Sequence[Entry], parts: list[bytes]) -> None:
     pack = _ENTRY.pack
     for expected, entry in enumerate(entries, index):
         if entry.index != expected:
-            raise ValueError(f"entry {entry.index} stands where entry {expected} belongs")
+            raise ValueError(f"expected entry {expected}, found entry {entry.index}")
         parts.append(pack(entry.term, entry.kind, len(entry.data)))
     parts.extend([entry.data for entry in entries])
 
@@ -187,7 +187,7 @@ def _decode_entries(count: int, body: bytes, position: int) -> list[Entry]:
     (first,) = _FIRST.unpack_from(body, position)
     start = position + _FIRST.size
     data_start = start + count * _ENTRY.size
-    if data_start > len(body):  # before anything of that size is allocated
+    if data_start > len(body):  # Check before allocating for ``count`` entries.
         raise BadRecord(f"the record is too short for {count} entries")
     entries: list[Entry] = []
     begin = data_start
@@ -211,7 +211,7 @@ def _unstuff(payload: bytes) -> bytes:
     return b"".join(payload[i + len(_STUFFING) : i + step] for i in range(0, len(payload), step))
 
 
-# --- segment
+# --- Segment files ------------------------------------------------------------------------
 
 SEGMENT_BYTES = 64 << 20
 RECORDS_OFFSET = 2 * SECTOR_BYTES
@@ -229,7 +229,7 @@ _SEAL = Layout("<Q")
 class SegmentHeader(Struct, frozen=True, gc=False):
     first: int  # sequence number of its first record
     size_bytes: int
-    previous: int  # checksum of the record before
+    previous: int  # checksum of the preceding record
 
 
 def segment_path(directory: Path, first: int) -> Path:
@@ -237,7 +237,7 @@ def segment_path(directory: Path, first: int) -> Path:
 
 
 def first_sequence(name: str) -> int | None:
-    """What a segment's name says; None if it is not the name of a segment."""
+    """Parse the first sequence number from a file name. Return None if it is not a segment's."""
     digits = name.removesuffix(_SUFFIX)
     if len(digits) != _NAME_DIGITS or not name.endswith(_SUFFIX):
         return None
@@ -249,7 +249,7 @@ def first_sequence(name: str) -> int | None:
 def create_segment(
     fs: FileSystem, directory: Path, *, first: int, previous: int, size_bytes: int
 ) -> File:
-    """An empty segment, durable in content, size and name, open for writing."""
+    """Create an empty segment, make its content, size and name durable, and return it open."""
     path = segment_path(directory, first)
     temporary = path.with_name(path.name + TEMPORARY_SUFFIX)
     file = fs.create(temporary)
@@ -267,13 +267,13 @@ def create_segment(
 
 
 def seal_segment(file: File, following: int) -> None:
-    """Note in a full segment that a later one exists, so that its loss is noticed."""
+    """Record in a full segment that the next one exists, so that losing it can be detected."""
     number = _SEAL.pack(following)
     file.write_durably([number, _CRC.pack(crc32c(number))], SECTOR_BYTES)
 
 
 def read_header(path: Path, data: Content) -> SegmentHeader:
-    """Raises CorruptLog unless the header is sound and agrees with the name."""
+    """Decode a segment header. Raises CorruptLog if it is invalid or contradicts the file name."""
     if len(data) < SECTOR_BYTES:
         raise CorruptLog(str(path), len(data), "the file ends inside its segment header")
     sector = data[:SECTOR_BYTES]
@@ -282,12 +282,12 @@ def read_header(path: Path, data: Content) -> SegmentHeader:
     if _CRC.unpack_from(sector, _SEGMENT_HEADER.size)[0] != crc32c(sector[: _SEGMENT_HEADER.size]):
         raise CorruptLog(str(path), 0, "the checksum of the segment header is wrong")
     if first != first_sequence(path.name):
-        raise CorruptLog(str(path), 8, f"the file was once named {segment_path(Path(), first)}")
+        raise CorruptLog(str(path), 8, f"the file was renamed from {segment_path(Path(), first)}")
     return SegmentHeader(first, size_bytes, previous)
 
 
 def read_seal(path: Path, data: Content) -> int | None:
-    """Sequence number of the next segment; None if this one was never full."""
+    """Return the first sequence number of the next segment, or None if this one is not sealed."""
     seal = data[SECTOR_BYTES : SECTOR_BYTES + _SEAL.size + _CRC.size]
     if not any(seal):
         return None

@@ -1,6 +1,7 @@
-"""One snapshot file: written block by block, read and verified the same way.
+"""Writing, reading and verifying a single snapshot file, one block at a time.
 
-Blocks; used on a worker. At most one block is in memory.
+The format is specified in :mod:`kvorum.storage`. File access blocks, so it runs on a worker. At
+most one block is in memory.
 """
 
 from collections.abc import Callable, Collection
@@ -17,10 +18,6 @@ from kvorum.raft.types import EntryId, Index, Term
 from kvorum.storage.fs import FileSystem, Opener, SequentialFile
 from kvorum.storage.segment import crc32c
 
-# --- format:
-# Snapshot files: bytes in, bytes out. The format is specified in the package.
-#
-# Pure functions; nothing here touches a disk.
 
 extend_crc: Callable[[int, bytes], int] = google_crc32c.extend
 
@@ -28,7 +25,11 @@ HEAD_BYTES = 32
 PREFIX_BYTES = 8
 TRAILER_BYTES = 24
 BLOCK_BYTES_MAX = 1 << 28
-"""A role is one block: with all that users may take, and one change beyond that."""
+"""The size limit of a block.
+
+It must fit the largest role, which can use the whole quota for users and roles plus one more
+change.
+"""
 
 _MAGIC = b"KVORUMS1"
 _HEAD = Layout("<8sQQII")
@@ -40,15 +41,15 @@ _HEAD_TEXT_BYTES_MAX = 1 << 24
 
 
 class BadSnapshot(ValueError):
-    """Not what was written."""
+    """A snapshot's bytes are corrupt or malformed."""
 
 
 class ForeignSnapshot(BadSnapshot):
-    """Of another cluster or another format: sound perhaps, but not for this node."""
+    """A snapshot may be intact, but is in a format that this node cannot use."""
 
 
 class Head(Struct, frozen=True):
-    """Whose state it is, and after which entry."""
+    """The header of a snapshot file: its cluster, last log entry and membership."""
 
     cluster_id: str
     last: EntryId
@@ -56,13 +57,13 @@ class Head(Struct, frozen=True):
 
 
 def snapshot_name(snapshot: Snapshot) -> str:
-    """Name of its file without the suffix."""
+    """Return the snapshot's file name without the suffix."""
     last = snapshot.last
     return f"{last.index:016x}-{last.term:016x}-{snapshot.checksum:08x}"
 
 
 def parse_name(name: str) -> tuple[EntryId, int] | None:
-    """Last entry and checksum of the file; None if it is not the name of a snapshot."""
+    """Parse the last entry and the checksum from a snapshot's name, or return None."""
     parts = name.split("-")
     if [len(part) for part in parts] != [16, 16, 8] or set("".join(parts)) - _HEX:
         return None
@@ -73,7 +74,7 @@ def parse_name(name: str) -> tuple[EntryId, int] | None:
 _HEX = set("0123456789abcdef")
 
 
-# --- head --------------------------------------------------------------------------------
+# --- Header -------------------------------------------------------------------------------
 
 
 def encode_head(head: Head) -> bytes:
@@ -84,9 +85,9 @@ def encode_head(head: Head) -> bytes:
 
 
 def head_size_bytes(fixed: bytes) -> int:
-    """Size of the whole head, by its first 32 bytes. Raises BadSnapshot."""
+    """Compute the size of the header from its first 32 bytes. Raises BadSnapshot."""
     if len(fixed) < HEAD_BYTES:
-        raise BadSnapshot("it ends inside its head")
+        raise BadSnapshot("it ends inside its header")
     magic, _, _, cluster, members = _HEAD.unpack(fixed)
     if magic != _MAGIC:
         if magic[:-1] == _MAGIC[:-1] and magic[-1:].isdigit():
@@ -94,33 +95,33 @@ def head_size_bytes(fixed: bytes) -> int:
             raise ForeignSnapshot(
                 f"format version {version} is not known to this release, only 1 is"
             )
-        raise BadSnapshot("it does not begin like a kvorum snapshot")
+        raise BadSnapshot("it is not a kvorum snapshot")
     size: int = cluster + members
     if size > _HEAD_TEXT_BYTES_MAX:
-        raise BadSnapshot("the head says that it is larger than any head is")
+        raise BadSnapshot("its header declares an impossible size")
     return HEAD_BYTES + size + _CRC.size
 
 
 def decode_head(head: bytes) -> tuple[Head, int]:
-    """The head, given all of its bytes, and its CRC. Raises BadSnapshot."""
+    """Decode a complete header and return it with its CRC. Raises BadSnapshot."""
     content = head[: -_CRC.size]
     (crc,) = _CRC.unpack(head[-_CRC.size :])
     if crc != crc32c(content):
-        raise BadSnapshot("the checksum of its head is wrong")
+        raise BadSnapshot("the checksum of its header is wrong")
     _, term, index, cluster_size, _ = _HEAD.unpack_from(content)
     cluster, members = content[HEAD_BYTES:][:cluster_size], content[HEAD_BYTES + cluster_size :]
     try:
         membership = decode_membership(members)
         return Head(cluster.decode(), EntryId(term, index), membership), crc
     except ValueError as cause:
-        raise BadSnapshot(f"its head cannot be decoded: {cause}") from cause
+        raise BadSnapshot(f"its header cannot be decoded: {cause}") from cause
 
 
-# --- blocks ------------------------------------------------------------------------------
+# --- Blocks -------------------------------------------------------------------------------
 
 
 def block_prefix(chain: int, block: bytes) -> tuple[bytes, int]:
-    """What goes before a block, and the CRC that the next one is chained to."""
+    """Return a block's length-and-CRC prefix, and the CRC that the next block is chained to."""
     if not 0 < len(block) <= BLOCK_BYTES_MAX:
         raise ValueError(f"a block of {len(block)} bytes cannot be written")
     crc = chained_crc(chain, len(block), block)
@@ -132,12 +133,12 @@ def chained_crc(chain: int, length: int, content: bytes) -> int:
 
 
 def decode_prefix(prefix: bytes) -> tuple[int, int]:
-    """Length and CRC of the block that follows; length 0: the totals follow."""
+    """Decode the length and CRC of the next block. Length 0 marks the trailer."""
     if len(prefix) < PREFIX_BYTES:
         raise BadSnapshot("it ends before its trailer")
     length, crc = _PREFIX.unpack(prefix)
     if length > BLOCK_BYTES_MAX:
-        raise BadSnapshot(f"a block of {length} bytes is larger than any block is")
+        raise BadSnapshot(f"a block of {length} bytes exceeds the size limit")
     return length, crc
 
 
@@ -146,15 +147,15 @@ def encode_trailer(chain: int, blocks: int, size_bytes: int) -> bytes:
     return _PREFIX.pack(0, chained_crc(chain, 0, totals)) + totals
 
 
-# --- file
+# --- Files --------------------------------------------------------------------------------
 
 
 class ForeignFile(SnapshotDamaged):
-    """Of another cluster or another format: nothing a crash or a bad disk makes."""
+    """A snapshot file has another cluster ID or format, which no crash or disk fault explains."""
 
 
 class SnapshotWriter:
-    """Creates the file at once; it is durable after ``finish``, but for its name."""
+    """Writes a new snapshot file. ``finish`` makes its content durable, but not its name."""
 
     def __init__(self, fs: FileSystem, path: Path, head: Head) -> None:
         self._head = head
@@ -193,9 +194,9 @@ class SnapshotWriter:
 
 
 class SnapshotScan:
-    """One pass over one file. What is wrong raises SnapshotDamaged with file and reason.
+    """A single verifying pass over a snapshot file. Any defect raises SnapshotDamaged.
 
-    Only when ``next_block`` has returned None was everything verified.
+    The file is fully verified only once ``next_block`` has returned None.
     """
 
     def __init__(
@@ -205,12 +206,12 @@ class SnapshotScan:
         cluster_ids: Collection[str] | None,
         expected: Snapshot | None = None,
     ) -> None:
-        """Reads the head, which must name one of ``cluster_ids``; None: a backup, of any."""
+        """Read the header, which must name one of ``cluster_ids``. None accepts any cluster."""
         self.path = path
         self._expected = expected
         self._reader = fs.open_to_read(path)
-        self.offset = 0  # all bytes before are sound
-        self.checksum = 0  # CRC of all bytes before
+        self.offset = 0  # All bytes before this offset are verified.
+        self.checksum = 0  # the CRC of those bytes
         self._blocks = 0
         self._data_bytes = 0
         try:
@@ -222,7 +223,7 @@ class SnapshotScan:
             raise
 
     def next_block(self) -> bytes | None:
-        """The next block, sound by itself and in its place; None at the end."""
+        """Read and verify the next block. Return None at the end of the file."""
         try:
             return self._next_block()
         except BadSnapshot as bad:
@@ -251,7 +252,7 @@ class SnapshotScan:
         size = head_size_bytes(self._reader.read(0, HEAD_BYTES))
         content = self._reader.read(0, size)
         if len(content) < size:
-            raise BadSnapshot("it ends inside its head")
+            raise BadSnapshot("it ends inside its header")
         return content
 
     def _compare_head(self) -> None:
@@ -262,7 +263,7 @@ class SnapshotScan:
         if (last, self.size_bytes) != (expected.last, expected.size_bytes):
             raise self._damage(
                 f"it ends with entry {last.index} of term {last.term} and has {self.size_bytes} "
-                f"bytes, expected were entry {expected.last.index} of term {expected.last.term} "
+                f"bytes, but expected entry {expected.last.index} of term {expected.last.term} "
                 f"and {expected.size_bytes} bytes"
             )
         if self.head.membership != expected.membership:
@@ -294,7 +295,7 @@ class SnapshotScan:
         if self.offset != self.size_bytes:
             raise BadSnapshot(f"{self.size_bytes - self.offset} bytes follow its trailer")
         if self._expected is not None and self.checksum != self._expected.checksum:
-            raise BadSnapshot("it is sound, but its checksum is not the expected one")
+            raise BadSnapshot("its blocks are valid, but its checksum is not the expected one")
 
     def _passed(self, content: bytes) -> None:
         self.offset += len(content)
@@ -311,9 +312,9 @@ def verify(
     cluster_ids: Collection[str],
     check: Callable[[], None] | None = None,
 ) -> None:
-    """Read all of it; raises SnapshotDamaged unless it is what ``snapshot`` says.
+    """Read a whole snapshot file, and raise SnapshotDamaged unless it matches ``snapshot``.
 
-    ``check`` is called after each block: what it raises ends that.
+    ``check`` is called after each block and may raise to abort.
     """
     scan = SnapshotScan(fs, path, cluster_ids, snapshot)
     try:
@@ -328,9 +329,10 @@ def sound_prefix(
     cluster_ids: Collection[str],
     check: Callable[[], None],
 ) -> int:
-    """How many of the file's bytes are certainly right; a crash may have lost any others.
+    """Return the length of the verified prefix of a partially received snapshot.
 
-    ``check`` as for :func:`verify`.
+    A crash may have lost any later bytes. ``check`` is called after each block and may raise to
+    abort.
     """
     try:
         scan = SnapshotScan(fs, path, cluster_ids)

@@ -1,7 +1,9 @@
-"""The port ``SnapshotStore`` on a file system: written, received, read and dropped.
+"""The snapshot directory: creating, receiving, sending and removing snapshot files.
 
-Every operation is a job of one worker, so none overlaps another and the event loop waits for
-no disk. What fails here fails that snapshot alone; the log is not concerned.
+``SnapshotFiles`` manages the directory with blocking calls. ``Snapshots`` implements the
+``SnapshotStore`` port on top of it. It runs every operation as a job on one worker, so operations
+never overlap and the event loop never waits for the disk. A failure affects only that snapshot, not
+the log.
 """
 
 import asyncio
@@ -30,10 +32,6 @@ from kvorum.storage.snapshot_file import (
 )
 from kvorum.storage.worker import Unfinished, Worker
 
-# --- kept_files:
-# The directory of snapshots: which are kept, and which files mean nothing any more.
-#
-# Blocks; used on one worker, or before it runs.
 
 SUFFIX = ".snap"
 PART_SUFFIX = ".part"
@@ -41,19 +39,23 @@ KEPT = 2
 
 
 def snapshot_path(directory: Path, snapshot: Snapshot) -> Path:
-    """Where one that is kept lies."""
+    """Return the path of a completed snapshot."""
     return directory / (snapshot_name(snapshot) + SUFFIX)
 
 
 class SnapshotFiles:
-    """``kept`` are the last two, the older one first; it is replaced, never changed."""
+    """The files in the snapshot directory. All methods block.
+
+    ``kept`` holds the two newest snapshots, oldest first. It is replaced rather than mutated, so
+    other threads may read it.
+    """
 
     def __init__(
         self, fs: FileSystem, directory: Path, cluster_id: str, former_ids: Sequence[str] = ()
     ) -> None:
-        """Looks at the heads of all files, and changes nothing.
+        """Read the header of every snapshot, without changing anything.
 
-        ``former_ids``: of clusters whose snapshots are accepted too. Raises ForeignFile, OSError.
+        Snapshots of the clusters in ``former_ids`` are accepted too. Raises ForeignFile or OSError.
         """
         self.fs = fs
         self.directory = directory
@@ -71,21 +73,21 @@ class SnapshotFiles:
         return snapshot_path(self.directory, snapshot)
 
     def temporary_path(self, last: EntryId) -> Path:
-        """For a snapshot being written."""
+        """Return the path of a snapshot that is being written."""
         return self.directory / f"{last.index:016x}-{last.term:016x}{SUFFIX}{TEMPORARY_SUFFIX}"
 
     def part_path(self, snapshot: Snapshot) -> Path:
-        """For a snapshot being received."""
+        """Return the path of a snapshot that is being received."""
         return self.directory / (snapshot_name(snapshot) + PART_SUFFIX)
 
     def scan(self, snapshot: Snapshot) -> SnapshotScan:
-        """Of one that is kept, or else was received. Raises SnapshotDamaged, OSError."""
+        """Open a kept or received snapshot for reading. Raises SnapshotDamaged or OSError."""
         is_kept = snapshot in self.kept
         path = self.path_of(snapshot) if is_kept else self.part_path(snapshot)
         return SnapshotScan(self.fs, path, self.cluster_ids, snapshot)
 
     def write(self, head: Head, blocks: Iterable[bytes]) -> Snapshot:
-        """One more that is kept. Raises OSError, and whatever ``blocks`` raise."""
+        """Write a new snapshot and keep it. Raises OSError, or any error from ``blocks``."""
         path = self.temporary_path(head.last)
         writer = SnapshotWriter(self.fs, path, head)
         try:
@@ -98,7 +100,7 @@ class SnapshotFiles:
         return snapshot
 
     def adopt(self, unnamed: Path, snapshot: Snapshot) -> None:
-        """A complete, durable file gets its name durably; the last two are kept."""
+        """Durably rename a complete, synced file to its final name, and remove older snapshots."""
         self.fs.rename(unnamed, self.path_of(snapshot))
         self.fs.sync_directory(self.directory)
         others = [kept for kept in self.kept if kept != snapshot]
@@ -106,13 +108,14 @@ class SnapshotFiles:
         self.drop_others()
 
     def distrust(self, snapshot: Snapshot) -> None:
-        """It is damaged: not kept any more, and removed together with those that are too old."""
+        """Stop using a damaged snapshot. Its file is removed with the next old snapshots."""
         self.kept = tuple(kept for kept in self.kept if kept != snapshot)
 
     def tidy(self) -> None:
-        """Remove what a crash left, and all but the newest snapshot that is being received.
+        """Remove temporary files, surplus snapshots, and all but the newest partial download.
 
-        Damaged files stay until the next snapshot is complete: somebody may look at them.
+        Damaged files stay until the next snapshot is complete, so that an operator can inspect
+        them.
         """
         self.drop_old_parts()
         names = self.fs.names(self.directory)
@@ -125,7 +128,7 @@ class SnapshotFiles:
         self._surplus = []
 
     def drop_others(self) -> None:
-        """Remove all but those kept; a crash may bring them back, until the directory is synced."""
+        """Remove the snapshots that are not kept. This is durable only after a directory sync."""
         names = {self.path_of(kept).name for kept in self.kept}
         for name in self.fs.names(self.directory):
             if _named(name) is not None and name not in names:
@@ -133,18 +136,18 @@ class SnapshotFiles:
         self._surplus = []
 
     def drop_old_parts(self) -> None:
-        """Remove what was received of snapshots that tell nothing new."""
+        """Remove partial downloads that are not newer than the newest snapshot."""
         for name in self.fs.names(self.directory):
             if self.is_old_part(name):
                 self.fs.remove(self.directory / name)
 
     def is_old_part(self, name: str) -> bool:
-        """Whether it is of a snapshot that ends no later than one which is kept."""
+        """Return whether a file is a partial download that is not newer than the newest snapshot."""
         part = parse_name(name.removesuffix(PART_SUFFIX)) if name.endswith(PART_SUFFIX) else None
         return part is not None and bool(self.kept) and part[0] <= self.kept[-1].last
 
     def _look_at(self, name: str) -> Snapshot | None:
-        """The snapshot in that file, as far as its head tells; a damaged one is warned of."""
+        """Describe a snapshot file from its header. If it is damaged, warn and return None."""
         named = _named(name)
         if named is None:
             return None
@@ -159,18 +162,19 @@ class SnapshotFiles:
         except OSError as error:
             if error.errno != errno.EIO:
                 raise
-            path = self.directory / name  # a bad sector: the other one and the log may do
+            # A bad sector. The other snapshot and the log may be enough.
+            path = self.directory / name
             self.warnings.append(f"{path}: cannot be read: {error.strerror}. It is not used.")
             return None
         scan.close()
         if scan.head.last != last:
-            self.warnings.append(f"{scan.path}: the file was once named otherwise. It is not used.")
+            self.warnings.append(f"{scan.path}: its name and header differ. It is not used.")
             return None
         return Snapshot(last, scan.head.membership, scan.size_bytes, checksum)
 
 
 def _named(name: str) -> tuple[EntryId, int] | None:
-    """Last entry and checksum, if it is the name of a snapshot."""
+    """Parse the last entry and the checksum from a ``.snap`` file name, or return None."""
     return parse_name(name.removesuffix(SUFFIX)) if name.endswith(SUFFIX) else None
 
 
@@ -178,10 +182,8 @@ def _by_age(snapshot: Snapshot) -> EntryId:
     return snapshot.last
 
 
-# --- store
-
 AHEAD_BYTES = 1 << 20
-"""Read by one job of the worker: for each single block, two threads would wait for each other."""
+"""Bytes read per worker job. A job per block would make the two threads wait for each other."""
 
 
 def open_snapshots(
@@ -192,20 +194,20 @@ def open_snapshots(
     *,
     unfinished: Unfinished | None = None,
 ) -> "Snapshots":
-    """Look at what is there; ``tidy`` it once it is certain that the node starts. Blocks.
+    """Open the snapshot directory. Call ``tidy`` once it is certain that the node will start.
 
-    Raises ForeignFile for a file that belongs to another cluster or release, and OSError.
+    This blocks. Raises ForeignFile for a snapshot of another cluster or format, or OSError.
     """
     make_durably(fs, directory)
-    fs.sync_directory(directory)  # who made names in it may have been killed before
+    fs.sync_directory(directory)  # An earlier process may have died before syncing it.
     files = SnapshotFiles(fs, directory, cluster_id)
     return Snapshots(files, worker, unfinished or Unfinished())
 
 
 class Snapshots:
-    """The port ``SnapshotStore``, which says what each method does.
+    """The on-disk ``SnapshotStore``. See that protocol for the methods' contracts.
 
-    Used by one event loop; whoever made the worker closes it.
+    It is used by one event loop. The caller owns the worker and closes it.
     """
 
     def __init__(self, files: SnapshotFiles, worker: Worker, unfinished: Unfinished) -> None:
@@ -219,7 +221,7 @@ class Snapshots:
 
     @property
     def kept(self) -> Sequence[Snapshot]:
-        """The last two, the older one first."""
+        """The two newest snapshots, oldest first."""
         return self._files.kept
 
     @property
@@ -234,7 +236,7 @@ class Snapshots:
 
     @property
     def warnings(self) -> list[str]:
-        """Of files that were not what they should be, for people."""
+        """Messages for the operator about damaged snapshot files."""
         return self._files.warnings
 
     def create(
@@ -247,12 +249,12 @@ class Snapshots:
         return TemporarySink(place, head, self._readers)
 
     async def load(self, snapshot: Snapshot) -> AsyncGenerator[bytes, None]:
-        """The next blocks are read while the last ones are used; others get their turn between."""
+        """Yield a snapshot's blocks, reading ahead and letting other tasks run between blocks."""
         loading: _Loading | None = None
         upcoming: Future[list[bytes]] | None = None
         try:
-            begin = partial(_Loading, self._files, self._unfinished, snapshot)
-            loading = await self._worker.submit(begin)
+            start = partial(_Loading, self._files, self._unfinished, snapshot)
+            loading = await self._worker.submit(start)
             upcoming = self._worker.submit(loading.next_blocks)
             while blocks := await upcoming:
                 upcoming = self._worker.submit(loading.next_blocks)
@@ -296,15 +298,15 @@ class Snapshots:
         return self._worker.submit(partial(self._distrust, snapshot))
 
     def tidy(self) -> "Future[None]":
-        """Remove what a crash left."""
+        """Remove the files that a crash left behind."""
         return self._worker.submit(self._files.tidy)
 
     async def close(self) -> None:
-        """Finish what is queued, close all files."""
+        """Finish the queued jobs and close all files."""
         await self._worker.submit(self._readers.close_all)
         await self._worker.submit(self._inbound.close)
 
-    # --- on the worker -------------------------------------------------------------------
+    # --- Jobs that run on the worker ------------------------------------------------------
 
     def _check(self, snapshot: Snapshot) -> None:
         files = self._files
@@ -319,9 +321,9 @@ class Snapshots:
 
 
 class _Loading:
-    """A snapshot that is read. On the worker.
+    """A snapshot that is being loaded. It is used only on the worker.
 
-    One that was received keeps its room on the disk until it is closed.
+    A received snapshot occupies disk space until this is closed.
     """
 
     def __init__(self, files: SnapshotFiles, unfinished: Unfinished, snapshot: Snapshot) -> None:
@@ -331,14 +333,14 @@ class _Loading:
         unfinished.begin()
 
     def next_blocks(self) -> list[bytes]:
-        """None at the end."""
+        """Read about ``AHEAD_BYTES`` of blocks. Return an empty list at the end."""
         self._unfinished.check()
         blocks: list[bytes] = []
-        room_bytes = AHEAD_BYTES
+        remaining_bytes = AHEAD_BYTES
         for block in self._left:
             blocks.append(block)
-            room_bytes -= len(block)
-            if room_bytes <= 0:
+            remaining_bytes -= len(block)
+            if remaining_bytes <= 0:
                 break
         return blocks
 
@@ -350,7 +352,7 @@ class _Loading:
 
 
 def _give_way(inbound: "_Inbound", readers: "_Readers", unfinished: Unfinished) -> None:
-    """The log needs room: remove what the node can do without. On the worker."""
+    """Free disk space for the WAL by dropping downloads and closing unlinked files."""
     try:
         inbound.forget()
         readers.close_removed()
@@ -359,7 +361,7 @@ def _give_way(inbound: "_Inbound", readers: "_Readers", unfinished: Unfinished) 
 
 
 class _Place(NamedTuple):
-    """Where a snapshot is written."""
+    """The objects that every snapshot sink needs."""
 
     files: SnapshotFiles
     worker: Worker
@@ -367,7 +369,7 @@ class _Place(NamedTuple):
 
 
 class _Sink(ABC):
-    """The port ``SnapshotSink``."""
+    """The common part of the ``SnapshotSink`` implementations."""
 
     def __init__(self, place: _Place, head: Head) -> None:
         self._files, self._worker, self._unfinished = place
@@ -392,7 +394,7 @@ class _Sink(ABC):
         return self._writer
 
     def _close(self) -> None:
-        """It is finished, or given up."""
+        """Stop tracking the file, after it was finished or aborted."""
         if self._writer is not None:
             self._writer = None
             self._unfinished.end()
@@ -402,7 +404,7 @@ class _Sink(ABC):
 
     @abstractmethod
     def _finish(self) -> Snapshot:
-        """On the worker."""
+        """Complete the file. This runs on the worker."""
 
     def _abort(self) -> None:
         try:
@@ -415,7 +417,7 @@ class _Sink(ABC):
 
 
 class KeptSink(_Sink):
-    """It takes the place of the older one of those that are kept."""
+    """A sink whose snapshot replaces the older of the two kept snapshots."""
 
     def __init__(self, place: _Place, head: Head, inbound: "_Inbound") -> None:
         super().__init__(place, head)
@@ -430,7 +432,7 @@ class KeptSink(_Sink):
 
 
 class TemporarySink(_Sink):
-    """It has no name by the time that it can be read: no crash leaves anything of it."""
+    """A sink whose file is unlinked before it is read, so that a crash leaves nothing behind."""
 
     def __init__(self, place: _Place, head: Head, readers: "_Readers") -> None:
         super().__init__(place, head)
@@ -449,12 +451,12 @@ class TemporarySink(_Sink):
 
 
 class _Readers:
-    """Files open for sending, each once however many read it. On the worker."""
+    """Reference-counted open files of snapshots that are being sent. Used only on the worker."""
 
     def __init__(self, files: SnapshotFiles) -> None:
         self._files = files
         self._open: dict[str, Reader] = {}
-        self._count: dict[str, int] = {}  # of those who read one
+        self._count: dict[str, int] = {}  # readers per snapshot
 
     def join(self, snapshot: Snapshot) -> None:
         self.open(snapshot)
@@ -462,10 +464,10 @@ class _Readers:
         self._count[name] = self._count.get(name, 0) + 1
 
     def take_in(self, snapshot: Snapshot, reader: Reader) -> None:
-        """One more who reads it, from a file that is open already."""
+        """Add a reference to a snapshot, taking ownership of an open ``reader``."""
         name = snapshot_name(snapshot)
         if name in self._open:
-            reader.close()  # the same bytes
+            reader.close()  # The file that is already open has the same content.
         else:
             self._open[name] = reader
         self._count[name] = self._count.get(name, 0) + 1
@@ -490,14 +492,14 @@ class _Readers:
         return self.open(snapshot).read(offset, size_bytes)
 
     def close(self, snapshot: Snapshot) -> None:
-        """For all who read it."""
+        """Close a snapshot's file, regardless of its reference count."""
         self._count.pop(snapshot_name(snapshot), None)
         reader = self._open.pop(snapshot_name(snapshot), None)
         if reader is not None:
             reader.close()
 
     def close_removed(self) -> None:
-        """Of files without a name the room is free then; whoever reads one is refused."""
+        """Close unlinked files to free their space. Further reads of them fail."""
         names = self._files.fs.names(self._files.directory)
         for name in [name for name in self._open if name + SUFFIX not in names]:
             self._open.pop(name).close()
@@ -508,11 +510,11 @@ class _Readers:
 
 
 class _Inbound:
-    """The snapshot being received. On the worker.
+    """The snapshot that is being received from the leader. It is used only on the worker.
 
-    Its bytes are synced only now and then. After a restart the file is read: its blocks tell
-    how much of it is sound. It takes no other's place before it is adopted: sound bytes may
-    still hold a state that this release cannot read.
+    The file is synced only periodically; after a restart, the block checksums show how much of it
+    is valid. It replaces no kept snapshot until ``adopt``, because an intact file may still hold a
+    state that this release cannot read.
     """
 
     def __init__(self, files: SnapshotFiles, unfinished: Unfinished) -> None:
@@ -537,14 +539,14 @@ class _Inbound:
         if offset + len(data) > snapshot.size_bytes:
             self.forget()
             raise SnapshotDamaged(
-                f"{self._files.part_path(snapshot)}: more bytes came than the snapshot has"
+                f"{self._files.part_path(snapshot)}: received more bytes than the snapshot has"
             )
         try:
             self._unfinished.check()
             file = file or self._created(snapshot)
             file.append(data)
         except OSError:
-            self.forget()  # a full disk needs the space
+            self.forget()  # Free the space, in case the disk is full.
             raise
         return file.size_bytes
 
@@ -560,7 +562,7 @@ class _Inbound:
             files = self._files
             verify(files.fs, path, snapshot, files.cluster_ids, self._unfinished.check)
         except (SnapshotDamaged, OSError):
-            self.forget()  # what a failed sync did not write, no later one does
+            self.forget()  # A later sync would not write what a failed one lost.
             raise
         self._complete = snapshot
 
@@ -583,7 +585,7 @@ class _Inbound:
             self._files.fs.remove(path)
 
     def drop_old(self) -> None:
-        """A leader began to send a snapshot, and another one then found it needless."""
+        """Remove a download that a newer snapshot has made obsolete."""
         if self._files.is_old_part(self._name):
             self.close()
         self._files.drop_old_parts()
@@ -595,7 +597,7 @@ class _Inbound:
             self._file = None
 
     def _reopened(self, snapshot: Snapshot) -> SequentialFile | None:
-        """The file in which this snapshot is being received, if there is one."""
+        """Return this snapshot's partial file, positioned after its valid prefix, or None."""
         fs, path = self._files.fs, self._files.part_path(snapshot)
         if self._file is not None and self._name == path.name:
             return self._file
@@ -613,7 +615,7 @@ class _Inbound:
         return self._file
 
     def forget(self) -> None:
-        """Remove everything that was received."""
+        """Remove all partial downloads."""
         self.close()
         for name in self._files.fs.names(self._files.directory):
             if name.endswith(PART_SUFFIX):

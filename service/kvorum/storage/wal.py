@@ -1,8 +1,8 @@
-"""The write-ahead log: one write and one sync per batch, off the event loop.
+"""The write-ahead log (WAL): one write and one sync per batch, off the event loop.
 
-The event loop encodes a batch and hands the bytes to a worker, which writes and waits for
-the disk. The first failure is final because the page cache may have dropped what could not
-be written: nothing is retried, every later append fails the same way.
+The event loop encodes a batch and passes it to a worker, which writes it and waits for the disk.
+The first failure is final, because the page cache may have dropped the data that could not be
+written. Nothing is retried, and every later append fails with the same error.
 """
 
 import asyncio
@@ -36,36 +36,39 @@ T = TypeVar("T")
 
 _NO_ROOM = (errno.ENOSPC, errno.EDQUOT)
 _ZEROS = bytes(128 << 10)
-"""Written behind a record that reaches blocks which were only reserved.
+"""Zeros that are written after a record that reaches preallocated but unwritten blocks.
 
-The first sync of such a block also has to write, one after the other, that the file has it now. The
-records that follow find it written already: their syncs take a third of the writes and of the time
-less."""
+The first sync of such a block must also write file system metadata. Writing zeros ahead spares the
+following records that cost, about a third of their disk writes and sync time.
+"""
 _SMALL_BYTES = 64 << 10
-"""Larger records gain less than the zeros cost."""
+"""Zeros are written only after records up to this size.
+
+For larger ones they cost more than they save.
+"""
 
 MakeRoom = Callable[[], object]
-"""Removes what the node can do without. Blocks."""
+"""A blocking callback that frees disk space by removing dispensable files."""
 UseLevel = Callable[[int], None]
-"""Makes the data directory say that it may hold things of that format level. Blocks."""
+"""A blocking callback that records a new format level in the data directory."""
 Observe = Callable[[float, int, int], None]
-"""``f(seconds, bytes, entries)``: one batch became durable."""
+"""A callback that receives the seconds, bytes and entry count of each durable batch."""
 
 
 class LogWriteError(KvorumError):
-    """The log cannot be written any more: the process must end."""
+    """The log can no longer be written, so the process must exit."""
 
 
 def ignore(_seconds: float, _size_bytes: int, _entries: int) -> None:
-    """An observer that does not observe."""
+    """Discard a measurement. This is the default ``Observe``."""
 
 
 def no_room() -> None:
-    """Nothing can be removed for the log."""
+    """Free no space. This is the default ``MakeRoom``."""
 
 
 def any_level(_level: int) -> None:
-    """For a log that is in no data directory."""
+    """Record nothing. This is the ``UseLevel`` of a log outside a data directory."""
 
 
 def create_log(fs: FileSystem, directory: Path, *, segment_bytes: int = SEGMENT_BYTES) -> None:
@@ -87,9 +90,9 @@ def open_log(
     use_level: UseLevel = any_level,
     make_room: MakeRoom = no_room,
 ) -> tuple["Wal", Recovered]:
-    """Recover a log behind the snapshot that ends with ``base``, and continue it.
+    """Recover the log after the snapshot that ends at ``base``, and open it for appending.
 
-    Blocks. ``segment_bytes`` holds for new segments. Raises CorruptLog, and OSError.
+    This blocks. ``segment_bytes`` applies to new segments. Raises CorruptLog or OSError.
     """
     recovered = recover(fs, directory, base)
     writer = continue_log(fs, recovered, segment_bytes=segment_bytes, make_room=make_room)
@@ -103,7 +106,7 @@ def continue_log(
     segment_bytes: int = SEGMENT_BYTES,
     make_room: MakeRoom = no_room,
 ) -> "LogWriter":
-    """Ready to append; if the log on disk is void, it says so from here on. Blocks."""
+    """Open a recovered log for appending, and write a base record if it is void. This blocks."""
     writer = LogWriter(fs, recovered, segment_bytes=segment_bytes, make_room=make_room)
     if recovered.void:
         try:
@@ -115,9 +118,10 @@ def continue_log(
 
 
 class LogWriter:
-    """Makes frames of batches and puts them where they belong.
+    """Encodes batches as records and writes them to segment files.
 
-    ``frame`` is for the event loop; the rest blocks, and is used by one thread at a time.
+    ``frame`` runs on the event loop. The other methods block and must be called by one thread at a
+    time.
     """
 
     def __init__(
@@ -128,7 +132,7 @@ class LogWriter:
         segment_bytes: int,
         make_room: MakeRoom = no_room,
     ) -> None:
-        assert segment_bytes >= RECORDS_OFFSET + 2 * ALIGNMENT, "room for a record"
+        assert segment_bytes >= RECORDS_OFFSET + 2 * ALIGNMENT, "a segment must fit a record"
         tail = recovered.tail
         self._fs = fs
         self._directory = tail.path.parent
@@ -137,7 +141,7 @@ class LogWriter:
         self._file: File = fs.open(tail.path)
         self._offset = tail.offset
         self._size_bytes = tail.size_bytes
-        self._zeroed = tail.offset  # blocks before that were written
+        self._zeroed = tail.offset  # Blocks before this offset have been written.
         self._usage = recovered.usage
         self._sequence = tail.sequence
         self._checksum = tail.checksum
@@ -145,13 +149,16 @@ class LogWriter:
 
     @property
     def log_size_bytes(self) -> int:
-        """What the segments take on the disk; may be asked from any thread."""
+        """The total size of the segments on disk. Any thread may read it."""
         return self._usage.size_bytes
 
     def frame(
         self, hard_state: HardState | None, entries: Sequence[Entry], base: EntryId | None = None
     ) -> Frame:
-        """The next record; write it before anything else. Raises ValueError, changing nothing."""
+        """Encode the next record. Records must be written in the order in which they were encoded.
+
+        Raises ValueError, without changing any state, if the batch cannot be encoded.
+        """
         frame = encode(self._sequence, self._checksum, hard_state, entries, base)
         self._sequence += 1
         self._checksum = frame.checksum
@@ -174,9 +181,9 @@ class LogWriter:
         self._usage.note(frame.batch)
 
     def release_one(self, index: Index) -> bool:
-        """Remove the oldest segment if it holds nothing but entries up to ``index``: was there one?
+        """Remove the oldest segment if it has no entry after ``index``. Return whether it did.
 
-        Durably before the next, so that no crash leaves a gap. Raises OSError.
+        Each removal is synced before the next, so that a crash cannot leave a gap. Raises OSError.
         """
         path = self._usage.releasable(index)
         if path is None:
@@ -187,22 +194,25 @@ class LogWriter:
         return True
 
     def with_room(self, create: Callable[[], T]) -> T:
-        """``create`` writes a file of its own, so another try can lose nothing."""
+        """Call ``create``; if the disk is full, free space and call it once more.
+
+        The retry is safe because ``create`` writes a new file from scratch.
+        """
         try:
             return create()
         except OSError as cause:
             if cause.errno not in _NO_ROOM:
                 raise
-            self._make_room()  # a snapshot may have met the full disk, too, and be gone already
+            self._make_room()  # Retry regardless: a snapshot may already have been removed.
             return create()
 
     def close(self) -> None:
         self._file.close()
 
     def _roll(self, frame: Frame) -> None:
-        """Continue in a new segment; the old one learns of it only once it is durable.
+        """Switch to a new segment, and seal the old one after the new one is durable.
 
-        An empty segment that is too small has the same name: it is replaced.
+        An empty segment that is too small for the frame has the same name and is replaced.
         """
         size_bytes = max(self._segment_bytes, RECORDS_OFFSET + frame.size_bytes)
         self.path = segment_path(self._directory, frame.sequence)
@@ -227,7 +237,7 @@ class LogWriter:
 
 
 class _Append:
-    """One batch on its way to the disk: a job of the worker, and its report to the loop."""
+    """A worker job that writes one batch, and the callback that reports its duration."""
 
     __slots__ = ("_frame", "_observe", "_seconds", "_writer")
 
@@ -249,7 +259,7 @@ class _Append:
 
 
 class Wal:
-    """The port ``LogStore`` on disk. Whoever made the worker closes it, after the log."""
+    """The on-disk ``LogStore``. The caller owns the worker and closes it after the log."""
 
     def __init__(
         self,
@@ -259,7 +269,7 @@ class Wal:
         use_level: UseLevel = any_level,
     ) -> None:
         self._writer = writer
-        self._failure: LogWriteError | None = None  # the first one; only the worker looks at it
+        self._failure: LogWriteError | None = None  # the first failure; used only on the worker
         self._worker = worker
         self._observe = observe
         self._use_level = use_level
@@ -267,16 +277,15 @@ class Wal:
 
     @property
     def size_bytes(self) -> int:
-        """What the segments take on the disk, space reserved included."""
+        """The total size of the segments on disk, including preallocated space."""
         return self._writer.log_size_bytes
 
     def append(
         self, hard_state: HardState | None, entries: Sequence[Entry], base: EntryId | None = None
     ) -> "Future[None]":
-        """Write one batch; the future is done when it is durable.
+        """Write one batch, and return a future that completes when the batch is durable.
 
-        Raises ValueError for a batch that cannot be encoded; the future fails with
-        LogWriteError.
+        Raises ValueError if the batch cannot be encoded. The future fails with LogWriteError.
         """
         if not entries and hard_state is None and base is None:
             return _done()
@@ -287,13 +296,17 @@ class Wal:
         return future
 
     def release(self, index: Index) -> "Future[None]":
-        """Fails like an append. Those that come meanwhile wait for one segment, not for all."""
+        """Remove the segments that have no entry after ``index``.
+
+        Each segment is a separate job, so that an append waits for at most one removal. The future
+        fails with LogWriteError.
+        """
         released: Future[None] = asyncio.get_running_loop().create_future()
         self._release_next(index, released)
         return released
 
     def _release_next(self, index: Index, released: "Future[None]") -> None:
-        def go_on(removed: "Future[bool]") -> None:
+        def on_done(removed: "Future[bool]") -> None:
             if released.cancelled() or removed.cancelled():
                 released.cancel()
             elif (failure := removed.exception()) is not None:
@@ -303,10 +316,10 @@ class Wal:
             else:
                 released.set_result(None)
 
-        self._submit(partial(self._writer.release_one, index)).add_done_callback(go_on)
+        self._submit(partial(self._writer.release_one, index)).add_done_callback(on_done)
 
     def use_level(self, level: int) -> "Future[None]":
-        """Fails like an append."""
+        """Record a format level in the data directory. The future fails with LogWriteError."""
         return self._submit(partial(self._writer.with_room, partial(self._use_level, level)))
 
     def _submit(self, job: Callable[[], T]) -> "Future[T]":
@@ -315,7 +328,7 @@ class Wal:
         return self._worker.submit(partial(self._do, job))
 
     def _do(self, job: Callable[[], T]) -> T:
-        """On the worker: after the first failure, nothing is tried any more."""
+        """Run a job on the worker, unless an earlier job has failed."""
         if self._failure is not None:
             raise self._failure
         try:
@@ -325,7 +338,7 @@ class Wal:
             raise self._failure from cause
 
     async def close(self) -> None:
-        """Finish what is queued, close the file."""
+        """Finish the queued writes and close the file."""
         if self._closing is None:
             self._closing = self._worker.submit(self._writer.close)
         await asyncio.shield(self._closing)

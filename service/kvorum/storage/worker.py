@@ -1,7 +1,7 @@
-"""Where blocking work goes: one job after the other, beside the event loop.
+"""Worker threads for blocking disk I/O, and how they share space on a full disk.
 
-The log and the snapshot files have a worker each, so that neither waits for the other.
-A simulator supplies its own, on virtual time.
+The WAL and the snapshot store each have a worker, so that neither waits for the other. The
+simulator supplies workers that run on virtual time.
 """
 
 import asyncio
@@ -12,27 +12,27 @@ from queue import SimpleQueue
 from threading import Condition, Thread
 from typing import Any, Final, Protocol, TypeVar
 
-# --- worker
 
 T = TypeVar("T")
 
 
 class Worker(Protocol):
-    """Runs jobs in the order in which they were submitted. Used by one event loop."""
+    """An executor that runs jobs in submission order, for a single event loop."""
 
     def submit(self, job: Callable[[], T]) -> "Future[T]":
-        """The future gets what ``job`` returns or raises; cancelling it does not stop the job."""
+        """Queue a job and return a future of its result. Cancelling it does not stop the job."""
         ...
 
     async def close(self) -> None:
-        """Finish what was submitted, then end; may be called again."""
+        """Finish the queued jobs and stop. This is idempotent."""
         ...
 
 
 class ThreadWorker:
-    """One thread, started at once. Make it inside the event loop that uses it.
+    """A worker with one thread, which starts immediately.
 
-    Other threads may submit jobs, too; their futures are for the loop.
+    Create it inside the event loop that uses it. Other threads may submit jobs too, but the futures
+    belong to that loop.
     """
 
     def __init__(self, name: str) -> None:
@@ -59,13 +59,13 @@ class ThreadWorker:
         self._thread.join()
 
     def _run(self) -> None:
-        """The thread. Every exit is reported to the loop."""
+        """Run jobs on the worker thread, and report each result and the final exit to the loop."""
         jobs, report = self._jobs, self._loop.call_soon_threadsafe
         while (item := jobs.get()) is not None:
             job, future = item
             try:
                 result = job()
-            except Exception as error:  # noqa: BLE001 - whoever submitted it must learn of any
+            except Exception as error:  # noqa: BLE001 - passed to the submitter's future
                 report(_fail, future, error)
             else:
                 report(_succeed, future, result)
@@ -82,36 +82,36 @@ def _fail(future: "Future[Any]", error: Exception) -> None:
         future.set_exception(error)
 
 
-# --- unfinished:
-# Files that give way: a node can do without another snapshot, but not without its log.
-
 PATIENCE_S: Final = 10.0
-"""Whoever writes a file notices within one block that it is to stop."""
+"""How long the WAL waits for space. Snapshot writers check for the request after every block."""
 
 
 class Unfinished:
-    """Files in use that are removed if the log needs their room. For several threads."""
+    """Tracks snapshot files in use, so that they can be removed if the WAL runs out of space.
+
+    A node can do without a new snapshot, but not without its log. This class is thread-safe.
+    """
 
     def __init__(self) -> None:
         self._changed = Condition()
         self._count = 0
         self._is_needed = False
-        self._ask: list[Callable[[], object]] = []
+        self._callbacks: list[Callable[[], object]] = []
 
-    def also_ask(self, ask: Callable[[], object]) -> None:
-        """``ask`` is called by the log's thread when that needs room, and returns at once.
+    def also_ask(self, callback: Callable[[], object]) -> None:
+        """Register a non-blocking callback that the WAL's thread calls when the disk is full.
 
-        Whoever is asked removes what nobody writes just now, and says so with ``end``.
+        The callback must arrange for idle files to be removed and for ``release`` to be called.
         """
-        self._ask.append(ask)
+        self._callbacks.append(callback)
 
     def begin(self) -> None:
-        """One more."""
+        """Record that one more file is in use."""
         with self._changed:
             self._count += 1
 
     def end(self) -> None:
-        """One is finished, or removed."""
+        """Record that a file was completed or removed."""
         with self._changed:
             self._count -= 1
             if not self._count:
@@ -119,17 +119,20 @@ class Unfinished:
                 self._changed.notify_all()
 
     def check(self) -> None:
-        """Raises ``OSError`` if the file is to be removed now."""
+        """Raise ``OSError`` if the caller must abandon its file because the WAL needs the space."""
         if self._is_needed:
-            raise OSError(errno.ENOSPC, "the log needs the rest of the disk")
+            raise OSError(errno.ENOSPC, "the remaining disk space is needed for the log")
 
     def give_way(self) -> bool:
-        """Wait until there is none any more; whether there may be more room than before."""
+        """Ask all users to remove their files and wait.
+
+        Return whether space may have been freed.
+        """
         with self._changed:
-            self._count += len(self._ask)
+            self._count += len(self._callbacks)
             if not self._count:
                 return False
             self._is_needed = True
-            for ask in self._ask:
-                ask()
+            for callback in self._callbacks:
+                callback()
             return self._changed.wait_for(lambda: not self._count, PATIENCE_S)
