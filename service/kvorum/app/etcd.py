@@ -22,7 +22,7 @@ from kvorum.http2.server import Handshakes, RejectingProtocol, Server
 from kvorum.node.health import Serving
 from kvorum.rest.http.asgi import ASGIApp, HTTPScope
 from kvorum.settings import Settings
-from kvorum.storage.datadir import Identity
+from kvorum.storage.layout import Identity
 from kvorum.telemetry.metrics.distribution import Distribution
 from kvorum.telemetry.metrics.requests import ClientSample
 from kvorum.tls.connection import Gate

@@ -14,7 +14,7 @@ from kvorum.raft.types import NodeId
 from kvorum.rest.http.browser_rules import BrowserRules, rules
 from kvorum.rest.http.options import RestOptions
 from kvorum.settings import Settings
-from kvorum.storage.datadir import Identity
+from kvorum.storage.layout import Identity
 from kvorum.telemetry.metrics.process import SpanMetrics
 from kvorum.telemetry.spans import TracingOptions
 from kvorum.transport.options import TransportOptions

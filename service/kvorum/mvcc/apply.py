@@ -1,4 +1,9 @@
-"""What each command does to the state."""
+"""The effect of each command on the state: comparisons, quota, writes and lease expiry.
+
+:class:`Execution` applies one command and returns its outcome. A command is fully validated before
+it changes a key, so a rejected command changes none. :class:`PlainPuts` is a fast path for runs of
+simple puts. :func:`expire_leases` runs after every batch.
+"""
 
 from collections.abc import Iterable, Sequence
 from operator import eq, gt, lt, ne
@@ -59,18 +64,17 @@ from kvorum.mvcc.types import (
     own_lease_id,
 )
 
-# --- compare:
-# Whether the comparisons of a transaction hold.
+# --- Comparisons --------------------------------------------------------------------------
 
 COMPARED_KEYS_MAX: Final = 10_000
-"""Keys of ranges that one transaction may compare: it must not hold up everybody else."""
+"""The most keys that one transaction's range comparisons may read, to bound its duration."""
 COMPARED_BYTES_MAX: Final = 4 << 20
-"""JSON that it may have parsed; what is equal to the byte, or differs at sight, does not count."""
+"""The most JSON that one transaction may parse. Comparisons that need no parsing are free."""
 
 _UNBOUNDED: Final = 1 << 62
 _RELATIONS: Final = (eq, ne, lt, gt)
-"""By their numbers."""
-# Looked up once: fetching a member of an enum costs more than a name.
+"""The operators, indexed by ``Relation``."""
+# Cached, because enum member lookup is slow.
 _VALUE: Final = Field.VALUE
 _LEASE: Final = Field.LEASE
 _VERSION: Final = Field.VERSION
@@ -78,7 +82,7 @@ _CREATE_REVISION: Final = Field.CREATE_REVISION
 
 
 def all_hold(store: Store, compares: Iterable[Compare]) -> bool | None:
-    """In their order, up to one that does not; None: too much would have to be looked at."""
+    """Evaluate comparisons in order until one fails. Return None if they exceed the work limits."""
     return _Comparing(store).all_hold(compares)
 
 
@@ -87,7 +91,7 @@ class _TooMuch(Exception):
 
 
 class _Comparing:
-    """Keeps count of what one transaction has compared."""
+    """Evaluates one transaction's comparisons within its budget of keys and bytes."""
 
     __slots__ = ("_bytes_left", "_keys_left", "_store")
 
@@ -158,24 +162,22 @@ def _attribute(field: Field, record: Record | None) -> bytes | int:
     return record.create_revision if field is _CREATE_REVISION else record.mod_revision
 
 
-# --- quota:
-# How large the store may grow, and the alarm when it would grow beyond.
-#
-# The bound comes with every batch. Once a write had to be refused, the store counts as full, and
-# nothing may grow until there is some room again: otherwise, at the brink, some writers would
-# succeed by chance and others not.
+# --- Quota --------------------------------------------------------------------------------
 
 NO_BOUND: Final = 1 << 64
 RELIEF_PERCENT: Final = 90
-"""Of the quota: at this size, or below, the store is not full any more."""
+"""A full store accepts growth again once its size is at or below this share of the quota."""
 
 
 class Quota:
-    """``is_full`` and ``alarms`` are of the state; the bound is that of the batch being applied.
+    """The store's size limit and alarms.
 
-    ``alarms``: the members for which somebody said that the store is full.
+    Once a write is rejected for size, the store is full and nothing may grow until its size drops
+    to ``RELIEF_PERCENT``. Without this hysteresis, writes near the limit would succeed at random.
 
-    ``limit_bytes``: a write after which the store is not larger than this needs no question.
+    ``is_full`` and ``alarms`` (the members with a NOSPACE alarm) are replicated state; the quota
+    itself comes with each batch. A write that keeps the size within ``limit_bytes`` needs no
+    further check.
     """
 
     __slots__ = ("_quota_bytes", "alarms", "is_full", "limit_bytes")
@@ -187,14 +189,14 @@ class Quota:
         self.limit_bytes = NO_BOUND
 
     def begin(self, stamp: Stamp) -> None:
-        """A batch under this stamp; one without a stamp knows no bound."""
+        """Adopt the quota of a new batch. An unstamped batch has no quota."""
         self._quota_bytes = stamp.quota_bytes
         if self.is_full and not stamp.quota_bytes and stamp != UNSTAMPED:
             self.is_full = False
         self._set_limit()
 
     def refuses(self, size_bytes: int, growth_bytes: int) -> bool:
-        """Whether a put may not be done; if it is for its size, the store is full from now on."""
+        """Return whether to reject a put. One that exceeds the quota marks the store full."""
         if self.alarms:
             return True
         if growth_bytes <= 0 or not self._quota_bytes:
@@ -206,7 +208,7 @@ class Quota:
         return self.is_full
 
     def settle(self, size_bytes: int) -> None:
-        """The store has this size now: is there room again?"""
+        """Clear ``is_full`` if the store has shrunk enough."""
         if (
             self.is_full
             and self._quota_bytes
@@ -216,7 +218,7 @@ class Quota:
             self._set_limit()
 
     def set_alarm(self, member: int, *, is_on: bool) -> bool:
-        """Whether that changed anything."""
+        """Raise or clear a member's alarm, and return whether that changed anything."""
         before = self.alarms
         self.alarms = before | {member} if is_on else before - {member}
         self._set_limit()
@@ -231,15 +233,14 @@ class Quota:
             self.limit_bytes = -1 if self.is_full else self._quota_bytes
 
 
-# --- writes:
-# Changes of keys at a revision, and the leases' lists of keys in step with them.
+# --- Writes -------------------------------------------------------------------------------
 
 
 class Writes:
-    """What writes of keys mean for leases.
+    """Writes keys while keeping each lease's set of attached keys up to date.
 
-    After those of one revision comes :meth:`tidy`: a lease of a key's own that lost its last
-    key meanwhile may have got another one at the same revision.
+    Call :meth:`tidy` after the writes of each revision. An implicit lease that lost its last key is
+    not removed earlier, because it may gain another at the same revision.
     """
 
     __slots__ = ("_emptied", "_leases", "_store")
@@ -252,7 +253,7 @@ class Writes:
     def put(
         self, revision: int, key: bytes, value: bytes, lease: Lease | None, content_type: str
     ) -> None:
-        lease_id = "" if lease is None else lease.id  # one string for all its records
+        lease_id = "" if lease is None else lease.id  # Share one string among the lease's records.
         old = self._store.put_at(revision, key, value, lease_id, content_type)
         former_id = "" if old is None else old.lease
         if former_id == lease_id:
@@ -263,34 +264,34 @@ class Writes:
             self._detach(former_id, key)
 
     def put_together(self, puts: Sequence[PutOp]) -> None:
-        """All at the next revision and without leases; no key comes twice."""
+        """Put distinct keys without leases, all at one new revision."""
         for key, lease_id in self._store.put_all(puts, together=True):
             self._detach(lease_id, key)
         self.tidy()
 
     def delete(self, revision: int, key: bytes) -> None:
-        """A key that exists."""
+        """Delete a key, which must exist, and detach it from its lease."""
         old = self._store.delete_at(revision, key)
         assert old is not None, "only keys that exist are deleted at a revision"
         if old.lease:
             self._detach(old.lease, key)
 
     def release(self, lease_id: str, key: bytes) -> None:
-        """The key was in this lease, and is not any more, by the only write of a revision."""
+        """Detach a key from its former lease, after a revision's only write."""
         self._detach(lease_id, key)
         self.tidy()
 
     def tidy(self) -> None:
-        """Forget the leases that vanish with their last key."""
+        """Remove the leases that were queued for removal and still have no keys."""
         while self._emptied:
             lease = self._emptied.pop()
             if not lease.key_count and self._leases.find(lease.id) is lease:
                 self._leases.remove(lease)
 
     def end(self, lease: Lease, keys_max: int) -> int:
-        """Delete a lease's first keys, at one revision, and forget it if it has no more.
+        """Delete up to ``keys_max`` of a lease's keys at one revision, and return how many.
 
-        Returns how many they were.
+        The lease is removed if it has no keys left.
         """
         keys = lease.keys(keys_max)
         if keys:
@@ -308,18 +309,15 @@ class Writes:
             self._emptied.append(lease)
 
 
-# --- plain_puts:
-# Puts without leases, many at a time: most of what a busy store is told.
-#
-# What each of them does is what :mod:`kvorum.mvcc.apply` says; the parts of the state take
-# a whole run of them at once, which costs less than half.
-
 PUTS_MIN: Final = 8
-"""Fewer are done sooner one by one."""
+"""The shortest run of puts for which the fast path is faster."""
 
 
 class PlainPuts:
-    """On the parts of a state."""
+    """The fast path for a run of puts without leases, which is most of a busy store's load.
+
+    The result is the same as from :class:`Execution`, at less than half the cost.
+    """
 
     __slots__ = ("_outcomes", "_quota", "_store", "_writes")
 
@@ -330,10 +328,10 @@ class PlainPuts:
         self._writes = writes
 
     def carry_out(self, puts: Sequence[Put], index: int) -> list[Outcome] | None:
-        """What they come to in entry ``index``.
+        """Apply the puts of log entry ``index`` and return their outcomes.
 
-        None, and nothing is done, if one of them may be in a lease, be refused or have been
-        executed already.
+        Return None without changing anything if any put has a lease, might be rejected, or might be
+        a duplicate.
         """
         store, forgotten_index = self._store, self._outcomes.forgotten_index
         size_bytes = store.size_bytes
@@ -350,14 +348,13 @@ class PlainPuts:
         return self._outcomes.add_puts(request_ids, first_revision, index)
 
 
-# --- transaction:
-# The writes of one branch of a transaction: all of them at one revision, or none.
+# --- Transactions -------------------------------------------------------------------------
 
-_RANGE_BYTES_MAX: Final = 1 << 62  # a range to delete is bounded by its keys
+_RANGE_BYTES_MAX: Final = 1 << 62  # A range delete is limited by key count instead.
 
 
 class Refusal(Exception):
-    """Why a command changes nothing."""
+    """A transaction branch was rejected, with this status and message."""
 
     def __init__(self, status: Status, message: str) -> None:
         super().__init__(message)
@@ -366,10 +363,10 @@ class Refusal(Exception):
 
 
 class Branch:
-    """What a branch will do to each key, looked up in the state before it.
+    """The planned writes of a transaction branch, validated against the state before it.
 
-    Raises :class:`Refusal`: LEASE_NOT_FOUND and TOO_MANY for the first operation that gives
-    reason to, else FULL for all of them together.
+    The constructor raises :class:`Refusal`: LEASE_NOT_FOUND or TOO_MANY for the first offending
+    operation, or else FULL if the writes together exceed the quota.
     """
 
     __slots__ = ("_changes", "_deletions_left", "_has_leases", "_store")
@@ -378,10 +375,10 @@ class Branch:
         self, store: Store, leases: Leases, quota: Quota, ops: Iterable[WriteOp], now_ms: int
     ) -> None:
         self._store = store
-        self._changes: dict[bytes, PutOp | None] = {}  # None: delete; in the order of operations
-        self._has_leases = False  # in which keys are to be put
+        self._changes: dict[bytes, PutOp | None] = {}  # in operation order; None deletes
+        self._has_leases = False  # whether any put has a lease or TTL
         self._deletions_left = DELETE_KEYS_MAX
-        charged_bytes = 0  # by all puts, whatever they replace
+        charged_bytes = 0  # an upper bound: it ignores what the puts replace
         for op in ops:
             if isinstance(op, DeleteOp):
                 self._delete(op)
@@ -401,7 +398,7 @@ class Branch:
             raise Refusal(Status.FULL, FULL_MESSAGE)
 
     def carry_out(self, writes: Writes, leases: Leases, now_ms: int) -> int:
-        """Returns how many keys changed; none: there is no new revision either."""
+        """Apply the writes at one revision and return their count. No writes create no revision."""
         if not self._changes:
             return 0
         if len(self._changes) >= PUTS_MIN and not self._has_leases:
@@ -443,7 +440,7 @@ class Branch:
             self._change(key, None)
 
     def _change(self, key: bytes, put: PutOp | None) -> None:
-        if key in self._changes:  # the last operation on a key counts, in its place
+        if key in self._changes:  # The last operation wins, and takes its own position.
             del self._changes[key]
         self._changes[key] = put
 
@@ -456,14 +453,14 @@ class Branch:
         return growth
 
 
-# --- execution
+# --- Commands -----------------------------------------------------------------------------
 
-# Looked up once: fetching a member of an enum costs more than a dict access.
+# Cached, because enum member lookup is slow.
 _SUCCESS = Status.SUCCESS
 
 
 class Execution:
-    """Commands that are new, executed on the parts of a state."""
+    """Applies commands that have passed deduplication to the components of the state."""
 
     __slots__ = ("_leases", "_members", "_quota", "_store", "_users", "_writes")
 
@@ -484,10 +481,10 @@ class Execution:
         self._users = users
         self._writes = writes
 
-    def execute(self, command: Command, time_ms: int, index: int) -> Outcome:
-        """By entry ``index``, whose time is ``time_ms``."""
+    def execute(self, command: Command, time_ms: int, index: int) -> Outcome:  # noqa: PLR0911
+        """Apply a command from log entry ``index`` at log time ``time_ms``."""
         match command:
-            case Put():  # no sub-patterns: they cost more than reading the attributes
+            case Put():  # Sub-patterns are slower than reading the attributes.
                 store, key, value = self._store, command.key, command.value
                 content_type = command.content_type
                 if (
@@ -502,22 +499,26 @@ class Execution:
                 if old is not None and old.lease:
                     self._writes.release(old.lease, key)
                 return Outcome(command.request_id, _SUCCESS, SUCCESS_MESSAGE, revision, time_ms, 1)
-            case CompareAndSet() | Delete() | Txn():
-                return self._change_keys(command, time_ms)
+            case CompareAndSet():
+                return self._compare_and_set(command, time_ms)
+            case Delete():
+                return self._delete(command, time_ms)
+            case Txn():
+                return self._transact(command, time_ms)
             case LeaseGrant() | LeaseKeepAlive() | LeaseRevoke():
                 return self._change_lease(command, time_ms)
-            case Introduce():
-                return self._introduce(command, time_ms)
             case _:
                 return self._execute_rare(command, time_ms, index)
 
     def _execute_rare(
         self,
-        command: Compact | ChangeUsers | Begin | SetAlarm | Advertise,
+        command: Introduce | Compact | ChangeUsers | Begin | SetAlarm | Advertise,
         time_ms: int,
         index: int,
     ) -> Outcome:
         match command:
+            case Introduce():
+                return self._introduce(command, time_ms)
             case Advertise():
                 self._members.advertise(command.member, command.etcd_address)
                 return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
@@ -536,13 +537,13 @@ class Execution:
                 assert_never(command)
 
     def refuse_expired(self, command: Command, time_ms: int) -> Outcome:
-        """The answer to a command that may have been executed before; changes nothing."""
+        """Build the outcome for a command that may have been executed before. Nothing changes."""
         return self._outcome(command, Status.EXPIRED, EXPIRED_MESSAGE, time_ms)
 
-    # --- keys --------------------------------------------------------------------------
+    # --- Keys -----------------------------------------------------------------------------
 
     def _put(self, command: Put, time_ms: int) -> Outcome:
-        """With or without a lease, whatever the key holds."""
+        """Apply a put that has a lease or TTL, or that needs a quota check."""
         lease: Lease | None = None
         if command.lease:
             lease = self._leases.get(command.lease, time_ms)
@@ -556,13 +557,6 @@ class Execution:
         self._writes.put(revision, command.key, command.value, lease, command.content_type)
         self._writes.tidy()
         return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms, 1)
-
-    def _change_keys(self, command: CompareAndSet | Delete | Txn, time_ms: int) -> Outcome:
-        if isinstance(command, CompareAndSet):
-            return self._compare_and_set(command, time_ms)
-        if isinstance(command, Delete):
-            return self._delete(command, time_ms)
-        return self._transact(command, time_ms)
 
     def _compare_and_set(self, command: CompareAndSet, time_ms: int) -> Outcome:
         record = self._store.get(command.key)
@@ -591,8 +585,8 @@ class Execution:
         ops = command.then if holds else command.orelse
         try:
             branch = Branch(self._store, self._leases, self._quota, ops, time_ms)
-        except Refusal as refusal:
-            return self._outcome(command, refusal.status, refusal.message, time_ms)
+        except Refusal as error:
+            return self._outcome(command, error.status, error.message, time_ms)
         changed = branch.carry_out(self._writes, self._leases, time_ms)
         if holds:
             return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms, changed)
@@ -609,7 +603,7 @@ class Execution:
         store.compact(revision)
         return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
 
-    # --- leases and members --------------------------------------------------------------
+    # --- Leases, members and users --------------------------------------------------------
 
     def _change_lease(
         self, command: LeaseGrant | LeaseKeepAlive | LeaseRevoke, time_ms: int
@@ -631,7 +625,7 @@ class Execution:
         leases = self._leases
         if is_own(command.lease):
             return self._outcome(command, Status.CONFLICT, LEASE_RESERVED_MESSAGE, time_ms)
-        if leases.find(command.lease) is not None:  # also if it is dead, but still has its keys
+        if leases.find(command.lease) is not None:  # even if it has expired but still has keys
             return self._outcome(command, Status.CONFLICT, LEASE_TAKEN_MESSAGE, time_ms)
         if self._quota.alarms:
             return self._outcome(command, Status.FULL, FULL_MESSAGE, time_ms)
@@ -655,10 +649,10 @@ class Execution:
             return self._outcome(command, Status.USERS_REFUSED, message, time_ms)
         return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
 
-    # --- parts ---------------------------------------------------------------------------
+    # --- Helpers --------------------------------------------------------------------------
 
     def _is_full_for(self, key: bytes, charged_bytes: int) -> bool:
-        """Whether the key may not count that much."""
+        """Return whether the quota forbids giving ``key`` a record of this cost."""
         size_bytes = self._store.size_bytes
         if size_bytes + charged_bytes <= self._quota.limit_bytes:
             return False
@@ -680,18 +674,17 @@ class Execution:
         return Outcome(command.request_id, status, message, revision, time_ms, changed)
 
 
-# --- lease_expiry:
-# The end of leases whose time is over, a bounded number of keys with each batch.
+# --- Lease expiry -------------------------------------------------------------------------
 
 REAP_KEYS_MAX: Final = 512
-"""With one batch; a lease without keys counts as one."""
+"""The most keys that lease expiry deletes per batch. A lease without keys counts as one."""
 
 
 def reap(leases: Leases, writes: Writes, now_ms: int) -> None:
-    """End leases that are dead at ``now_ms``: the oldest deadline first, then by id.
+    """Remove the leases that have expired at ``now_ms`` and delete their keys.
 
-    Each makes one revision, or several if it has more keys than may go with a batch. What is
-    left over goes with the batches that follow.
+    Leases expire in order of deadline, then ID. Each one's keys are deleted at one revision, or at
+    several if they exceed the batch's limit. The following batches handle what is left.
     """
     left = REAP_KEYS_MAX
     while left > 0:

@@ -1,7 +1,10 @@
-"""All users, roles and tokens, and whether they count.
+"""The replicated auth state (users, roles, tokens and the mode) and the rules for changing it.
 
-Rows are never changed but replaced. They lie in the order in which they came, which follows from
-the log, so that equal tables make equal snapshots on every node.
+Auth data is separate from the key space. So no key exposes a password hash, no range read counts
+users, and users can be managed while the store is full. The rules follow etcd's.
+
+Rows are immutable and are kept in insertion order. That order follows from the log, so equal tables
+give equal snapshots on every node.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -38,25 +41,22 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.keys import OrderedKeys
 from kvorum.mvcc.types import KeyRange, Row
 
-# --- rows:
-# What the table holds.
-
 ROOT: Final = "root"
-"""The user who cannot be locked out, and the role that may do everything."""
+"""The name of the user that cannot be locked out, and of the role with all permissions."""
 OPERATOR: Final = "kvorum:operator"
-"""The role that may change members and compact."""
+"""The role that may change the membership and compact the history."""
 BACKUP: Final = "kvorum:backup"
-"""The role that may make backups."""
+"""The role that may take backups."""
 RESERVED_PREFIX: Final = "kvorum:"
-"""Of the names of roles that nobody can add, delete or give permissions to."""
+"""Roles with this prefix cannot be added, deleted or given permissions."""
 FIXED_ROLES: Final = frozenset((OPERATOR, BACKUP))
-"""They are there without being added."""
+"""The built-in roles, which exist without being added."""
 
 
 class User(Row, frozen=True):
-    """``number`` is never used again, also if the name is.
+    """A user. ``number`` is never reused, even if the name is.
 
-    ``generation`` is the log's entry that set the password. ``roles`` are in order.
+    ``generation`` is the log index at which the password was set. ``roles`` is sorted.
     """
 
     name: str
@@ -67,30 +67,33 @@ class User(Row, frozen=True):
 
 
 class Role(Row, frozen=True):
-    """``permissions`` are in order of their first keys, one for each range."""
+    """A role, with at most one permission per range, sorted by start key."""
 
     name: str
     permissions: tuple[Permission, ...]
 
 
 class Secret(Row, frozen=True):
-    """``digest`` is the SHA-256; valid until ``end_ms``, 0: as long as its token."""
+    """The SHA-256 of a token's secret. It expires at ``end_ms``, or with its token if that is 0."""
 
     digest: bytes
     end_ms: int = 0
 
 
 class Token(Row, frozen=True):
-    """All times are the log's. ``secrets``: the newest first, two while one is replaced."""
+    """A login or service token. All times are log time.
+
+    ``secrets`` has the newest first, and has two entries during a rotation.
+    """
 
     id: str
-    user: int  # its number
+    user: int  # User.number
     name: str
     secrets: tuple[Secret, ...]
     made_ms: int
-    used_ms: int  # about: uses enter the log together
-    lasts_until_ms: int  # 0: until it is revoked
-    idle_ms: int  # 0: it may stay unused
+    used_ms: int  # approximate, because uses are logged in batches
+    lasts_until_ms: int  # 0 for no fixed expiry
+    idle_ms: int  # 0 for no idle timeout
 
     @property
     def is_login(self) -> bool:
@@ -98,7 +101,7 @@ class Token(Row, frozen=True):
 
     @property
     def end_ms(self) -> int:
-        """When it ends if nobody uses it any more; 0: never."""
+        """The time at which the token expires unless it is used again, or 0 for never."""
         if not self.idle_ms:
             return self.lasts_until_ms
         idle_end_ms = self.used_ms + self.idle_ms
@@ -106,7 +109,7 @@ class Token(Row, frozen=True):
 
     @property
     def due_ms(self) -> int:
-        """When it ends, or one of its secrets does; 0: never."""
+        """The time at which the token or one of its secrets next expires, or 0 for never."""
         secret_end_ms = self.secrets[-1].end_ms
         return (
             min(self.end_ms, secret_end_ms)
@@ -116,38 +119,37 @@ class Token(Row, frozen=True):
 
 
 class Counters(Row, frozen=True):
-    """What the table is beside its rows.
+    """The auth mode and the change counters of the auth table.
 
-    ``revision`` is etcd's, which tells of it: 1 at first. ``changed_index`` is the entry of the log
-    that made the last change, 0 if there never was one; ``narrowed_index`` that of the last one
-    that took something away from somebody.
+    ``revision`` is etcd's auth revision, starting at 1. ``changed_index`` is the log index of the
+    last change, or 0. ``narrowed_index`` is that of the last change that revoked any access.
     """
 
     mode: Mode = Mode.OFF
     revision: int = 1
     changed_index: int = 0
     narrowed_index: int = 0
-    last_number: int = 0  # of a user
+    last_number: int = 0  # the last User.number assigned
 
     def allows_as(self, other: "Counters") -> bool:
-        """Since ``other`` no more than tokens changed: whoever may still come may do the same."""
+        """Return whether at most tokens changed since ``other``, so permissions are the same."""
         return self.revision == other.revision and self.mode is other.mode
 
 
-# --- tokens:
-# Tokens by id, by user and by when their time is over.
-
 TOKENS_MAX: Final = 100_000
 SERVICE_TOKENS_MAX: Final = 100
-"""Of a user."""
+"""The most service tokens per user."""
 LOGINS_MAX: Final = 1000
-"""Of a user: one more ends the one that was not used for the longest time."""
+"""The most login tokens per user. One more evicts the least recently used."""
 ENDED_MAX: Final = 512
-"""That a batch removes: the others go with the batches that follow."""
+"""The most expired tokens removed per batch. The following batches remove the rest."""
 
 
 class Tokens:
-    """Only the table changes them, which counts them for the state's hash."""
+    """Tokens indexed by ID, user and expiry.
+
+    Modify them only through ``UsersTable``, which hashes them.
+    """
 
     __slots__ = ("_by_id", "_by_user", "_due")
 
@@ -164,20 +166,20 @@ class Tokens:
         return self._by_id
 
     def of_user(self, number: int) -> Iterator[Token]:
-        """In the order in which they came; nothing may change meanwhile."""
+        """Iterate over a user's tokens in creation order. They must not change meanwhile."""
         return map(self._by_id.__getitem__, self._by_user.get(number, ()))
 
     @property
     def due_ms(self) -> int | None:
-        """When the next one ends, or one of its secrets; None: never."""
+        """The time at which the next token or secret expires, or None for never."""
         return self._due.first()[0] if self._due else None
 
     def due(self) -> Token:
-        """The one whose time comes first; there has to be one."""
+        """Return the token that is next to expire or lose a secret. One must exist."""
         return self._by_id[self._due.first()[1]]
 
     def put(self, token: Token) -> None:
-        """A new one, or what became of one that is there."""
+        """Add a token, or replace the one with the same ID."""
         old = self._by_id.get(token.id)
         if old is None:
             self._by_user.setdefault(token.user, {})[token.id] = None
@@ -188,7 +190,7 @@ class Tokens:
             self._due.add((token.due_ms, token.id))
 
     def remove(self, token: Token) -> None:
-        """One that is there."""
+        """Remove a token, which must be present."""
         del self._by_id[token.id]
         ids = self._by_user[token.user]
         del ids[token.id]
@@ -198,20 +200,20 @@ class Tokens:
             self._due.remove((token.due_ms, token.id))
 
 
-# --- table
+# --- The table ----------------------------------------------------------------------------
 
 BYTES_MAX: Final = 64 << 20
-"""Of all rows together, as a snapshot has them."""
+"""The size limit of all users, roles and tokens, as encoded in a snapshot."""
 
 _MASK: Final = (1 << 64) - 1
 _encode: Final = msgspec.msgpack.Encoder().encode
 
 _KINDS: Final[dict[type[Row], bytes]] = {User: b"u", Role: b"r", Token: b"t"}
-"""Before each row where it is hashed: the state's hash is part of the format."""
+"""The prefix of each row type when hashed. The state hash is part of the format."""
 
 
 class UsersView(NamedTuple):
-    """The table as it was at one moment, whatever comes after it."""
+    """A point-in-time copy of the auth table."""
 
     counters: Counters
     users: tuple[User, ...]
@@ -220,7 +222,7 @@ class UsersView(NamedTuple):
 
 
 class _Tally:
-    """Of rows: the sum of their digests, and their bytes as a snapshot has them."""
+    """The running totals of the digests and encoded sizes of a set of rows."""
 
     __slots__ = ("size_bytes", "sum")
 
@@ -237,7 +239,10 @@ class _Tally:
 
 
 class UsersTable:
-    """For readers it has mappings, to be read at once and not kept."""
+    """All users, roles and tokens.
+
+    Its mappings are live: read them at once and do not keep them.
+    """
 
     __slots__ = ("_by_number", "_roles", "_tally", "_token_tally", "_tokens", "_users", "counters")
 
@@ -250,11 +255,11 @@ class UsersTable:
         self._tokens = Tokens()
         self._token_tally = _Tally()
 
-    # --- reading -----------------------------------------------------------------------
+    # --- Reading --------------------------------------------------------------------------
 
     @property
     def is_untouched(self) -> bool:
-        """Nothing was ever changed, so the state need not speak of it."""
+        """Whether auth data has never changed, so that snapshots and the hash omit it."""
         return not self.counters.changed_index
 
     @property
@@ -267,7 +272,7 @@ class UsersTable:
 
     @property
     def roles(self) -> Mapping[str, Role]:
-        """Those that were added: the fixed ones are not among them."""
+        """The roles that were added, which excludes the built-in ones."""
         return self._roles
 
     @property
@@ -280,12 +285,12 @@ class UsersTable:
 
     @property
     def size_bytes(self) -> int:
-        """Of all rows, as a snapshot has them."""
+        """The size of all rows, as encoded in a snapshot."""
         return self._tally.size_bytes + self._token_tally.size_bytes
 
     @property
     def digest(self) -> int:
-        """64 bits, equal for equal tables."""
+        """A 64-bit digest that is equal for equal tables."""
         rows = self._tally.sum + self._token_tally.sum
         return (rows + _digest(_encode(self.counters))) & _MASK
 
@@ -297,12 +302,13 @@ class UsersTable:
             tuple(self._tokens.by_id.values()),
         )
 
-    # --- changing ----------------------------------------------------------------------
+    # --- Writing --------------------------------------------------------------------------
 
     def changed(self, index: int, *, narrows: bool = False, counts: bool = True) -> None:
-        """Entry ``index`` changed something. ``narrows``: it took something away from somebody.
+        """Record that log entry ``index`` changed the table.
 
-        ``counts``: etcd's revision tells of it.
+        ``narrows`` means that it revoked some access. ``counts`` means that it increments etcd's
+        auth revision.
         """
         counters = self.counters
         self.counters = replace(
@@ -313,7 +319,7 @@ class UsersTable:
         )
 
     def take_over(self, other: "UsersTable") -> None:
-        """All that ``other`` has, into an empty table."""
+        """Copy the contents of ``other`` into this table, which must be empty."""
         self.load(other.users.values(), other.roles.values(), other.tokens.by_id.values())
         self.counters = other.counters
 
@@ -331,7 +337,7 @@ class UsersTable:
         self._tokens.put(token)
 
     def remove_user(self, user: User) -> None:
-        """With all tokens."""
+        """Remove a user and all of its tokens."""
         self.remove_tokens(tuple(self._tokens.of_user(user.number)))
         self._tally.count(user, None)
         del self._users[user.name], self._by_number[user.number]
@@ -346,22 +352,22 @@ class UsersTable:
             self._tokens.remove(token)
 
     def remove_all_tokens(self) -> None:
-        """At once: to take them out one by one would hold up every node."""
+        """Drop all tokens at once, because removing them one by one would stall every node."""
         self._tokens, self._token_tally = Tokens(), _Tally()
 
     def load(self, users: Iterable[User], roles: Iterable[Role], tokens: Iterable[Token]) -> None:
-        """Rows of a snapshot. Raises ``ValueError`` for what no table can have held."""
+        """Add rows from a snapshot. Raises ``ValueError`` for duplicates or orphaned tokens."""
         for user in users:
             if user.name in self._users or user.number in self._by_number:
-                raise ValueError(f"user {user.name!r} is there twice")
+                raise ValueError(f"user {user.name!r} appears twice")
             self.put_user(user)
         for role in roles:
             if role.name in self._roles:
-                raise ValueError(f"role {role.name!r} is there twice")
+                raise ValueError(f"role {role.name!r} appears twice")
             self.put_role(role)
         for token in tokens:
             if token.id in self._tokens.by_id or token.user not in self._by_number:
-                raise ValueError(f"token {token.id} is there twice, or without its user")
+                raise ValueError(f"token {token.id} appears twice, or has no user")
             self.put_token(token)
 
 
@@ -369,23 +375,25 @@ def _digest(content: bytes) -> int:
     return int.from_bytes(blake2b(content, digest_size=8).digest())
 
 
-# --- description:
-# Changes of users for people who look into the log: without any hash.
+# --- Describing changes for the WAL dump --------------------------------------------------
 
 _SECRET: Final = frozenset({"password_hash", "digest"})
 
 
 def described(change: Change) -> dict[str, Any]:
-    """What JSON can hold: ``{"change": "GrantRole", "user": "ann", "role": "reader"}``."""
+    """Describe a change as JSON-compatible data, omitting password and token hashes.
+
+    Example: ``{"change": "GrantRole", "user": "ann", "role": "reader"}``.
+    """
     return {"change": type(change).__name__, **_fields_of(change)}
 
 
 def _fields_of(struct: Struct) -> dict[str, Any]:
-    """Those that say something."""
-    told = ((field.name, getattr(struct, field.name), field.default) for field in fields(struct))
+    """Return the fields that are neither secret nor at their default."""
+    values = ((field.name, getattr(struct, field.name), field.default) for field in fields(struct))
     return {
         name: _plain(value)
-        for name, value, default in told
+        for name, value, default in values
         if name not in _SECRET and value != default
     }
 
@@ -399,7 +407,7 @@ def _plain(value: object) -> object:
             return _fields_of(value)
         case tuple():
             return [_plain(one) for one in value]
-        case int() if hasattr(value, "name"):  # a member of an enum
+        case int() if hasattr(value, "name"):  # an enum member
             return value.name.lower()
     return value
 
@@ -408,14 +416,16 @@ def _text(key: bytes) -> str:
     return key.decode("utf-8", "backslashreplace")
 
 
-# --- refusals:
-# Why a change of users is refused.
-#
-# The texts are stored as outcomes, so none of them ever changes. Those that etcd has, too, are its
-# own; it puts ``etcdserver: `` before them.
+# --- Errors -------------------------------------------------------------------------------
 
 
 class Refusal(StrEnum):
+    """The reasons for rejecting an auth change.
+
+    The texts are stored in outcomes and must never change. Those that etcd also has are identical
+    to etcd's, without its ``etcdserver:`` prefix.
+    """
+
     ROOT_USER_MISSING = "root user does not exist"
     ROOT_ROLE_MISSING = "root user does not have root role"
     USER_EXISTS = "user name already exists"
@@ -429,7 +439,7 @@ class Refusal(StrEnum):
     AUTH_FAILED = "authentication failed, invalid user ID or password"
     NOT_ENABLED = "authentication is not enabled"
     INVALID = "invalid auth management"
-    """It would leave nobody who may change users, or touches a role that is fixed."""
+    """The change would lock out root or modify a reserved role."""
 
     TOKEN_EXISTS = "the user has a token of this name already"
     TOKEN_NOT_FOUND = "token not found"
@@ -438,15 +448,14 @@ class Refusal(StrEnum):
 
 
 class Refused(Exception):
-    """Nothing was changed."""
+    """An auth change was rejected, and nothing was changed."""
 
     def __init__(self, refusal: Refusal) -> None:
         super().__init__(refusal.value)
         self.refusal = refusal
 
 
-# --- user_rules:
-# Changes of users, by etcd's rules.
+# --- Changing users -----------------------------------------------------------------------
 
 USERS_MAX: Final = 10_000
 
@@ -456,7 +465,7 @@ def change_user(
     change: AddUser | DeleteUser | SetPassword | GrantRole | RevokeRole,
     index: int,
 ) -> None:
-    """Raises :class:`Refused`."""
+    """Apply a change to a user. Raises :class:`Refused`."""
     match change:
         case AddUser():
             _add_user(table, change, index)
@@ -487,7 +496,7 @@ def without_role(user: User, role: str) -> User:
 
 
 def _keep_root(table: UsersTable, is_lost: bool) -> None:
-    """While users count, somebody must be able to change them."""
+    """Reject a change that would remove root's access, unless authentication is off."""
     if is_lost and table.mode is not Mode.OFF:
         raise Refused(Refusal.INVALID)
 
@@ -516,23 +525,22 @@ def _add_user(table: UsersTable, change: AddUser, index: int) -> None:
 
 def _grant_role(table: UsersTable, user: User, role: str, index: int) -> None:
     _check_role(table, role)
-    if role not in user.roles:  # else it is no change, as in etcd
+    if role not in user.roles:  # Granting it again is a no-op, as in etcd.
         table.put_user(replace(user, roles=tuple(sorted((*user.roles, role)))))
         table.changed(index)
 
 
 def _check_role(table: UsersTable, name: str) -> None:
-    """``root`` can be granted without having been added, as in etcd."""
+    """Raise unless the role can be granted. As in etcd, ``root`` need not have been added."""
     if name != ROOT and name not in FIXED_ROLES and name not in table.roles:
         raise Refused(Refusal.ROLE_NOT_FOUND)
 
 
-# --- role_rules:
-# Changes of roles, by etcd's rules.
+# --- Changing roles -----------------------------------------------------------------------
 
 ROLES_MAX: Final = 1_000
 PERMISSIONS_MAX: Final = 1_000
-"""Of a role."""
+"""The most permissions per role."""
 
 
 def change_role(
@@ -540,14 +548,13 @@ def change_role(
     change: AddRole | DeleteRole | GrantPermission | RevokePermission,
     index: int,
 ) -> None:
-    """Raises :class:`Refused`."""
+    """Apply a change to a role. Raises :class:`Refused`."""
     match change:
         case AddRole(name):
             _add_role(table, name, index)
         case DeleteRole(name):
-            if name == ROOT and table.mode is not Mode.OFF:
-                raise Refused(Refusal.INVALID)
-            _delete(table, _role(table, name), index)
+            _keep_root(table, name == ROOT)
+            _delete_role(table, _role(table, name), index)
         case GrantPermission(name, permission):
             _grant_permission(table, _role(table, name), permission, index)
         case RevokePermission(name, keys):
@@ -562,7 +569,7 @@ def change_role(
 
 
 def _role(table: UsersTable, name: str) -> Role:
-    """One that can be changed."""
+    """Return a role that may be modified, or raise :class:`Refused`."""
     if name.startswith(RESERVED_PREFIX):
         raise Refused(Refusal.INVALID)
     role = table.roles.get(name)
@@ -584,7 +591,7 @@ def _add_role(table: UsersTable, name: str, index: int) -> None:
     table.changed(index)
 
 
-def _delete(table: UsersTable, role: Role, index: int) -> None:
+def _delete_role(table: UsersTable, role: Role, index: int) -> None:
     table.remove_role(role)
     for user in tuple(user for user in table.users.values() if role.name in user.roles):
         table.put_user(without_role(user, role.name))
@@ -592,7 +599,7 @@ def _delete(table: UsersTable, role: Role, index: int) -> None:
 
 
 def _grant_permission(table: UsersTable, role: Role, permission: Permission, index: int) -> None:
-    """It takes the place of the one to the same range, as in etcd."""
+    """Grant a permission, replacing any for the same range, as etcd does."""
     permissions = list(role.permissions)
     place = next((at for at, one in enumerate(permissions) if one.keys == permission.keys), None)
     if len(permissions) - (place is not None) >= PERMISSIONS_MAX or table.size_bytes >= BYTES_MAX:
@@ -600,9 +607,7 @@ def _grant_permission(table: UsersTable, role: Role, permission: Permission, ind
     narrows = False
     if place is None:
         permissions.append(permission)
-        permissions.sort(
-            key=lambda one: one.keys.start
-        )  # of those that begin alike the newest last
+        permissions.sort(key=lambda one: one.keys.start)  # stable: the newest last on ties
     else:
         narrows = permission.access not in (permissions[place].access, Access.BOTH)
         permissions[place] = permission
@@ -610,8 +615,7 @@ def _grant_permission(table: UsersTable, role: Role, permission: Permission, ind
     table.changed(index, narrows=narrows)
 
 
-# --- token_rules:
-# Changes of tokens.
+# --- Changing and expiring tokens ---------------------------------------------------------
 
 
 def change_token(
@@ -620,7 +624,7 @@ def change_token(
     index: int,
     now_ms: int,
 ) -> None:
-    """Raises :class:`Refused`."""
+    """Apply a change to tokens. Raises :class:`Refused`."""
     match change:
         case AddToken():
             _add_token(table, change, index, now_ms)
@@ -634,10 +638,7 @@ def change_token(
                 table.remove_all_tokens()
                 table.changed(index, narrows=True, counts=False)
         case RevokeAllTokens(name):
-            user = table.users.get(name)
-            if user is None:
-                raise Refused(Refusal.USER_NOT_FOUND)
-            _revoke(table, table.tokens.of_user(user.number), index)
+            _revoke(table, table.tokens.of_user(_user(table, name).number), index)
         case UseTokens(ids):
             _use(table, ids, now_ms)
         case _:
@@ -645,9 +646,9 @@ def change_token(
 
 
 def end_tokens(table: UsersTable, index: int, now_ms: int) -> None:
-    """Remove tokens and secrets whose time is over, a bounded number.
+    """Remove up to ``ENDED_MAX`` tokens and secrets that have expired at ``now_ms``.
 
-    A login ends because nobody uses it, so nothing is taken away from anybody.
+    A login token expires because it is unused, so its expiry does not count as a revocation.
     """
     for _ in range(ENDED_MAX):
         due_ms = table.tokens.due_ms
@@ -662,7 +663,7 @@ def end_tokens(table: UsersTable, index: int, now_ms: int) -> None:
 
 
 def end_logins(table: UsersTable) -> None:
-    """The cluster that made them is no more."""
+    """Remove all login tokens, when a backup is restored into a new cluster."""
     tokens = table.tokens.by_id.values()
     table.remove_tokens([token for token in tokens if token.is_login])
 
@@ -673,7 +674,10 @@ def _add_token(table: UsersTable, change: AddToken, index: int, now_ms: int) -> 
         raise Refused(Refusal.AUTH_FAILED)
     if change.id in table.tokens.by_id:
         raise Refused(Refusal.TOKEN_EXISTS)
-    (_make_room if change.idle_ms else _check_name)(table, user, change)
+    if change.idle_ms:
+        _evict_login(table, user)
+    else:
+        _check_name(table, user, change)
     if len(table.tokens) >= TOKENS_MAX or table.size_bytes >= BYTES_MAX:
         raise Refused(Refusal.FULL)
     token = Token(
@@ -691,7 +695,7 @@ def _add_token(table: UsersTable, change: AddToken, index: int, now_ms: int) -> 
 
 
 def _check_name(table: UsersTable, user: User, change: AddToken) -> None:
-    """Of a service token."""
+    """Reject a service token whose name is taken or whose user has too many."""
     others = [one.name for one in table.tokens.of_user(user.number) if not one.is_login]
     if change.name in others:
         raise Refused(Refusal.TOKEN_EXISTS)
@@ -699,8 +703,8 @@ def _check_name(table: UsersTable, user: User, change: AddToken) -> None:
         raise Refused(Refusal.FULL)
 
 
-def _make_room(table: UsersTable, user: User, _change: AddToken) -> None:
-    """For a login: a program that signs in again and again must not lock its user out."""
+def _evict_login(table: UsersTable, user: User) -> None:
+    """Drop the least recently used login at the limit, so that logins cannot lock a user out."""
     logins = [one for one in table.tokens.of_user(user.number) if one.is_login]
     if len(logins) >= LOGINS_MAX:
         table.remove_tokens((min(logins, key=lambda one: (one.used_ms, one.made_ms)),))
@@ -715,7 +719,7 @@ def _rotate(table: UsersTable, change: RotateToken, index: int, now_ms: int) -> 
         secrets.append(Secret(token.secrets[0].digest, now_ms + change.overlap_ms))
     lasts_until_ms = now_ms + change.lasts_ms if change.lasts_ms else token.lasts_until_ms
     table.put_token(replace(token, secrets=tuple(secrets), lasts_until_ms=lasts_until_ms))
-    table.changed(index, narrows=True, counts=False)  # of former secrets one stays at most
+    table.changed(index, narrows=True, counts=False)  # At most one old secret stays valid.
 
 
 def _revoke(table: UsersTable, tokens: Iterable[Token], index: int) -> None:
@@ -726,23 +730,22 @@ def _revoke(table: UsersTable, tokens: Iterable[Token], index: int) -> None:
 
 
 def _use(table: UsersTable, ids: Iterable[str], now_ms: int) -> None:
-    """No change that anybody has to be told of."""
+    """Update the tokens' last-use time. This does not count as a change to the table."""
     for one in ids:
         token = table.tokens.by_id.get(one)
         if token is not None and token.used_ms < now_ms:
             table.put_token(replace(token, used_ms=now_ms))
 
 
-# --- execution:
-# What each change does to the table: as a whole, or not at all.
+# --- Applying a change --------------------------------------------------------------------
 
 
 def change_users(
     table: UsersTable, change: Change, index: int, now_ms: int, *, has_keys: bool
 ) -> None:
-    """By entry ``index`` of the log, whose time is ``now_ms``. Raises :class:`Refused`.
+    """Apply an auth change from log entry ``index`` atomically. Raises :class:`Refused`.
 
-    ``has_keys``: the store holds something.
+    ``has_keys`` is whether the store has any keys, which decides the mode that ``SetUp`` selects.
     """
     match change:
         case AddToken() | RotateToken() | RevokeTokens() | RevokeAllTokens() | UseTokens():
@@ -768,12 +771,12 @@ def _set_mode(table: UsersTable, mode: Mode, index: int) -> None:
         if ROOT not in root.roles:
             raise Refused(Refusal.ROOT_ROLE_MISSING)
     table.counters = replace(table.counters, mode=mode)
-    # Of these etcd counts only that they are disabled.
+    # etcd's auth revision counts only disabling authentication.
     table.changed(index, narrows=mode > former, counts=mode is Mode.OFF)
 
 
 def _set_up(table: UsersTable, change: SetUp, index: int, *, has_keys: bool) -> None:
-    """Tried on another table first, so that it is done as a whole or not at all."""
+    """Bootstrap auth in a scratch table first, so that the change is atomic."""
     if not table.is_untouched:
         raise Refused(Refusal.NOT_EMPTY)
     trial = UsersTable()

@@ -1,13 +1,13 @@
-"""The past of the store: what changed at which revision, and what was there before.
+"""The MVCC history: the events of each revision since the last compaction.
 
-Every revision has at least one event, but for the first one of some stores; those of one revision
-stand in their order. What a key held before is found by going from event to event: each has the
-record it replaced, and that one knows the revision that made it.
+Every revision has at least one event, except revision 1 of some stores. A key's past value is found
+by walking backward: each event holds the record it replaced, and that record names the revision
+that wrote it.
 
-Revisions lie in segments. Beside each stand the sums of what came before it, of bytes and of
-digests: what any window has of them is a difference, so to forget takes little time however much
-it is. The memory is given back later by :meth:`History.sweep`, a segment at a time and not too
-many at once, so that nobody is held up.
+Revisions are stored in segments, each with the running totals of bytes and digests before it. The
+size or digest of any window is then a difference of two totals, so compaction is cheap however much
+it discards. :meth:`History.sweep` frees the memory later, a few segments at a time, so that the
+event loop never stalls.
 """
 
 from array import array
@@ -22,23 +22,19 @@ from kvorum.mvcc.hashing import PRIME, event_factor, event_factors, event_places
 from kvorum.mvcc.keys import OrderedKeys
 from kvorum.mvcc.types import Change, Event, Record
 
-# --- history_segment:
-# A piece of history: some revisions that follow on one another.
-
 FEW_EVENTS: Final = 16
-"""Events of a revision that are looked through one by one."""
+"""The number of a revision's events that are searched linearly before an index is built."""
 
 Entry = Event | list[Event]
-"""What happened at a revision: its event, or its events if they are several or none."""
+"""The events of one revision: a single event, or a list if there are several or none."""
 
 
 class Segment:
-    """Revisions from ``start`` on without a gap; grows at its end until it is complete.
+    """Consecutive revisions from ``start``. It is append-only, so frozen views can share it.
 
-    What is there is never changed, so frozen views share it. ``times`` are the log times of
-    batches; ``sizes`` and ``digests`` sums of all that came before each revision. ``deleted`` are
-    the events that are deletions. ``links``: for a revision and a key that it created, the
-    revision that had deleted the key before, if history knew.
+    For each revision, ``times`` holds the log time, and ``sizes`` and ``digests`` hold the totals
+    of all earlier revisions. ``deleted`` lists the delete events. ``links`` maps a revision and a
+    key that it created to the revision of the key's previous deletion, if known.
     """
 
     __slots__ = (
@@ -61,18 +57,18 @@ class Segment:
         self.digests: MutableSequence[int] = []
         self.deleted: list[Event] = []
         self.links: dict[tuple[int, bytes], int] = {}
-        self.event_count = 0  # once it is complete
+        self.event_count = 0  # set by complete()
         self._indexes: dict[int, tuple[int, dict[bytes, Event]]] = {}
 
     def add_revision(self, entry: Entry, time_ms: int, size_bytes: int, digest: int) -> None:
-        """The next one; ``size_bytes`` and ``digest`` of all before it."""
+        """Append a revision. ``size_bytes`` and ``digest`` are the totals before it."""
         self.entries.append(entry)
         self.times.append(time_ms)
         self.sizes.append(size_bytes)
         self.digests.append(digest)
 
     def add_more(self, event: Event) -> int:
-        """One more event of the last revision; returns its place there, from 1."""
+        """Append an event to the last revision and return its position there."""
         last = self.entries[-1]
         if isinstance(last, Event):
             self.entries[-1] = [last, event]
@@ -81,17 +77,15 @@ class Segment:
         return len(last) - 1
 
     def complete(self) -> None:
-        """Nothing will be added: make it small, and leave little to the garbage collector."""
+        """Shrink a full segment into tuples and arrays, which cost the garbage collector less."""
         self.event_count = sum(1 if isinstance(one, Event) else len(one) for one in self.entries)
-        self.entries = cast(
-            "MutableSequence[Entry]", tuple(self.entries)
-        )  # nobody appends any more
+        self.entries = cast("MutableSequence[Entry]", tuple(self.entries))
         self.digests = cast("MutableSequence[int]", tuple(self.digests))
         self.times = array("Q", self.times)
         self.sizes = array("Q", self.sizes)
 
     def find(self, key: bytes, revision: int) -> Event:
-        """The first event of ``key`` at a revision which changed it."""
+        """Return the first event of ``key`` at a revision, which must have changed that key."""
         entry = self.entries[revision - self.start]
         if isinstance(entry, Event):
             return entry
@@ -105,14 +99,14 @@ class Segment:
         return index[key]
 
     def before(self, key: bytes, revision: int) -> tuple[Record | None, int]:
-        """What ``key`` held before a revision that changed it, and at which that came about."""
+        """Return the record that ``key`` had before a revision changed it, and since when."""
         record = self.find(key, revision).previous
         if record is None:
             return None, self.links.get((revision, key), 0)
         return record, record.mod_revision
 
     def events(self, after: int, end: int) -> Iterator[tuple[Event, int]]:
-        """Those of revisions above ``after`` and below ``end``, with the times of their batches."""
+        """Yield the events and log times of revisions strictly between ``after`` and ``end``."""
         part = slice(max(0, after + 1 - self.start), max(0, end - self.start))
         for entry, time_ms in zip(self.entries[part], self.times[part], strict=True):
             if isinstance(entry, Event):
@@ -122,36 +116,32 @@ class Segment:
                     yield event, time_ms
 
 
-# --- deletions:
-# Which keys history has seen deleted and not created again, and when that was.
-
-
 class Deletions:
-    """Revisions by key; ``keys`` in their order.
+    """Tombstones: the revision at which each key was deleted, if it has not been re-created.
 
-    They lie in shards, as records do: one dict of a million keys would hold up everybody whenever
-    it grows.
+    They are sharded like the records, because resizing a dict of a million keys would stall the
+    event loop.
     """
 
     __slots__ = ("_mask", "_shards", "keys")
 
     def __init__(self, shards: int) -> None:
-        """Empty; ``shards`` is a power of two."""
+        """Create an empty table. ``shards`` must be a power of two."""
         self._mask = shards - 1
         self._shards: list[dict[bytes, int]] = [{} for _ in range(shards)]
         self.keys: OrderedKeys[bytes] = OrderedKeys()
 
     def find(self, key: bytes) -> int:
-        """The revision that deleted it, 0 for none."""
+        """Return the revision that deleted ``key``, or 0."""
         return self._shards[crc32(key) & self._mask].get(key, 0)
 
     def add(self, key: bytes, revision: int) -> None:
-        """One that was there until now."""
+        """Record the deletion of a key that has no tombstone."""
         self._shards[crc32(key) & self._mask][key] = revision
         self.keys.add(key)
 
     def take(self, key: bytes) -> int:
-        """The revision that deleted it, 0 for none; it is not known any more."""
+        """Remove the tombstone of ``key`` and return its revision, or 0 if there is none."""
         if not self.keys:
             return 0
         number = crc32(key) & self._mask
@@ -160,40 +150,38 @@ class Deletions:
         if revision:
             self.keys.remove(key)
             if not shard:
-                self._shards[number] = {}  # a dict keeps the room that it once needed
+                self._shards[number] = {}  # An emptied dict does not shrink.
         return revision
 
     def forget(self, key: bytes, revision: int) -> None:
-        """That it was deleted then, unless it was deleted again since, or is there."""
+        """Remove the tombstone of ``key`` only if it is for this revision."""
         if self.find(key) == revision:
             self.take(key)
 
     def drain(self) -> Iterator[None]:
-        """Give everything back to memory in small steps."""
+        """Free the memory incrementally, yielding after each step."""
         for shard in self._shards:
             shard.clear()
             yield
         yield from self.keys.drain()
 
 
-# --- history
-
 EVENT_BYTES: Final = 288
-"""What an event takes in memory beside its key and the value it replaced, roughly."""
+"""The approximate memory of an event, excluding its key and the value it replaced."""
 SEGMENT_BYTES: Final = 1024 * EVENT_BYTES
-"""A segment that has so many is complete; it is let go of as a whole."""
+"""The size at which a segment is full. A segment is freed as a whole."""
 SWEEP_EVENTS: Final = 4096
-"""Forgotten events whose memory is given back at a time; more if more come than that."""
+"""The number of compacted events freed per sweep, unless new ones arrive faster."""
 _STRIDE: Final = 64
-"""Changes of one key that are looked through from either side in turn."""
+"""The number of backward steps that ``former`` takes before it searches forward for a while."""
 
 _event_of: Final = itemgetter(0)
 
 
 class History:
-    """Events of the revisions above ``compacted_revision`` up to ``newest``.
+    """The events of the revisions after ``compacted_revision``, up to ``newest``.
 
-    ``gone`` are the keys that do not exist any more but were deleted here.
+    ``gone`` holds the deleted keys that still have tombstones.
     """
 
     __slots__ = (
@@ -213,51 +201,51 @@ class History:
     )
 
     def __init__(self, shards: int, *, compacted_revision: int = 0) -> None:
-        """Empty; ``shards`` is a power of two."""
+        """Create an empty history. ``shards`` must be a power of two."""
         self._segments = [Segment(compacted_revision + 1)]
-        self._starts = [compacted_revision + 1]  # of the segments
-        self._size = self._first_size = 0  # sums of all, and of what is forgotten
+        self._starts = [compacted_revision + 1]  # each segment's first revision
+        self._size = self._first_size = 0  # running totals: overall, and of compacted events
         self._digest = self._first_digest = 0
-        self._full_size = SEGMENT_BYTES  # what the sum is when the last segment is complete
+        self._full_size = SEGMENT_BYTES  # the total at which the last segment is full
         self._added = 0  # events since the last sweep
         self._deletions = Deletions(shards)
         self.gone: OrderedKeys[bytes] = self._deletions.keys
         self.compacted_revision = self.newest = compacted_revision
-        self.steps = 0  # from change to change, by all who have looked for what was before
+        self.steps = 0  # backward steps taken by all reads, to bound the work of each
 
     @property
     def size_bytes(self) -> int:
-        """Of all events: keys, the values they replaced, and EVENT_BYTES for each."""
+        """The size of all events: their keys, replaced values, and EVENT_BYTES each."""
         return self._size - self._first_size
 
     @property
     def digest(self) -> int:
-        """Of all events (:mod:`kvorum.mvcc.hashing`)."""
+        """The digest of all events (:mod:`kvorum.mvcc.hashing`)."""
         return (self._digest - self._first_digest) % PRIME
 
     @property
     def has_arrears(self) -> bool:
-        """Whether there are forgotten events for the next :meth:`sweep`."""
+        """Whether compacted segments are waiting for :meth:`sweep` to free them."""
         return len(self._starts) > 1 and self._starts[1] <= self.compacted_revision + 1
 
     def time_ms(self, revision: int) -> int | None:
-        """Log time of its events; None if they are forgotten, or have yet to come."""
+        """Return a revision's log time, or None if it is compacted or in the future."""
         if not self.compacted_revision < revision <= self.newest:
             return None
         segment = self._segment_of(revision)
         return segment.times[revision - segment.start]
 
     def begin_at_one(self) -> None:
-        """A first revision without events, which is older than all that comes."""
+        """Add revision 1, with no events and log time 0."""
         assert not self.newest, "the first revision"
         self.newest = 1
         segment = self._segments[-1]
         segment.add_revision([], 0, 0, 0)
 
     def add(self, event: Event, time_ms: int, change: int) -> None:
-        """One more event, of the newest revision or the next one.
+        """Append an event to the newest revision or start the next one with it.
 
-        ``change`` is what the sum over all present records grew by with it.
+        ``change`` is the amount by which the event changed the sum of all record digests.
         """
         revision, previous = event.revision, event.previous
         segment, place = self._segments[-1], 0
@@ -281,7 +269,7 @@ class History:
                 self._deletions.add(event.key, revision)
 
     def add_all(self, events: list[Event], changes: Iterable[int], time_ms: int) -> None:
-        """Puts at the next revisions, one at each, or all at one; ``changes`` as in :meth:`add`."""
+        """Append puts, either one per revision or all at the next. See :meth:`add`."""
         first, newest = self.newest + 1, events[-1].revision
         assert events[0].revision == first, "a revision without a change"
         segment = self._segments[-1]
@@ -312,17 +300,16 @@ class History:
                 if event.previous is None:
                     self._link(event.key, event.revision, segment)
 
-    # --- reading -------------------------------------------------------------------------
+    # --- Reading --------------------------------------------------------------------------
 
     def former(
         self, key: bytes, present: Record | None, revision: int
     ) -> tuple[Record | None, int]:
-        """What ``key`` held at ``revision``, which is not forgotten; ``present`` is what it holds.
+        """Return the record of ``key`` at an uncompacted revision, and the revision that set it.
 
-        Also at which revision that came about: 0 if there was nothing, and it is not known.
-
-        Goes through the changes from the newest one back. A key that has changed very often is
-        met soon from the other side.
+        ``present`` is the key's current record. The returned revision is 0 if the key did not exist
+        and no deletion is known. The search walks back from the newest change. It also scans
+        forward from ``revision``, which is faster for a key that changes very often.
         """
         record = present
         at = self._deletions.find(key) if record is None else record.mod_revision
@@ -340,10 +327,10 @@ class History:
                     return self._segment_of(event.revision).before(key, event.revision)
 
     def changes(self, key: bytes, present: Record | None, before: int) -> Iterator[Change]:
-        """What happened to ``key`` below the revision ``before``, the newest first.
+        """Yield the changes of ``key`` before revision ``before``, newest first.
 
-        ``present`` is what it holds. The last one may be forgotten itself: what the key held then
-        is known, and not when it was written.
+        ``present`` is the key's current record. The last change may be compacted, in which case its
+        record is known but its time is not.
         """
         record, at = self.former(key, present, before - 1)
         while record is not None or at > self.compacted_revision:
@@ -355,7 +342,7 @@ class History:
             record, at = segment.before(key, at)
 
     def after(self, revision: int, limit: int) -> list[Event]:
-        """Events of later revisions: whole revisions, until there are ``limit`` of them."""
+        """Return about ``limit`` events after ``revision``, never splitting a revision."""
         events: list[Event] = []
         for event in self.later(revision):
             if len(events) >= limit and event.revision != events[-1].revision:
@@ -364,16 +351,16 @@ class History:
         return events
 
     def later(self, revision: int) -> Iterator[Event]:
-        """All events of later revisions."""
+        """Iterate over all events after ``revision``."""
         return map(_event_of, self.read(revision, self.newest))
 
-    # --- forgetting ----------------------------------------------------------------------
+    # --- Compaction -----------------------------------------------------------------------
 
     def limit(self, born_min_ms: int, bytes_max: int) -> int:
-        """The newest revision that has to go for these bounds; the one that is gone already else.
+        """Return the revision to compact to for these limits, or the current compacted revision.
 
-        Events of batches before ``born_min_ms`` are too old, and the oldest are too much for
-        ``bytes_max``.
+        Events from before log time ``born_min_ms`` are discarded, and then the oldest until the
+        rest fit in ``bytes_max``.
         """
         oldest_ms = self.time_ms(self.compacted_revision + 1)
         if oldest_ms is None:
@@ -383,13 +370,14 @@ class History:
         if oldest_ms < born_min_ms:
             segment = _last_segment(self._segments, first, lambda one: one.times[0] < born_min_ms)
             limit = segment.start + bisect_left(segment.times, born_min_ms) - 1
-        if self._first_size < least:  # what stays begins where the sum before it is no less
+        # Keep from the first revision whose running total is at least that.
+        if self._first_size < least:
             segment = _last_segment(self._segments, first, lambda one: one.sizes[0] < least)
             limit = max(limit, segment.start + bisect_left(segment.sizes, least) - 1)
         return limit
 
     def forget(self, revision: int) -> None:
-        """Let history begin behind ``revision``."""
+        """Compact the history up to and including ``revision``. :meth:`sweep` frees the memory."""
         if revision <= self.compacted_revision:
             return
         self.compacted_revision = revision
@@ -404,30 +392,30 @@ class History:
             self._next_segment(revision + 1)
 
     def sweep(self) -> None:
-        """Give the memory of forgotten events back: a bounded number, but as fast as new ones come.
+        """Free a bounded number of compacted events, at least as fast as new ones arrive.
 
-        How far this came changes no answer, so it is no part of the state.
+        Its progress affects no result, so it is not part of the replicated state.
         """
-        room = max(SWEEP_EVENTS, 2 * self._added)
+        budget = max(SWEEP_EVENTS, 2 * self._added)
         self._added = 0
-        while room > 0 and self.has_arrears:
+        while budget > 0 and self.has_arrears:
             segment = self._segments.pop(0)
             del self._starts[0]
-            room -= segment.event_count
+            budget -= segment.event_count
             for event in segment.deleted:
                 self._deletions.forget(event.key, event.revision)
 
     def drain(self) -> Iterator[None]:
-        """Give everything back to memory in small steps."""
+        """Free the memory incrementally, yielding after each step."""
         while self._segments:
             self._segments.pop()
             yield
         yield from self._deletions.drain()
 
-    # -------------------------------------------------------------------------------------
+    # --- Segments -------------------------------------------------------------------------
 
     def _next_segment(self, revision: int) -> Segment:
-        """Begins with ``revision``; takes the place of one that is empty."""
+        """Start a segment at ``revision``, replacing the last one if that is empty."""
         last = self._segments[-1]
         if last.entries:
             last.complete()
@@ -441,7 +429,7 @@ class History:
         return segment
 
     def _link(self, key: bytes, revision: int, segment: Segment) -> None:
-        """The key is there again: note when it went, unless that was at the same revision."""
+        """Link a re-created key to its previous deletion, unless that was at the same revision."""
         deleted_at = self._deletions.take(key)
         if 0 < deleted_at < revision:
             segment.links[revision, key] = deleted_at
@@ -450,27 +438,27 @@ class History:
         return self._segments[bisect_right(self._starts, revision) - 1]
 
     def read(self, after: int, until: int) -> Iterator[tuple[Event, int]]:
-        """Events of revisions above ``after`` up to ``until``, with the times of their batches.
+        """Iterate over the events and log times of the revisions in (``after``, ``until``].
 
-        They are those of now, whatever comes and goes before they are read.
+        Later writes and compactions do not affect the iterator.
         """
         first = max(0, bisect_right(self._starts, after + 1) - 1)
         segments = self._segments[first : bisect_right(self._starts, until)]
         return chain.from_iterable(
-            map(methodcaller("events", after, until + 1), _let_go_of(segments))
+            map(methodcaller("events", after, until + 1), _consume(segments))
         )
 
 
 def _last_segment(
     segments: list[Segment], first: int, is_before: Callable[[Segment], bool]
 ) -> Segment:
-    """From the first one on: the last of which this holds, as of all before it."""
+    """Binary-search from index ``first`` for the last segment that satisfies ``is_before``."""
     place = bisect_left(segments, True, first, key=lambda one: not is_before(one))
     return segments[max(first, place - 1)]
 
 
-def _let_go_of(segments: list[Segment]) -> Iterator[Segment]:
-    """Each in turn; what is forgotten by then is not kept until the last one, to go all at once."""
+def _consume(segments: list[Segment]) -> Iterator[Segment]:
+    """Yield each segment and drop its reference, so that they are not all freed at the end."""
     segments.reverse()
     while segments:
         yield segments.pop()

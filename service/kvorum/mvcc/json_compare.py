@@ -1,14 +1,14 @@
-"""JSON texts compared as values: what "equal" means to compare-and-set.
+"""Equality and ordering of JSON texts, for compare-and-set and transactions.
 
-The answer becomes replicated state, so it must be the same on every replica,
-for ever: numbers are compared exactly, as text, because floating point rounds
-and ``int`` refuses very long ones; and a parser that recurses is kept from
-texts so deep that it might run out of stack on one node and not on another.
+The results become replicated state, so they must be identical on every replica and in every
+release. Numbers are compared exactly, as digit strings, because floats round and ``int`` rejects
+very long literals. Nesting is limited, so that the recursive parser cannot overflow the stack on
+one node and succeed on another.
 
-Comparing happens while an entry is applied, when a node does nothing else. So what
-differs is told apart by quick means, and only small texts that look equal are
-compared number by number. A text costs time only together with one that is not much
-shorter, so that an entry takes time by its own length, not by that of what is stored.
+Comparison blocks the node while an entry is applied. Cheap checks therefore detect most
+differences, and only small texts that appear equal are compared number by number. Texts of very
+different lengths are not parsed, so an entry's cost depends on its own size, not on the size of the
+stored value.
 """
 
 import json
@@ -18,47 +18,50 @@ from typing import Final, Never
 
 import msgspec
 
-# --- json_equality
-
 NESTING_MAX: Final = 100
-"""Levels of arrays and objects that a stored value may have.
+"""The maximum depth of arrays and objects in a stored value.
 
-:func:`json_equal` goes by it, so releases with different values of it must not
-share a log.
+:func:`json_equal` depends on it, so releases with different values must not share a log.
 """
 
 EXACT_BYTES_MAX: Final = 64 << 10
-"""Texts longer than this are compared without looking into their numbers; see
-:func:`json_equal`. Part of the replicated state's meaning, like :data:`NESTING_MAX`."""
+"""Longer texts are compared without exact number semantics; see :func:`json_equal`.
+
+Like :data:`NESTING_MAX`, this must be equal on all replicas.
+"""
 
 SPELLING_BYTES_MIN: Final = 4 << 10
 SPELLING_FACTOR: Final = 16
-"""A string, array or object longer than the bytes, and so many times longer than another, is
-not taken for another spelling of it. Part of the replicated state's meaning, too."""
+"""A string, array or object longer than ``SPELLING_BYTES_MIN`` never equals one that is this many
+times shorter.
+
+Both values must be equal on all replicas.
+"""
 
 Number = tuple[str, str, str]
-"""Sign, digits d and exponent e of 0.d * 10**e; d neither begins nor ends with 0, and is empty
-for the number 0."""
+"""The sign, digits d and exponent e of 0.d * 10**e.
+
+The digits have no leading or trailing zeros, and are empty for zero.
+"""
 
 NUMBER: Final = b"-0123456789"
-"""What numbers begin with."""
+"""The characters that a JSON number can start with."""
 
 _BLANKS: Final = b" \t\n\r"
 _NOT_BRACKETS: Final = bytes(set(range(256)) - set(b"[]{}"))
 _STEPS: Final = bytes.maketrans(b"[]{}", b"\x01\xff\x01\xff")  # +1 and -1 as signed bytes
 _NUMBER: Final = re.compile(r"(-?)([0-9]+)(?:\.([0-9]+))?(?:[eE]([+-]?)([0-9]+))?")
 _CHUNK_DIGITS: Final = 18
-"""Decimal digits added at once; ``int`` is quick and without limits for so few."""
+"""The number of decimal digits added at once, few enough for ``int`` to be fast and never fail."""
 
 
 def check_nesting(value: bytes) -> None:
-    """Raises ``ValueError`` if a JSON text nests deeper than :data:`NESTING_MAX`.
+    """Raise ``ValueError`` if a JSON text nests deeper than :data:`NESTING_MAX`.
 
-    Text that is not JSON may pass: syntax is a parser's business, which this
-    protects from running out of stack.
+    This protects the parser from stack overflow. It does not validate syntax.
     """
     if value.startswith(b'"') or value.count(b"[") + value.count(b"{") <= NESTING_MAX:
-        return  # a string, as most are, or too few brackets
+        return  # a string, which is the common case, or too few brackets
     unescaped = value.replace(b"\\\\", b"").replace(b'\\"', b"")
     outside_strings = b"".join(unescaped.split(b'"')[::2])
     steps = outside_strings.translate(_STEPS, _NOT_BRACKETS)
@@ -67,21 +70,20 @@ def check_nesting(value: bytes) -> None:
 
 
 def json_equal(a: bytes, b: bytes) -> bool:
-    """Whether two JSON texts (RFC 8259, UTF-8) mean the same value; never raises.
+    """Return whether two JSON texts (RFC 8259, UTF-8) have the same value. Never raises.
 
-    Numbers are equal if they are the same number, exactly; objects regardless of
-    the order of members, the last of duplicates counting; strings after
-    unescaping. A text that is not JSON, or nests deeper than
-    :data:`NESTING_MAX`, equals only itself, byte for byte.
+    Numbers are compared exactly, strings after unescaping, and objects regardless of member order,
+    with the last duplicate winning. A text that is invalid or nests deeper than :data:`NESTING_MAX`
+    equals only identical bytes.
 
-    If one of them is longer than :data:`EXACT_BYTES_MAX`, white space, the order of
-    members and the spelling of strings and floats still do not matter, but integers
-    equal only integers spelled alike (1 is not 1.0, nor 0 -0), and floats are compared as double
-    precision (0.0 is not -0.0, and all beyond its range are one). Strings with lone surrogates
-    equal only themselves then, byte for byte.
+    If either text is longer than :data:`EXACT_BYTES_MAX`, whitespace, member order and the spelling
+    of strings and floats still do not matter. But an integer equals only an identically spelled
+    integer (1 is not 1.0, and 0 is not -0), floats are compared as doubles (0.0 is not -0.0, and
+    values that overflow to the same infinity are equal), and a text with lone surrogates equals
+    only identical bytes.
 
-    A string, array or object longer than :data:`SPELLING_BYTES_MIN` equals none that is
-    :data:`SPELLING_FACTOR` times shorter, white space around them left aside.
+    A string, array or object longer than :data:`SPELLING_BYTES_MIN` never equals one that is
+    :data:`SPELLING_FACTOR` times shorter, ignoring surrounding whitespace.
     """
     if a == b:
         return True
@@ -89,14 +91,14 @@ def json_equal(a: bytes, b: bytes) -> bool:
         return False
     try:
         if max(len(a), len(b)) > EXACT_BYTES_MAX:
-            return _written(a) == _written(b)
+            return _canonical(a) == _canonical(b)
         return _may_be_equal(a, b) and parse(a) == parse(b)
     except ValueError:
         return False
 
 
 def differ_at_sight(a: bytes, b: bytes) -> bool:
-    """Whether two texts that are not the same bytes need not be parsed to tell them apart."""
+    """Return whether two non-identical texts are unequal by type or length, without parsing."""
     a, b = a.strip(_BLANKS), b.strip(_BLANKS)
     kind = kind_of(a)
     if kind != kind_of(b):
@@ -108,15 +110,15 @@ def differ_at_sight(a: bytes, b: bytes) -> bool:
 
 
 def kind_of(text: bytes) -> bytes:
-    """Its first character, which tells what it is if it is JSON at all; NUMBER for a number's."""
+    """Return a text's first character, which identifies its JSON type, or NUMBER for a number."""
     first = text.lstrip(_BLANKS)[:1]
     return NUMBER if first and first in NUMBER else first
 
 
-def _written(text: bytes) -> bytes:
-    """A form that all spellings have in common. Raises ``ValueError``.
+def _canonical(text: bytes) -> bytes:
+    """Return a canonical encoding of a large JSON text. Raises ``ValueError``.
 
-    No integer is made on the way: how long one may be is a setting of Python's, and other parsers
+    Integers stay text, because Python's limit on their length is configurable and other parsers
     have limits of their own.
     """
     check_nesting(text)
@@ -124,9 +126,9 @@ def _written(text: bytes) -> bytes:
 
 
 def _may_be_equal(a: bytes, b: bytes) -> bool:
-    """A quick no: as doubles some numbers look equal that are not, never the reverse.
+    """Compare quickly, with numbers as doubles. Only a negative result is reliable.
 
-    Raises ``ValueError`` for what is not JSON.
+    Raises ``ValueError`` for invalid JSON.
     """
     check_nesting(a)
     check_nesting(b)
@@ -134,16 +136,15 @@ def _may_be_equal(a: bytes, b: bytes) -> bool:
 
 
 def parse(text: bytes) -> object:
-    """The value of a JSON text as Python has it, but for numbers. Raises ``ValueError``."""
+    """Parse a JSON text, with each number as a ``Number`` tuple. Raises ``ValueError``."""
     check_nesting(text)
     return _decode(text.decode())
 
 
 def _number(literal: str) -> Number:
-    """A JSON number's only form.
+    """Convert a JSON number to its canonical form.
 
-    A tuple is neither a bool nor a string nor a list, so Python's ``==`` takes no
-    number for a value of another kind.
+    The result is a tuple, so it never compares equal to a bool, string or list.
     """
     if literal.isdigit() and literal[0] != "0":
         return ("", literal.rstrip("0"), str(len(literal)))
@@ -158,7 +159,7 @@ def _number(literal: str) -> Number:
 
 
 def _sum(sign: str, digits: str, addend: int) -> str:
-    """Decimal sum of a number of any length and one that is small beside a chunk."""
+    """Add a small integer to a decimal number of any length, and return the sum as text."""
     digits = digits.lstrip("0")
     if len(digits) <= _CHUNK_DIGITS:
         return str(int(f"{sign}0{digits}") + addend)
@@ -170,7 +171,7 @@ def _sum(sign: str, digits: str, addend: int) -> str:
 
 
 def _carried(digits: str, carry: int) -> str:
-    """``digits`` (at least "1") plus a carry of -1, 0 or 1."""
+    """Add a carry of -1, 0 or 1 to a positive decimal number."""
     if carry == 0:
         return digits
     rolls, into = ("9", "0") if carry > 0 else ("0", "9")
@@ -184,7 +185,7 @@ def _refuse_constant(literal: str) -> Never:
     raise ValueError(f"{literal} is not JSON")  # NaN and Infinity are Python's extension
 
 
-# MessagePack tells bytes, which JSON does not have, from all that it has.
+# Integers are decoded as bytes, which MessagePack keeps distinct from every JSON type.
 _write: Final = msgspec.msgpack.Encoder(order="deterministic").encode
 _decode_integers_as_bytes: Final = json.JSONDecoder(
     parse_int=str.encode, parse_constant=_refuse_constant
@@ -195,17 +196,14 @@ _decode: Final = json.JSONDecoder(
 ).decode
 
 
-# --- json_order:
-# JSON texts compared by order: numbers by value, strings by code point, nothing else.
-#
-# As in :mod:`kvorum.mvcc.json_compare`, the answer becomes replicated state: it is exact, and the
-# same on every replica.
+# --- Ordering -----------------------------------------------------------------------------
 
 
 def json_less(a: bytes, b: bytes) -> bool:
-    """Whether both are numbers, or both are strings, and ``a`` is less; never raises.
+    """Return whether ``a`` is less than ``b``. Never raises.
 
-    Numbers in texts longer than :data:`~kvorum.mvcc.json_compare.EXACT_BYTES_MAX` have no order.
+    Only two numbers (by exact value) or two strings (by code point) are ordered. Numbers in texts
+    longer than :data:`EXACT_BYTES_MAX` are not.
     """
     kind = kind_of(a)
     if kind not in {NUMBER, b'"'} or kind != kind_of(b):
@@ -236,7 +234,10 @@ def _sign(number: Number) -> int:
 
 
 def _nearer_to_zero(x: Number, y: Number) -> bool:
-    """Both are 0.d * 10**e, and d begins with a digit that is not 0: e decides first."""
+    """Return whether ``x`` has the smaller magnitude.
+
+    Both are normalized, so exponents decide first.
+    """
     _, digits_x, exponent_x = x
     _, digits_y, exponent_y = y
     if exponent_x == exponent_y:
@@ -245,7 +246,7 @@ def _nearer_to_zero(x: Number, y: Number) -> bool:
 
 
 def _integer_less(a: str, b: str) -> bool:
-    """Decimal integers of any length, without leading zeros."""
+    """Return whether ``a`` < ``b``, for decimal integers of any length without leading zeros."""
     below_zero = a.startswith("-")
     if below_zero != b.startswith("-"):
         return below_zero

@@ -1,10 +1,9 @@
-"""Keys in order that come and go at little cost however many there are.
+"""A sorted set of keys, and a copy-on-write view of a map that is ordered by one.
 
-The keys lie in sorted chunks of bounded length, and the first of each chunk is listed beside
-them: a place is found by two binary searches. A chunk is a tuple, made anew whenever it changes:
-of tuples without references the garbage collector lets go, but it would look at every key in a
-list, and hold up everybody for that. Keys that come in order are appended as they are, and all
-can be let go of bit by bit.
+``OrderedKeys`` stores keys in sorted chunks of bounded length and lists each chunk's first key, so
+a lookup is two binary searches. A chunk is a tuple that is rebuilt on every change: the garbage
+collector stops tracking tuples of plain values, whereas it would scan every key of a list and stall
+the event loop. Sorted input is appended directly, and memory can be freed incrementally.
 """
 
 from bisect import bisect_left, bisect_right, insort
@@ -13,20 +12,18 @@ from itertools import chain, islice
 from operator import lt
 from typing import Any, Final, Generic, Protocol, TypeVar
 
-# --- ordered_keys
-
 CHUNK_KEYS: Final = 64
-"""A chunk that grows longer is split into halves."""
+"""A chunk that grows beyond this length is split in half."""
 _LOADED_KEYS: Final = CHUNK_KEYS * 3 // 4
-"""Chunks made of keys that come in order: the next additions split none."""
+"""The length of chunks built from sorted input, which leaves space for later insertions."""
 _SHORT_KEYS: Final = CHUNK_KEYS // 4
-"""A chunk that gets shorter is joined with a neighbour."""
+"""A chunk that shrinks below this length is merged with a neighbour."""
 _STEP: Final = 256
-"""Chunks whose lengths are added up at once."""
+"""The number of chunks whose lengths ``skip`` sums at a time."""
 
 
 class Sortable(Protocol):
-    """Compares with its own kind."""
+    """A type whose instances can be ordered."""
 
     def __lt__(self, other: Any, /) -> bool: ...
     def __le__(self, other: Any, /) -> bool: ...
@@ -38,16 +35,16 @@ K = TypeVar("K", bound=Sortable)
 
 
 class OrderedKeys(Generic[K]):
-    """Each key once, smallest first; finding, adding and removing take O(log n) comparisons.
+    """A sorted set. Lookup, insertion and removal take O(log n) comparisons.
 
-    Nothing may come or go while one iterates.
+    It must not be modified during iteration.
     """
 
     __slots__ = ("_chunks", "_firsts", "_len")
 
     def __init__(self, keys: Iterable[K] = ()) -> None:
-        """``keys`` in any order, none of them twice."""
-        self._chunks: list[tuple[K, ...]] = []  # none of them empty
+        """Create a set from distinct keys in any order."""
+        self._chunks: list[tuple[K, ...]] = []  # No chunk is empty.
         self._firsts: list[K] = []
         self._len = 0
         self.extend(sorted(keys))
@@ -67,7 +64,7 @@ class OrderedKeys(Generic[K]):
         return position < len(chunk) and chunk[position] == key
 
     def add(self, key: K) -> None:
-        """One that is not there yet: the caller knows."""
+        """Insert a key, which must not be present."""
         self._len += 1
         firsts = self._firsts
         number = bisect_right(firsts, key) - 1
@@ -85,7 +82,7 @@ class OrderedKeys(Generic[K]):
             _replace(self._chunks, firsts, number, chunk)
 
     def add_all(self, keys: Iterable[K]) -> None:
-        """Those that are not there yet, in any order: neighbours come at little cost."""
+        """Insert keys that are not present, in any order. Adjacent keys are inserted together."""
         new, firsts = sorted(keys), self._firsts
         if not firsts:
             self.extend(new)
@@ -94,18 +91,18 @@ class OrderedKeys(Generic[K]):
         start = 0
         while start < len(new):
             number = max(0, bisect_right(firsts, new[start]) - 1)
-            behind = number + 1 == len(firsts)
-            end = len(new) if behind else bisect_left(new, firsts[number + 1], start)
+            is_last = number + 1 == len(firsts)
+            end = len(new) if is_last else bisect_left(new, firsts[number + 1], start)
             chunk = sorted((*self._chunks[number], *new[start:end]))
             _replace(self._chunks, firsts, number, chunk)
             start = end
 
     def remove(self, key: K) -> None:
-        """One that is there: the caller knows."""
+        """Remove a key, which must be present."""
         number = bisect_right(self._firsts, key) - 1
         chunk = list(self._chunks[number])
         position = bisect_left(chunk, key)
-        assert chunk[position] == key, "only what is there can be removed"
+        assert chunk[position] == key, "the key must be present"
         del chunk[position]
         self._chunks[number] = tuple(chunk)
         self._len -= 1
@@ -118,7 +115,7 @@ class OrderedKeys(Generic[K]):
             self._merge(number)
 
     def extend(self, keys: Sequence[K]) -> None:
-        """Keys in order, behind all that are here. Raises ``ValueError`` for any other."""
+        """Append sorted keys that are greater than all present ones, or raise ``ValueError``."""
         if not keys:
             return
         last = self._chunks[-1] if self._chunks else ()
@@ -134,15 +131,15 @@ class OrderedKeys(Generic[K]):
         self._len += len(keys)
 
     def first(self) -> K:
-        """The smallest; there has to be one."""
+        """Return the smallest key. The set must not be empty."""
         return self._firsts[0]
 
     def last(self) -> K:
-        """The greatest; there has to be one."""
+        """Return the greatest key. The set must not be empty."""
         return self._chunks[-1][-1]
 
     def rank(self, key: K) -> int:
-        """How many are smaller than ``key``; adds up the lengths of the chunks before."""
+        """Count the keys smaller than ``key``, in time linear in the number of chunks."""
         number = bisect_right(self._firsts, key) - 1
         if number < 0:
             return 0
@@ -150,7 +147,7 @@ class OrderedKeys(Generic[K]):
         return before + bisect_left(self._chunks[number], key)
 
     def count(self, start: K, end: K | None) -> int:
-        """How many there are from ``start`` up to ``end``; adds up the chunks in between."""
+        """Count the keys in [``start``, ``end``), in time linear in the number of chunks."""
         if end is not None and end <= start:
             return 0
         low = max(0, bisect_right(self._firsts, start) - 1)
@@ -165,7 +162,7 @@ class OrderedKeys(Generic[K]):
         return count
 
     def following(self, after: K | None, limit: int) -> list[K]:
-        """The first ``limit`` keys greater than ``after``; of all keys for None."""
+        """Return the first ``limit`` keys greater than ``after``, or of all if it is None."""
         found: list[K] = []
         number = 0 if after is None else max(0, bisect_right(self._firsts, after) - 1)
         for at in range(number, len(self._chunks)):
@@ -177,21 +174,21 @@ class OrderedKeys(Generic[K]):
         return found
 
     def after(self, key: K) -> Iterator[K]:
-        """Those greater than ``key``."""
+        """Iterate over the keys greater than ``key``."""
         up = self.between(key, None)
         first = next(up, None)
         return up if first is None or first == key else chain((first,), up)
 
     def between(self, start: K, end: K | None, *, reverse: bool = False) -> Iterator[K]:
-        """From ``start`` up to, but without, ``end``; None: there is no upper bound."""
+        """Iterate over the keys in [``start``, ``end``).
+
+        An ``end`` of None means no upper bound.
+        """
         pieces = self._pieces_down(start, end) if reverse else self.pieces(start, end)
         return chain.from_iterable(pieces)
 
     def skip(self, start: K, end: K | None, count: int) -> K | None:
-        """The key that has ``count`` others before it, of those ``between``; None: there is none.
-
-        Adds up the lengths of chunks, many at a time.
-        """
+        """Return the key at position ``count`` in [``start``, ``end``), or None."""
         place = self.rank(start) + count
         if place >= self._len:
             return None
@@ -206,7 +203,7 @@ class OrderedKeys(Generic[K]):
         return None
 
     def drain(self) -> Iterator[None]:
-        """Give the keys back to memory in small steps."""
+        """Free the keys incrementally, yielding after each chunk."""
         self._firsts.clear()
         self._len = 0
         while self._chunks:
@@ -214,7 +211,7 @@ class OrderedKeys(Generic[K]):
             yield
 
     def pieces(self, start: K, end: K | None) -> Iterator[tuple[K, ...]]:
-        """The same as they lie here, many at a time; a piece may be empty."""
+        """Yield the keys in [``start``, ``end``) one chunk at a time. A piece may be empty."""
         first = max(0, bisect_right(self._firsts, start) - 1)
         for number in range(first, len(self._chunks)):
             chunk = self._chunks[number]
@@ -233,7 +230,7 @@ class OrderedKeys(Generic[K]):
                 return
 
     def _merge(self, number: int) -> None:
-        """Join a short chunk with a neighbour, so that few keys do not lie in many chunks."""
+        """Merge a short chunk with a neighbour, to bound the number of chunks."""
         left = number - 1 if number else 0
         chunks, firsts = self._chunks, self._firsts
         both = chunks[left] + chunks[left + 1]
@@ -242,7 +239,7 @@ class OrderedKeys(Generic[K]):
 
 
 def _replace(chunks: list[tuple[K, ...]], firsts: list[K], number: int, keys: Sequence[K]) -> None:
-    """Let these keys, in order, take the place of a chunk; several chunks if they are too many."""
+    """Replace a chunk with these sorted keys, splitting them into several chunks if necessary."""
     count = -(-len(keys) // CHUNK_KEYS)
     length = -(-len(keys) // count)
     pieces = [tuple(keys[at : at + length]) for at in range(0, len(keys), length)]
@@ -251,14 +248,11 @@ def _replace(chunks: list[tuple[K, ...]], firsts: list[K], number: int, keys: Se
 
 
 def _part(chunk: tuple[K, ...], start: K, end: K | None) -> tuple[int, int]:
-    """Where the keys from ``start`` up to ``end`` are in a chunk."""
+    """Return the slice bounds of the keys in [``start``, ``end``) within a chunk."""
     low = 0 if chunk[0] >= start else bisect_left(chunk, start)
     high = len(chunk) if end is None or chunk[-1] < end else bisect_left(chunk, end)
     return low, high
 
-
-# --- frozen_map:
-# What an ordered map held at one moment, read bit by bit while it is written to.
 
 READ_ITEMS: Final = 256
 
@@ -266,12 +260,12 @@ V = TypeVar("V")
 
 
 class FrozenMap(Generic[K, V]):
-    """Read once, in the order of the keys; values must be immutable.
+    """A copy-on-write view of a map at one moment, read once in key order.
 
-    The map is described by its keys in order and by how to get a key's value. Whoever changes
-    it says so before: ``keep`` if a value is about to be set, ``lose`` if a key is about to go.
-    Of what is not read yet the old value is then kept beside, at a cost that does not depend on
-    the size of the map. Keys that came later are passed over, those behind the last one at once.
+    The map is given by its ordered keys and a getter, and its values must be immutable. Its owner
+    must call ``keep`` before setting a value and ``lose`` before removing a key. The view then
+    saves the old value if it has not been read yet, at a cost independent of the map's size. Keys
+    added later are skipped.
     """
 
     __slots__ = ("_after", "_former", "_get", "_keys", "_last", "_lost")
@@ -280,24 +274,24 @@ class FrozenMap(Generic[K, V]):
         self._keys = keys
         self._get = get
         self._former: dict[K, V | None] = {}
-        self._lost: OrderedKeys[K] = OrderedKeys()  # that the map held, but not any more or anew
-        self._after: K | None = None  # all up to this key are read
-        self._last = keys.last() if len(keys) else None  # None: there is nothing left to read
+        self._lost: OrderedKeys[K] = OrderedKeys()  # removed since the freeze, maybe added again
+        self._after: K | None = None  # the last key read
+        self._last = keys.last() if len(keys) else None  # None once everything is read
 
     def keep(self, key: K, old: V | None) -> None:
-        """The value of ``key`` is about to be set; None: there is none until now."""
+        """Save the old value of ``key`` before it is set. None means that it did not exist."""
         last, after = self._last, self._after
         if last is not None and key <= last and (after is None or key > after):
             self._former.setdefault(key, old)
 
     def lose(self, key: K, old: V) -> None:
-        """``key`` is about to be removed."""
+        """Save the old value of ``key`` before it is removed."""
         self.keep(key, old)
         if self._former.get(key) is not None and key not in self._lost:
             self._lost.add(key)
 
     def read(self) -> list[tuple[K, V]]:
-        """The next items, about ``READ_ITEMS`` of them; none at the end."""
+        """Return about ``READ_ITEMS`` more items, or an empty list at the end."""
         items: list[tuple[K, V]] = []
         former, get = self._former, self._get
         while not items and (last := self._last) is not None:
@@ -308,7 +302,7 @@ class FrozenMap(Generic[K, V]):
         return items
 
     def _next_keys(self, last: K) -> list[K]:
-        """Present and lost ones up to a key where both are known; moves on behind it."""
+        """Merge the next present and removed keys, as far as both are known, and advance."""
         keys = self._keys.following(self._after, READ_ITEMS)
         lost = self._lost.following(self._after, READ_ITEMS)
         self._after = after = min(

@@ -1,9 +1,9 @@
-"""All leases, on the log's own time.
+"""Leases, indexed by ID and by deadline.
 
-A lease ends at its deadline in the log, never by a clock. At the deadline it is dead for everybody;
-its keys go when the state machine reaps it (:mod:`kvorum.mvcc.apply`), which takes its
-time if many end at once. What keys it has follows from their records, so snapshots hold only the
-leases themselves.
+A lease expires when log time reaches its deadline, never by a local clock. From then on it is
+invisible to all commands and reads. Its keys are deleted by
+:func:`kvorum.mvcc.apply.expire_leases`, which can take several batches if many leases expire at
+once. Each record names its lease, so snapshots store leases without their keys.
 """
 
 from bisect import bisect_left, insort
@@ -17,18 +17,15 @@ from kvorum.mvcc.hashing import PRIME
 from kvorum.mvcc.keys import FrozenMap, OrderedKeys
 from kvorum.mvcc.types import KeyRange, is_own
 
-# --- lease:
-# One lease: keys that stay for as long as somebody keeps saying so.
-
 _FEW_KEYS: Final = 512
-"""Up to so many a plain list is smaller and no slower."""
+"""Up to this many keys, a plain list is smaller than ``OrderedKeys`` and no slower."""
 
 
 class Lease:
-    """To be read only; it goes on changing.
+    """A lease and its attached keys. It is a live object that readers must not modify.
 
-    Dead as soon as the log's time is at ``deadline_ms``, that of the batch that granted or
-    renewed it plus ``ttl_ms``.
+    It expires when log time reaches ``deadline_ms``: the time of its grant or last renewal plus
+    ``ttl_ms``.
     """
 
     __slots__ = ("_keys", "deadline_ms", "id", "ttl_ms")
@@ -44,23 +41,23 @@ class Lease:
         return len(self._keys)
 
     def keys(self, limit: int) -> tuple[bytes, ...]:
-        """The first ones in order, at most ``limit``."""
+        """Return the first ``limit`` attached keys, in order."""
         return tuple(islice(self._keys, limit))
 
     def __iter__(self) -> Iterator[bytes]:
-        """All keys in order, without a copy: none may come or go meanwhile."""
+        """Iterate over the attached keys in order. They must not change meanwhile."""
         return iter(self._keys)
 
     @property
     def span(self) -> KeyRange:
-        """From the first key to the last; there has to be one."""
+        """The smallest range that contains all attached keys. There must be at least one."""
         keys = self._keys
         if isinstance(keys, OrderedKeys):
             return KeyRange(keys.first(), keys.last() + b"\0")
         return KeyRange(keys[0], keys[-1] + b"\0")
 
     def attach(self, key: bytes) -> None:
-        """A key that it does not have yet."""
+        """Attach a key that is not attached yet."""
         keys = self._keys
         if isinstance(keys, OrderedKeys):
             keys.add(key)
@@ -70,43 +67,40 @@ class Lease:
             self._keys = OrderedKeys((*keys, key))
 
     def detach(self, key: bytes) -> None:
-        """A key that it has."""
+        """Detach a key, which must be attached."""
         keys = self._keys
         if isinstance(keys, OrderedKeys):
             keys.remove(key)
         else:
             place = bisect_left(keys, key)
-            assert keys[place] == key, "a key is taken out of a lease that does not have it"
+            assert keys[place] == key, "the key must be attached"
             del keys[place]
 
 
-# --- lease_table:
-# Leases by id and by deadline, at O(log n) for each that comes, moves or goes.
-
-_TTL: Final = 0x1F83D9AB  # a multiplier as in mvcc.digest
+_TTL: Final = 0x1F83D9AB  # a multiplier like those in kvorum.mvcc.hashing
 _SHARDS: Final = 64
-"""A dict that grows to a million entries at once would hold up everybody."""
+"""Leases are sharded because resizing a dict of a million entries would stall the event loop."""
 NEWEST_MAX: Final = 1000
-"""Leases that can be told by when they came."""
+"""The number of most recently granted leases that can be listed in grant order."""
 
 LeaseRow = tuple[str, int, int]
-"""Id, ttl_ms and deadline_ms: all that a snapshot holds of a lease."""
+"""A lease as stored in a snapshot: ID, ttl_ms and deadline_ms."""
 
 
 class LeasesView(FrozenMap[str, LeaseRow]):
-    """The leases of one moment, read once while they go on changing."""
+    """A point-in-time view of the leases, which can be read once."""
 
     __slots__ = ()
 
     def rows(self) -> Iterator[LeaseRow]:
-        """By id."""
+        """Yield the leases in ID order."""
         while items := self.read():
             for _, row in items:
                 yield row
 
 
 class LeaseTable:
-    """It knows neither the time nor what a lease is for."""
+    """The lease indexes, with O(log n) updates. It knows nothing about time or expiry."""
 
     __slots__ = ("_by_id", "_deadlines", "_ids", "_sum", "_view", "newest")
 
@@ -116,42 +110,42 @@ class LeaseTable:
         self._deadlines: OrderedKeys[tuple[int, str]] = OrderedKeys()
         self._view: LeasesView | None = None
         self._sum = 0
-        self.newest: deque[Lease] = deque(maxlen=NEWEST_MAX)  # as they came; some may be gone
+        self.newest: deque[Lease] = deque(maxlen=NEWEST_MAX)  # in grant order; some may be gone
 
     def __len__(self) -> int:
         return len(self._ids)
 
     def __iter__(self) -> Iterator[Lease]:
-        """By id; nothing may change meanwhile."""
+        """Iterate over the leases in ID order. They must not change meanwhile."""
         return map(self._at, self._ids)
 
     @property
     def digest(self) -> int:
-        """Of all leases, as in :mod:`kvorum.mvcc.hashing`; their keys are in the records."""
+        """The digest of all leases. Their keys are covered by the records' digest."""
         return self._sum % PRIME
 
     @property
     def first_deadline_ms(self) -> int | None:
-        """The earliest; None: there is no lease."""
+        """The earliest deadline, or None if there are no leases."""
         return self._deadlines.first()[0] if self._deadlines else None
 
     def first(self) -> Lease:
-        """The one with the earliest deadline, the smallest id of several. There is one."""
+        """Return the lease that expires first, with ties broken by ID. One must exist."""
         return self._at(self._deadlines.first()[1])
 
     def find(self, lease_id: str) -> Lease | None:
         return self._shard(lease_id).get(lease_id)
 
     def after(self, lease_id: str) -> Iterator[Lease]:
-        """Those with greater ids, by id; nothing may change meanwhile."""
+        """Iterate over the leases with greater IDs, in order. They must not change meanwhile."""
         return map(self._at, self._ids.after(lease_id))
 
     def count_until(self, deadline_ms: int) -> int:
-        """How many have this deadline or an earlier one."""
+        """Count the leases whose deadline is at or before ``deadline_ms``."""
         return self._deadlines.rank((deadline_ms + 1, ""))
 
     def add(self, lease: Lease) -> None:
-        """One whose id is not taken."""
+        """Add a lease whose ID is not in use."""
         if self._view is not None:
             self._view.keep(lease.id, None)
         self._shard(lease.id)[lease.id] = lease
@@ -161,7 +155,7 @@ class LeaseTable:
         self.newest.append(lease)
 
     def move(self, lease: Lease, deadline_ms: int) -> None:
-        """To another deadline."""
+        """Change a lease's deadline."""
         if deadline_ms == lease.deadline_ms:
             return
         if self._view is not None:
@@ -173,8 +167,8 @@ class LeaseTable:
         self._sum += _digest(lease)
 
     def remove(self, lease: Lease) -> None:
-        """One that has no keys any more."""
-        assert not lease.key_count, "a lease goes after its keys"
+        """Remove a lease that has no keys left."""
+        assert not lease.key_count, "the lease's keys must be deleted first"
         if self._view is not None:
             self._view.lose(lease.id, _row(lease))
         del self._shard(lease.id)[lease.id]
@@ -183,19 +177,19 @@ class LeaseTable:
         self._sum -= _digest(lease)
 
     def freeze(self) -> LeasesView:
-        """The leases as they are now, whatever comes from here on; one at a time; O(1)."""
+        """Return a view that later changes do not affect, in O(1). Only one may be open."""
         assert self._view is None, "one view of the leases at a time"
         self._view = LeasesView(self._ids, self._row_of)
         return self._view
 
     def thaw(self, view: LeasesView) -> None:
-        """Nobody needs the view any more; idempotent."""
+        """Stop maintaining a view. This is idempotent."""
         if self._view is view:
             self._view = None
 
     def drain(self) -> Iterator[None]:
-        """Give the leases back to memory, in steps: all at once takes long."""
-        assert self._view is None, "somebody still reads these leases"
+        """Free the memory incrementally, yielding after each step to avoid a long pause."""
+        assert self._view is None, "a view of the leases is still open"
         for shard in self._by_id:
             shard.clear()
             yield
@@ -221,18 +215,14 @@ def _digest(lease: Lease) -> int:
     return (crc32(lease.id.encode()) + 1) * (lease.ttl_ms * _TTL + lease.deadline_ms)
 
 
-# --- all_leases
-
-__all__ = ["Lease", "Leases"]
-
 GRANTED_MAX: Final = 1_000_000
-"""Leases that clients may have granted at a time; those of keys are bounded by the quota."""
+"""The most leases that clients may hold. Implicit leases are bounded by the quota instead."""
 TTL_MS_MAX: Final = 1 << 53
-"""A longer time to live counts as this one, a shorter one than a millisecond as that."""
+"""TTLs are clamped to between 1 ms and this value."""
 
 
 class Leases(LeaseTable):
-    """Dead ones that wait to be reaped included; ``now_ms`` is the log's time."""
+    """All leases, including expired ones that await removal. ``now_ms`` is always log time."""
 
     __slots__ = ("_granted",)
 
@@ -242,42 +232,42 @@ class Leases(LeaseTable):
 
     @property
     def is_at_limit(self) -> bool:
-        """No more may be granted; keys still get those of their own."""
+        """Whether ``GRANTED_MAX`` is reached. Implicit leases can still be created."""
         return self._granted >= GRANTED_MAX
 
     def get(self, lease_id: str, now_ms: int) -> Lease | None:
-        """None if there is no such lease that is alive."""
+        """Return a lease, or None if it does not exist or has expired."""
         lease = self.find(lease_id)
         return lease if lease is not None and now_ms < lease.deadline_ms else None
 
     def alive(self, now_ms: int) -> int:
-        """How many are alive."""
+        """Count the leases that have not expired."""
         return len(self) - self.count_until(now_ms)
 
     def page(self, after: str, limit: int, now_ms: int) -> tuple[Lease, ...]:
-        """Those alive with ids greater than ``after``, by id, at most ``limit``."""
+        """Return up to ``limit`` unexpired leases with IDs greater than ``after``, in order."""
         alive = (lease for lease in self.after(after) if now_ms < lease.deadline_ms)
         return tuple(islice(alive, limit))
 
     def grant(self, lease_id: str, ttl_ms: int, now_ms: int) -> Lease:
-        """A new lease; the id must not be taken."""
+        """Create a lease whose ID is not in use."""
         ttl_ms = min(max(ttl_ms, 1), TTL_MS_MAX)
         lease = Lease(lease_id, ttl_ms, now_ms + ttl_ms)
         self.add(lease)
         return lease
 
     def load(self, row: LeaseRow) -> None:
-        """A lease from a snapshot, without its keys. Raises ``ValueError`` if it is there."""
+        """Add a lease from a snapshot, without its keys. Raises ``ValueError`` for a duplicate."""
         if self.find(row[0]) is not None:
-            raise ValueError(f"lease {row[0]!r} is there twice")
+            raise ValueError(f"lease {row[0]!r} appears twice")
         self.add(Lease(*row))
 
     def renew(self, lease: Lease, now_ms: int) -> None:
-        """Its time begins anew."""
+        """Restart a lease's TTL."""
         self.move(lease, now_ms + lease.ttl_ms)
 
     def kill(self, lease: Lease, now_ms: int) -> None:
-        """It is dead from now on, and to be reaped."""
+        """Expire a lease now, so that ``expire_leases`` deletes its remaining keys."""
         self.move(lease, now_ms)
 
     def add(self, lease: Lease) -> None:
@@ -285,19 +275,18 @@ class Leases(LeaseTable):
         self._granted += not is_own(lease.id)
 
     def remove(self, lease: Lease) -> None:
-        """One that has no keys any more."""
         super().remove(lease)
         self._granted -= not is_own(lease.id)
 
     def attach(self, lease_id: str, key: bytes) -> None:
-        """The record of ``key`` names this lease now. Raises ``ValueError`` if there is none."""
+        """Attach a key to a lease. Raises ``ValueError`` if the lease does not exist."""
         lease = self.find(lease_id)
         if lease is None:
             raise ValueError(f"a key is in lease {lease_id!r}, which does not exist")
         lease.attach(key)
 
     def detach(self, lease_id: str, key: bytes) -> Lease:
-        """The record of ``key`` named this lease, which is returned, until now."""
+        """Detach a key from a lease, and return the lease."""
         lease = self._at(lease_id)
         lease.detach(key)
         return lease

@@ -1,4 +1,4 @@
-"""Who the members say they are: replicated, so that all nodes know the same of them."""
+"""The replicated metadata of cluster members: directory UID, name and client address."""
 
 from collections.abc import Collection, Mapping
 from zlib import crc32
@@ -11,9 +11,10 @@ _encode = msgspec.msgpack.Encoder().encode
 
 
 class Introduction(Row, frozen=True):
-    """What a member said of itself when it first came.
+    """The metadata that a member registers about itself.
 
-    ``uid`` is made with its data directory: another one is another disk. ``name`` is its SELF_ID.
+    ``uid`` is generated with its data directory, so a different one means a different disk.
+    ``name`` is its SELF_ID.
     """
 
     uid: str
@@ -21,7 +22,7 @@ class Introduction(Row, frozen=True):
 
 
 class Introductions:
-    """Introductions by member id. The first uid of an id stays for as long as the member does."""
+    """Member metadata by member ID. A member's first UID is kept until the member is removed."""
 
     __slots__ = ("_etcd_addresses", "_introductions", "digest")
 
@@ -33,7 +34,7 @@ class Introductions:
         self._etcd_addresses = dict(etcd_addresses or {})
         self._introductions = dict(introductions or {})
         self.digest = 0
-        self._count_anew()
+        self._update_digest()
 
     @property
     def introductions(self) -> Mapping[str, Introduction]:
@@ -50,20 +51,20 @@ class Introductions:
             self._etcd_addresses[member] = etcd_address
         else:
             self._etcd_addresses.pop(member, None)
-        self._count_anew()
+        self._update_digest()
 
     def introduce(self, member: str, introduction: Introduction) -> bool:
-        """Whether the id is this uid's, now or already; a new name replaces the old one."""
+        """Register a member or update its name. Return False if it is known with another UID."""
         known = self._introductions.get(member)
         if known is not None and known.uid != introduction.uid:
             return False
         if known != introduction:
             self._introductions[member] = introduction
-            self._count_anew()
+            self._update_digest()
         return True
 
     def retain(self, members: Collection[str]) -> None:
-        """Forget everyone else."""
+        """Drop the metadata of all members except these."""
         self._introductions = {
             member: introduction
             for member, introduction in self._introductions.items()
@@ -72,9 +73,9 @@ class Introductions:
         self._etcd_addresses = {
             member: address for member, address in self._etcd_addresses.items() if member in members
         }
-        self._count_anew()
+        self._update_digest()
 
-    def _count_anew(self) -> None:
+    def _update_digest(self) -> None:
         self.digest = crc32(_encode(sorted(self._introductions.items())))
         if self._etcd_addresses:  # Without addresses, the digest equals that of formats 3 to 6.
             self.digest = crc32(_encode(sorted(self._etcd_addresses.items())), self.digest)

@@ -1,12 +1,11 @@
-"""The executed-commands table: each request id is applied once (thesis §6.3).
+"""The outcome table, which ensures that each request ID is applied only once (thesis §6.3).
 
-A client that retries under the same request id gets the first outcome for as
-long as it is kept. How long that is comes from the log: every batch brings the
-leader's time and two limits, and every replica drops the same outcomes after
-the same entry. Time never goes back here.
+A client that retries with the same request ID gets the original outcome for as long as it is
+retained. Each batch carries the leader's log time and limits on count and age, so every replica
+evicts the same outcomes after the same entry. Log time never decreases.
 
-The limit on their number implies one on the memory that they take: ``OUTCOME_BYTES`` for each.
-Most take less, but the message of a refusal may repeat a key. Level 3 does not have that bound.
+From format level 4, the count limit also implies a memory limit of ``OUTCOME_BYTES`` per outcome.
+Most outcomes are smaller, but an error message may quote a key.
 """
 
 from array import array
@@ -21,31 +20,31 @@ from kvorum.mvcc.hashing import PRIME, outcome_digest, success_digests
 from kvorum.mvcc.types import SUCCESS_MESSAGE, Outcome, Status
 
 SEGMENT_OUTCOMES: Final = 1024
-"""When it has as many, the next ones begin another."""
+"""The number of outcomes at which a new segment is started."""
 OUTCOME_BYTES: Final = 512
-"""What outcomes may take on average."""
+"""The memory allowed per outcome, on average."""
 OVERHEAD_BYTES: Final = 300
-"""Roughly what one takes beside its request id and message."""
-_SUCCESS: Final = Status.SUCCESS  # fetching a member of an enum costs more than a name
+"""The approximate memory of an outcome, excluding its request ID and message."""
+_SUCCESS: Final = Status.SUCCESS  # Cached, because enum member lookup is slow.
 _time_ms_of: Final = attrgetter("time_ms")
 
 
 class _Segment:
-    """Neighbours in time; grows at its end and is never changed otherwise, so views share it."""
+    """A run of consecutive outcomes. It is append-only, so views can share it."""
 
     __slots__ = ("digests", "indexes", "outcomes")
 
     def __init__(self) -> None:
         self.outcomes: list[Outcome] = []
-        self.indexes = array("Q")  # of their entries, in the same order
+        self.indexes = array("Q")  # each outcome's log index
         self.digests = array("Q")
 
 
 class OutcomeTable:
-    """Outcomes by request id, oldest first.
+    """The retained outcomes, by request ID and in log order.
 
-    ``now_ms`` is the greatest time that any batch brought; outcomes recorded at or
-    below ``forgotten_index`` may be gone.
+    ``now_ms`` is the greatest log time of any batch. Outcomes recorded at or below
+    ``forgotten_index`` may have been evicted.
     """
 
     __slots__ = (
@@ -60,12 +59,12 @@ class OutcomeTable:
 
     def __init__(self, *, now_ms: int = 0, forgotten_index: int = 0) -> None:
         self._by_id: dict[str, Outcome] = {}
-        # Beside the dict, because finding the first item of a dict that is
-        # emptied from its front takes longer with every item removed.
+        # The order is kept separately, because finding the first item of a dict gets slower with
+        # every item removed from its front.
         self._segments: deque[_Segment] = deque((_Segment(),))
         self._first = 0  # position of the oldest in the first segment
         self._sum = 0
-        self._text_bytes = 0  # of request ids and messages, a byte for each character
+        self._text_bytes = 0  # total length of request IDs and messages, in characters
         self.now_ms = now_ms
         self.forgotten_index = forgotten_index
 
@@ -73,21 +72,24 @@ class OutcomeTable:
         return len(self._by_id)
 
     def __iter__(self) -> Iterator[tuple[Outcome, int]]:
-        """What is kept with the indexes of its entries, oldest first; not while adding."""
+        """Iterate over the outcomes and their log indexes, oldest first."""
         return self.view()
 
     @property
     def digest(self) -> int:
-        """Of all that is kept (:mod:`kvorum.mvcc.hashing`)."""
+        """The digest of all retained outcomes (:mod:`kvorum.mvcc.hashing`)."""
         return self._sum % PRIME
 
     @property
     def size_bytes(self) -> int:
-        """Roughly what they take in memory."""
+        """The approximate memory that the outcomes use."""
         return self._text_bytes + OVERHEAD_BYTES * len(self._by_id)
 
     def count_since(self, born_min_ms: int, least: int) -> int:
-        """How many are no older than that, but ``least`` if there are fewer; O(older)."""
+        """Count the outcomes from log time ``born_min_ms`` onward, but return at least ``least``.
+
+        The cost is proportional to the number of older outcomes.
+        """
         count, first = len(self._by_id), self._first
         for segment in self._segments:
             outcomes = segment.outcomes
@@ -102,13 +104,13 @@ class OutcomeTable:
         return self._by_id.get(request_id)
 
     def are_new(self, request_ids: Collection[str]) -> bool:
-        """Whether none of them has an outcome, nor stands here twice."""
+        """Return whether these request IDs are distinct and none has an outcome."""
         return len(set(request_ids)) == len(request_ids) and self._by_id.keys().isdisjoint(
             request_ids
         )
 
     def add(self, outcome: Outcome, index: int) -> None:
-        """Keep the first outcome of a request id, made at ``now_ms`` by entry ``index``."""
+        """Record the outcome of a new request ID, produced at ``now_ms`` by log entry ``index``."""
         assert outcome.request_id not in self._by_id, "a request id has one outcome"
         self._by_id[outcome.request_id] = outcome
         segment = self._segment()
@@ -122,7 +124,7 @@ class OutcomeTable:
     def add_puts(
         self, request_ids: Sequence[str], first_revision: int, index: int
     ) -> list[Outcome]:
-        """Keep that each of these, which are new, put one key, at revisions in a row."""
+        """Record and return the outcomes of successful new puts at consecutive revisions."""
         now_ms = self.now_ms
         outcomes = [
             Outcome(request_id, _SUCCESS, SUCCESS_MESSAGE, revision, now_ms, 1)
@@ -139,16 +141,16 @@ class OutcomeTable:
         return outcomes
 
     def advance_time(self, stamp: Stamp) -> int:
-        """Take over a batch's time before its commands run; returns ``now_ms``."""
+        """Advance to a batch's log time before its commands run, and return ``now_ms``."""
         self.now_ms = max(self.now_ms, stamp.time_ms)
         return self.now_ms
 
     def evict(self, stamp: Stamp, *, by_bytes: bool = False) -> None:
-        """Drop what is over the stamp's limits after its batch; O(dropped).
+        """Evict the outcomes that exceed the stamp's limits, in O(evicted).
 
-        Only after the batch, so that it deduplicates against itself and against
-        all that was kept until now. A batch without a stamp drops nothing: no
-        leader appends one, and zeros must not be read as "keep none".
+        Call this after the batch, so that the batch is deduplicated against itself and everything
+        retained so far. An unstamped batch evicts nothing: no leader appends one, and its zeros are
+        not limits.
         """
         if stamp == UNSTAMPED:
             return
@@ -161,7 +163,7 @@ class OutcomeTable:
             self._drop_from_first_segment(1, born_min_ms)
 
     def _segment(self) -> _Segment:
-        """With room for more."""
+        """Return the last segment, starting a new one if it is full."""
         segment = self._segments[-1]
         if len(segment.outcomes) >= SEGMENT_OUTCOMES:
             segment = _Segment()
@@ -169,7 +171,7 @@ class OutcomeTable:
         return segment
 
     def _drop_from_first_segment(self, surplus: int, born_min_ms: int) -> bool:
-        """Drop the oldest while one is surplus or too old; whether the segment was used up."""
+        """Evict surplus or too old outcomes from the first segment. Return whether it emptied."""
         segment, first, by_id = self._segments[0], self._first, self._by_id
         outcomes = segment.outcomes
         end = min(first + max(surplus, 0), len(outcomes))
@@ -193,12 +195,12 @@ class OutcomeTable:
         return True
 
     def view(self) -> Iterator[tuple[Outcome, int]]:
-        """What is kept now, oldest first, whatever comes and goes from here on."""
+        """Iterate over the current outcomes, oldest first, unaffected by later changes."""
         segments = tuple(self._segments)
         return _read(segments, self._first, len(segments[-1].outcomes))
 
     def drain(self) -> Iterator[None]:
-        """Give the outcomes back to memory, a segment at each step: all at once takes long."""
+        """Free the memory one segment at a time, to avoid a long pause."""
         while self._segments:
             for outcome in self._segments.popleft().outcomes:
                 self._by_id.pop(outcome.request_id, None)
@@ -206,7 +208,7 @@ class OutcomeTable:
 
 
 def _read(segments: tuple[_Segment, ...], first: int, end: int) -> Iterator[tuple[Outcome, int]]:
-    """From position ``first`` of the first segment to ``end`` of the last."""
+    """Yield outcomes from position ``first`` of the first segment to ``end`` of the last."""
     for segment in segments[:-1]:
         yield from zip(segment.outcomes[first:], segment.indexes[first:], strict=True)
         first = 0

@@ -1,4 +1,4 @@
-"""A state machine from the blocks of a snapshot, checked as a whole."""
+"""Rebuilding a state machine from the blocks of a snapshot, and verifying the result."""
 
 from collections.abc import Sequence
 from typing import Final, assert_never
@@ -36,19 +36,16 @@ from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.store import Store
 from kvorum.mvcc.types import SUCCESS_MESSAGE, Event, Outcome, Record
 
-# --- restore_store:
-# A store from the records and events of a snapshot.
-
 _PRESENT: Final = Kind.PRESENT
 _REPLACED: Final = Kind.REPLACED
 
 
 class StoreRestore:
-    """Takes records in order of their keys, then events, oldest first, into an empty store.
+    """Fills an empty store from a snapshot: records in key order, then events oldest first.
 
-    Raises ``ValueError`` for what no store can have held. What is equal becomes the same object:
-    a key's record is that of its last event, and each event's previous record is that of the
-    event before.
+    Raises ``ValueError`` for inconsistent data. Equal records are shared, as in a live store: a
+    key's record is the same object as in its last event, and each event's previous record is the
+    same as in the event before.
     """
 
     __slots__ = (
@@ -62,14 +59,14 @@ class StoreRestore:
     )
 
     def __init__(self, store: Store, leases: Leases, *, first_may_be_empty: bool = False) -> None:
-        """``first_may_be_empty``: nothing needs to have changed at revision 1."""
+        """Prepare to fill ``store``. ``first_may_be_empty`` allows revision 1 without events."""
         self._first_may_be_empty = first_may_be_empty
         self._store = store
         self._leases = leases
-        self._newest = (store.compacted_revision, 0)  # revision and time of the events until now
-        self._last: dict[bytes, Record | None] = {}  # what events have made of their keys
-        self._recent = 0  # present records that history must have an event of
-        self._open = 0  # events that make a record which a later event must replace
+        self._newest = (store.compacted_revision, 0)  # the last event's revision and time
+        self._last: dict[bytes, Record | None] = {}  # each key's record after its latest event
+        self._recent = 0  # current records whose event has not been seen yet
+        self._open = 0  # records that a later event must still replace
 
     def add_records(self, keys: Sequence[bytes], records: Sequence[Record]) -> None:
         store = self._store
@@ -83,7 +80,7 @@ class StoreRestore:
             if record.mod_revision > compacted_revision:
                 self._recent += 1
                 if record.mod_revision > revision:
-                    raise ValueError("a record is of a revision that is still to come")
+                    raise ValueError("a record has a future revision")
             if record.lease:
                 self._leases.attach(record.lease, key)
 
@@ -92,65 +89,67 @@ class StoreRestore:
             self._add_event(row)
 
     def finish(self) -> Store:
-        """The store, once everything was added."""
+        """Check that the history matches the records, and return the store."""
         if self._store.revision == 1:
-            self._look_for_first(2)
+            self._add_empty_first_revision(2)
         if self._recent or self._open or self._newest[0] != self._store.revision:
             raise ValueError("history does not lead to the records")
-        self._store.compact(self._store.compacted_revision)  # no arrears of forgetting
+        self._store.compact(self._store.compacted_revision)  # Free any compacted segments.
         return self._store
 
     def _add_event(self, row: EventRow) -> None:
         revision, time_ms, key, kind, record, previous = row
-        self._look_for_first(revision)
+        self._add_empty_first_revision(revision)
         store, last = self._store, self._last
         newest, newest_ms = self._newest
         if not (newest <= revision <= newest + 1 and newest_ms <= time_ms <= store.time_ms):
             raise ValueError("events are not in order")
         if not store.compacted_revision < revision <= store.revision:
-            raise ValueError("an event is not of its time")
+            raise ValueError("an event's revision is out of range")
         self._newest = (revision, time_ms)
         present = store.get(key)
         if present is not None and present.mod_revision < revision:
-            raise ValueError("an event is younger than its key's record")
+            raise ValueError("an event is newer than its key's record")
         if key in last:
             previous = self._replaced(last[key], previous, present)
         elif previous is not None and previous.mod_revision > store.compacted_revision:
-            raise ValueError("an event replaces a record that history does not know")
+            raise ValueError("an event replaces a record that is not in the history")
         record = last[key] = self._record_of(kind, record, present)
         if not _can_follow(previous, record, revision):
-            raise ValueError("an event does not follow from what was before")
+            raise ValueError("an event is inconsistent with the key's previous record")
         store.load_event(Event(revision, key, record, previous), time_ms)
 
-    def _look_for_first(self, revision: int) -> None:
-        """Before an event of this revision: nothing may have changed at the one before."""
+    def _add_empty_first_revision(self, revision: int) -> None:
+        """Insert an empty revision 1 if that is allowed and the history starts at revision 2."""
         if revision == 2 and self._newest[0] == 0 and self._first_may_be_empty:
             self._store.begin_at_one()
             self._newest = (1, 0)
 
     def _replaced(
-        self, last: Record | None, told: Record | None, present: Record | None
+        self, last: Record | None, stored: Record | None, present: Record | None
     ) -> Record | None:
-        """What the next event of a key replaces, if its last one made this."""
-        if told is not None:
-            raise ValueError("an event repeats what history knows")
+        """Validate and return an event's previous record, which the key's last event wrote."""
+        if stored is not None:
+            raise ValueError("an event has a redundant previous record")
         if last is not None:
             if last is present:
-                raise ValueError("a present record was replaced")
+                raise ValueError("an event replaces a current record")
             self._open -= 1
         return last
 
-    def _record_of(self, kind: Kind, told: Record | None, present: Record | None) -> Record | None:
-        if (kind is _REPLACED) == (told is None):
-            raise ValueError("an event tells a record too many or none")
+    def _record_of(
+        self, kind: Kind, stored: Record | None, present: Record | None
+    ) -> Record | None:
+        if (kind is _REPLACED) == (stored is None):
+            raise ValueError("an event's record does not match its kind")
         if kind is _PRESENT:
             if present is None:
-                raise ValueError("an event made a record that is not there")
+                raise ValueError("an event refers to a missing current record")
             self._recent -= 1
             return present
         if kind is _REPLACED:
             self._open += 1
-        return told
+        return stored
 
 
 def _can_follow(previous: Record | None, record: Record | None, revision: int) -> bool:
@@ -164,13 +163,11 @@ def _can_follow(previous: Record | None, record: Record | None, revision: int) -
     return is_next and record.create_revision == previous.create_revision
 
 
-# --- restore_state
-
-
 class Restore:
-    """Takes the blocks of a :class:`~kvorum.mvcc.snapshot.FrozenState` in their order.
+    """Builds a state machine from the blocks of a snapshot, which must be added in order.
 
-    Each raises :class:`~kvorum.errors.SnapshotDamaged` for anything else; of no use then.
+    Invalid data raises :class:`~kvorum.errors.SnapshotDamaged`, after which this object is
+    unusable.
     """
 
     __slots__ = (
@@ -190,27 +187,27 @@ class Restore:
         self._level = FIRST_LEVEL
         self._head: Head | None = None
         self._outcomes = OutcomeTable()
-        self._newest_index = 0  # of the outcomes until now
+        self._newest_index = 0  # log index of the last outcome loaded
         self._leases = Leases()
-        self._newest_id = ""  # of the leases until now
+        self._newest_id = ""  # ID of the last lease loaded
         self._store = StoreRestore(Store(), self._leases)
         self._users = UsersTable()
         self._alarms: Sequence[int] = ()
         self._etcd_addresses: dict[str, str] = {}
 
     def add(self, block: bytes) -> None:
-        """Load one block, in a millisecond or two."""
+        """Load one block, which takes a millisecond or two."""
         try:
             if self._head is None:
                 self._level = decode_level(block[:1])
-                self._begin(decode_head(block))
+                self._load_head(decode_head(block))
             else:
                 self._load(decode_block(block))
         except ValueError as error:
             raise SnapshotDamaged(f"the state cannot be read: {error}") from error
 
     def finish(self) -> StateMachine:
-        """The state machine, once every block was added."""
+        """Verify the counts and the state hash, and return the state machine."""
         head = self._head
         if head is None:
             raise SnapshotDamaged("the state is empty")
@@ -219,10 +216,10 @@ class Restore:
         except ValueError as error:
             raise SnapshotDamaged(f"the state contradicts itself: {error}") from error
         found = len(store), store.size_bytes, len(self._outcomes), len(self._leases)
-        told = head.key_count, head.size_bytes, head.outcome_count, head.lease_count
-        if found != told:
+        declared = head.key_count, head.size_bytes, head.outcome_count, head.lease_count
+        if found != declared:
             raise SnapshotDamaged(
-                f"the state has {found} keys, bytes, outcomes and leases, but tells of {told}"
+                f"the state has {found} keys, bytes, outcomes and leases, but declares {declared}"
             )
         machine = StateMachine(
             applied_index=head.applied_index,
@@ -241,10 +238,10 @@ class Restore:
             )
         return machine
 
-    def _begin(self, head: Head) -> None:
+    def _load_head(self, head: Head) -> None:
         self._head = head
         if head.compacted_revision > head.revision:
-            raise ValueError("more is forgotten than there was")
+            raise ValueError("the compacted revision exceeds the revision")
         store = Store(compacted_revision=head.compacted_revision)
         store.revision = head.revision
         store.time_ms = head.time_ms
@@ -303,6 +300,6 @@ class Restore:
             raise ValueError("outcomes are not in the order of the log")
         self._newest_index = index
         if message == SUCCESS_MESSAGE:
-            message = SUCCESS_MESSAGE  # one string for all of them
+            message = SUCCESS_MESSAGE  # Share one string among all outcomes.
         outcome = Outcome(request_id, status, message, revision, time_ms, changed)
         self._outcomes.add(outcome, index)

@@ -1,12 +1,13 @@
-"""A state as blocks of bytes: what a snapshot holds of it.
+"""Serialization of the state machine into the blocks of a snapshot.
 
-A sequence of MessagePack arrays with a byte before the first::
+Each block is a MessagePack array. The first is preceded by one byte, the current format level
+(:mod:`kvorum.mvcc.format_level`)::
 
     u8 level (3 to 7), [0, applied_index, revision, compacted_revision, time_ms, forgotten_index,
                         key_count, size_bytes, outcome_count, lease_count, is_full, state_hash,
                         {member: [uid, name]}]
-    [5, counters, [user, ...], [role, ...], [token, ...]]                    as they came
-    [6, [member, ...]]                                                            in order
+    [5, counters, [user, ...], [role, ...], [token, ...]]                         insertion order
+    [6, [member, ...]]                                                            sorted
     [7, {member: etcd_address}]                                                   by member
     [1, [[request_id, status, message, revision, time_ms, changed, index], ...]]  oldest first
     [2, [[id, ttl_ms, deadline_ms], ...]]                                         by id
@@ -16,19 +17,17 @@ A sequence of MessagePack arrays with a byte before the first::
     record: [value, create_revision, mod_revision, version, lease, content_type]
     counters, user, role, token: :mod:`kvorum.mvcc.auth`
 
-Blocks of users (5) come only once users have been changed, at level 5 then. Their counters are
-the same in all of them. The block of alarms (6) comes only if there are any, at level 6 then.
-The block of client addresses (7) is present only if a member has advertised one, from level 7 on.
+Auth blocks (5) are present only if auth data has ever changed, and require level 5. They all carry
+the same counters. The alarm block (6) is present only if there are alarms, and requires level 6.
+The address block (7) is present only if a member has advertised one, and requires level 7.
 
-Events do not repeat what is there already. Kind 1 is a put whose record is the present one of its
-key, kind 2 any other put, whose record is told, kind 0 a delete; what is not told is nil. The
-previous record is told only if it is no younger than ``compacted_revision``: a younger one was
-made by the event of the same key before this one.
+Events omit, as nil, records that are stored elsewhere in the snapshot. Kind 0 is a delete. Kind 1
+is a put that wrote the key's current record, which is omitted. Kind 2 is any other put, and
+includes its record. ``previous`` is included only if it was written at or before
+``compacted_revision``; otherwise it is the record of the key's preceding event.
 
-The level is the one in force (:mod:`kvorum.mvcc.format_level`).
-
-Where a block ends follows from what is in it. So equal states make equal bytes, on every node.
-Who keeps the blocks keeps their lengths too, and sees to it that each comes back as it was.
+Block boundaries depend only on the content, so equal states give equal bytes on every node. The
+storage layer must preserve the boundaries and detect corruption.
 """
 
 from collections.abc import Iterator, Sequence
@@ -47,32 +46,32 @@ from kvorum.mvcc.store import Store
 from kvorum.mvcc.types import Event, Outcome, Record, Row, Status, StoreView
 
 BLOCK_BYTES: Final = 256 << 10
-"""Keys and values of a block, roughly; more if a single value is larger."""
+"""The approximate size of the keys and values in a block. One large value can exceed it."""
 BLOCK_ITEMS: Final = 512
-"""Records, events, leases or outcomes of a block at most, so that small ones take no longer."""
+"""The most items in a block, so that a block of small items takes no longer to process."""
 
 _Count = Annotated[int, Meta(ge=0)]
 _T = TypeVar("_T")
 OutcomeRow = tuple[str, Status, str, _Count, _Count, _Count, _Count]
-"""Fields of an outcome in their order, and the index of the entry that made it."""
+"""An outcome's fields in order, followed by the index of the log entry that produced it."""
 
 
 class Kind(IntEnum):
-    """Of an event; numbers are part of the format."""
+    """How an event is encoded. The numbers are part of the snapshot format."""
 
     DELETED = 0
     PRESENT = 1
     REPLACED = 2
 
 
-_DELETED, _PRESENT, _REPLACED = Kind  # fetching a member of an enum costs more than a name
+_DELETED, _PRESENT, _REPLACED = Kind  # Cached, because enum member lookup is slow.
 
 EventRow = tuple[_Count, _Count, bytes, Kind, Record | None, Record | None]
-"""Revision, time_ms, key, kind, record, previous."""
+"""An encoded event: revision, time_ms, key, kind, record and previous record."""
 
 
 class Head(Row, frozen=True, tag=0):
-    """Opens a snapshot: all counters of the state, and what is to follow."""
+    """The first block of a snapshot, with the state's counters and hash."""
 
     applied_index: _Count
     revision: _Count
@@ -130,27 +129,26 @@ _block_decoder: msgspec.msgpack.Decoder[Block] = msgspec.msgpack.Decoder(Block)
 
 
 def decode_head(block: bytes) -> Head:
-    """Raises ``ValueError`` for a level or bytes that this release cannot read."""
+    """Decode a snapshot's first block. Raises ``ValueError`` if this release cannot read it."""
     decode_level(block[:1])
     try:
         return _head_decoder.decode(memoryview(block)[1:])
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
-        raise ValueError(f"not the head of a state: {error}") from error
+        raise ValueError(f"invalid snapshot header block: {error}") from error
 
 
 def decode_block(block: bytes) -> Block:
-    """Raises ``ValueError`` for bytes that this release cannot read."""
+    """Decode any later block. Raises ``ValueError`` if this release cannot read it."""
     try:
         return _block_decoder.decode(block)
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
-        raise ValueError(f"not a block of a state: {error}") from error
+        raise ValueError(f"invalid snapshot block: {error}") from error
 
 
 class FrozenState:
-    """A state as it was at ``applied_index``, while the state machine goes on.
+    """The state at ``applied_index``, which stays readable while the state machine continues.
 
-    To be closed as soon as it is not needed: until then the state machine keeps aside
-    what it changes.
+    Close it promptly: until then, the state machine saves the old value of whatever it changes.
     """
 
     __slots__ = ("_blocks", "_closed", "_head", "_leases", "_leases_view", "_store", "_view")
@@ -186,13 +184,13 @@ class FrozenState:
         return self._head.state_hash
 
     def blocks(self) -> Iterator[bytes]:
-        """The state, each block made when it is asked for; all are given out once."""
+        """Encode and yield the snapshot's blocks lazily. They can be read only once."""
         for block in self._blocks:
             yield block
             assert not self._closed, "a closed state cannot be read to its end"
 
     def close(self) -> None:
-        """Keep nothing aside any more; idempotent."""
+        """Release the views of the store and the leases. This is idempotent."""
         self._closed = True
         self._leases.thaw(self._leases_view)
         self._store.thaw(self._view)
@@ -225,7 +223,7 @@ def _blocks(
         yield _encode(LeaseBlock(lease_rows))
     present: dict[bytes, Record] = {}
     for items in _packed(_sized_records(view)):
-        # What the window of history has made of a key; events will refer to it.
+        # Remember the records that retained events wrote, so that those events can omit them.
         present.update((k, r) for k, r in items if r.mod_revision > view.compacted_revision)
         yield _encode(RecordBlock([key for key, _ in items], [record for _, record in items]))
     for rows in _packed(_sized_events(view, present)):
@@ -233,7 +231,7 @@ def _blocks(
 
 
 def _users_blocks(view: UsersView) -> Iterator[UsersBlock]:
-    """One at least; the rows of each are of one kind."""
+    """Yield at least one auth block. Each holds only users, only roles or only tokens."""
     counters = view.counters
     for first in range(0, max(1, len(view.users)), BLOCK_ITEMS):
         yield UsersBlock(counters, users=view.users[first : first + BLOCK_ITEMS])
@@ -260,14 +258,14 @@ def _outcome_row(outcome: Outcome, index: int) -> OutcomeRow:
 
 
 def _sized_records(view: StoreView) -> Iterator[tuple[tuple[bytes, Record], int]]:
-    """Each key and record, and the bytes they take."""
+    """Yield each key and record with its size in bytes."""
     while items := view.records.read():
         for item in items:
             yield item, len(item[0]) + len(item[1].value)
 
 
 def _sized_events(view: StoreView, present: dict[bytes, Record]) -> Iterator[tuple[EventRow, int]]:
-    """Each event as its row, and the bytes it takes."""
+    """Yield each event's row with its size in bytes."""
     compacted_revision = view.compacted_revision
     for event, time_ms in view.events:
         row = _event_row(event, time_ms, present, compacted_revision)
@@ -287,20 +285,22 @@ def _event_row(
     if record is None:
         return event.revision, time_ms, key, _DELETED, None, previous
     if present.get(key) is record:
-        del present[key]  # its last event; else all that was replaced since would go at once
+        # This is the key's last event. Drop it now, so that old records are not all freed at the
+        # end.
+        del present[key]
         return event.revision, time_ms, key, _PRESENT, None, previous
     return event.revision, time_ms, key, _REPLACED, record, previous
 
 
 def _packed(items: Iterator[tuple[_T, int]]) -> Iterator[list[_T]]:
-    """As many as fill one block each; every item comes with its bytes."""
+    """Group (item, size) pairs into lists that each fill one block."""
     block: list[_T] = []
-    room_bytes = BLOCK_BYTES
+    remaining_bytes = BLOCK_BYTES
     for item, size_bytes in items:
         block.append(item)
-        room_bytes -= size_bytes
-        if room_bytes <= 0 or len(block) == BLOCK_ITEMS:
+        remaining_bytes -= size_bytes
+        if remaining_bytes <= 0 or len(block) == BLOCK_ITEMS:
             yield block
-            block, room_bytes = [], BLOCK_BYTES
+            block, remaining_bytes = [], BLOCK_BYTES
     if block:
         yield block

@@ -1,7 +1,7 @@
-"""Committed log entries in, store and outcomes out.
+"""The replicated state machine, which applies committed log entries and returns their outcomes.
 
-The state is a function of the entries applied: nothing here reads a clock, a
-setting or the environment, and nothing depends on the interpreter's limits.
+The state is a function of the applied entries alone. Nothing here reads a clock, a setting or the
+environment, or depends on the interpreter's limits.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
@@ -29,17 +29,13 @@ from kvorum.mvcc.snapshot import FrozenState, Head
 from kvorum.mvcc.store import Store, StoreReads
 from kvorum.mvcc.types import Outcome, Repeated
 
-# --- state_reads:
-# What can be asked of a state: nothing here changes it.
-
 
 class StateReads:
-    """The reading half of the state machine, which sets what it stands on.
+    """The read-only part of :class:`StateMachine`.
 
-    ``get``, ``get_at``, ``range``, ``count`` and ``events`` are those of its
-    :class:`~kvorum.mvcc.store.Store`. A revision below ``compacted_revision`` raises
-    :class:`~kvorum.errors.Compacted`, one above ``revision``
-    :class:`~kvorum.errors.FutureRevision`.
+    Returned leases, mappings and tables are live objects: read them immediately and do not keep
+    them. Reading a revision below ``compacted_revision`` raises :class:`~kvorum.errors.Compacted`,
+    and one above ``revision`` raises :class:`~kvorum.errors.FutureRevision`.
     """
 
     __slots__ = ("_leases", "_level", "_members", "_outcomes", "_quota", "_store", "users")
@@ -51,16 +47,16 @@ class StateReads:
     _quota: Quota
     _store: Store
     users: UsersTable
-    """To be read only; another one after a snapshot was installed, so do not keep it."""
+    """The auth table, for reading only. Installing a snapshot replaces it, so do not keep it."""
 
     @property
     def store(self) -> StoreReads:
-        """Its keys; another one after a snapshot was installed, so do not keep it."""
+        """The key-value store. Installing a snapshot replaces it, so do not keep it."""
         return self._store
 
     @property
     def level(self) -> int:
-        """What the state may consist of (:mod:`kvorum.mvcc.format_level`)."""
+        """The current format level (:mod:`kvorum.mvcc.format_level`)."""
         return self._level
 
     @property
@@ -69,12 +65,12 @@ class StateReads:
 
     @property
     def compacted_revision(self) -> int:
-        """The state at this revision is the oldest that can be read."""
+        """The oldest revision that can be read."""
         return self._store.compacted_revision
 
     @property
     def history_revisions(self) -> int:
-        """How many revisions are kept beside the oldest one."""
+        """The number of retained revisions after the compacted one."""
         return self._store.history_revisions
 
     @property
@@ -83,16 +79,16 @@ class StateReads:
 
     @property
     def newest_event_ms(self) -> int | None:
-        """The log's time when the newest revision was made, None if that is forgotten."""
+        """The log time of the newest revision, or None if it is compacted."""
         return self._store.newest_event_ms
 
     def outcomes_since(self, born_min_ms: int, least: int) -> int:
-        """How many outcomes are no older than that, but ``least`` if there are fewer."""
+        """Count the outcomes from log time ``born_min_ms`` on, but return at least ``least``."""
         return self._outcomes.count_since(born_min_ms, least)
 
     @property
     def time_ms(self) -> int:
-        """The log's own time, as of the last batch that brought some."""
+        """The log time of the latest stamped batch."""
         return self._outcomes.now_ms
 
     @property
@@ -101,17 +97,17 @@ class StateReads:
 
     @property
     def size_bytes(self) -> int:
-        """What all keys that are present count for the quota (:mod:`kvorum.mvcc.store`)."""
+        """The total quota cost of all current keys."""
         return self._store.size_bytes
 
     @property
     def is_full(self) -> bool:
-        """Puts are refused: one was too much for the quota, or somebody raised an alarm."""
+        """Whether puts are rejected, because the quota was exceeded or an alarm is raised."""
         return self._quota.is_full or bool(self._quota.alarms)
 
     @property
     def alarms(self) -> Collection[int]:
-        """Members for which somebody said that the store is full."""
+        """The members that have a NOSPACE alarm."""
         return self._quota.alarms
 
     @property
@@ -129,7 +125,7 @@ class StateReads:
 
     @property
     def members(self) -> Mapping[str, Introduction]:
-        """Who introduced themselves, by member id; read it, do not keep it."""
+        """The registered metadata of each member, by member ID."""
         return self._members.introductions
 
     def etcd_address_of(self, member: str) -> str:
@@ -137,28 +133,26 @@ class StateReads:
         return self._members.etcd_addresses.get(member, "")
 
     def lease(self, lease_id: str) -> Lease | None:
-        """None if it never was, or is dead; read it, do not keep it."""
+        """Return a lease, or None if it does not exist or has expired."""
         return self._leases.get(lease_id, self.time_ms)
 
     def leases(self, after: str, limit: int) -> Sequence[Lease]:
-        """Those alive with greater ids, by id; read them, do not keep them."""
+        """Return up to ``limit`` unexpired leases with IDs greater than ``after``, in order."""
         return self._leases.page(after, limit, self.time_ms)
 
     @property
     def newest_leases(self) -> Sequence[Lease]:
-        """The last ones that came, the newest last; some may be gone."""
+        """The most recently granted leases, newest last. Some may be gone."""
         return self._leases.newest
 
     def outcome(self, request_id: str) -> Outcome | None:
-        """None if the id was never executed here, or so long ago that it was dropped."""
+        """Return a request's outcome, or None if it was never applied or has been evicted."""
         return self._outcomes.get(request_id)
 
 
-# --- state_machine
-
 HISTORY_STEP_MS: Final = 10_000
-"""By how much history may be over its age before an empty batch is due for that alone."""
-_OFF: Final = Mode.OFF  # fetching a member of an enum costs more than a name
+"""How far history may exceed its age limit before an empty batch is due just to compact it."""
+_OFF: Final = Mode.OFF  # Cached, because enum member lookup is slow.
 
 
 class _Contents(NamedTuple):
@@ -173,9 +167,10 @@ class _Contents(NamedTuple):
 
 
 class StateMachine(StateReads):
-    """The replicated state of one node: the store, its leases, members, users and outcomes.
+    """One node's replicated state: the store, leases, members, users and outcomes.
 
-    Entries are applied one by one in the order of the log, each exactly once.
+    Entries must be applied in log order, each exactly once. ``get``, ``get_at``, ``range``,
+    ``count`` and ``events`` are the methods of its :class:`~kvorum.mvcc.store.Store`.
     """
 
     __slots__ = (
@@ -196,7 +191,7 @@ class StateMachine(StateReads):
         members: Introductions | None = None,
         users: UsersTable | None = None,
     ) -> None:
-        """Empty, or made of parts that nobody else uses."""
+        """Create an empty state, or take ownership of the given components."""
         self._take_over(
             _Contents(
                 applied_index,
@@ -212,12 +207,12 @@ class StateMachine(StateReads):
 
     @property
     def applied_index(self) -> int:
-        """Index of the last entry applied, 0 before the first."""
+        """The index of the last applied entry, or 0."""
         return self._applied_index
 
     @property
     def state_hash(self) -> int:
-        """64 bits, equal on all nodes that applied the same entries; in O(1)."""
+        """A 64-bit hash that is equal on all nodes that applied the same entries. It costs O(1)."""
         alarms = sorted(self._quota.alarms)
         return self._hash(self._store.digest, self._outcomes, self._members, self._level, alarms)
 
@@ -248,40 +243,38 @@ class StateMachine(StateReads):
         )
 
     def apply_noop(self, index: int) -> None:
-        """Count an entry that carries no commands."""
+        """Apply an entry that has no commands."""
         self._check_next(index)
         self._applied_index = index
 
     def apply_membership(self, index: int, members: Collection[str]) -> None:
-        """Count an entry that puts a membership in force; forget who is no member any more."""
+        """Apply a membership entry, dropping the metadata of removed members."""
         self._check_next(index)
         self._members.retain(members)
         self._applied_index = index
 
     def apply_level(self, index: int, level: int) -> None:
-        """Count an entry that raises the level: all members know how to read it."""
+        """Apply an entry that raises the format level, which all members support by then."""
         self._check_next(index)
         self._level = max(self._level, level)
         self._applied_index = index
 
     def apply(self, index: int, data: bytes) -> list[Outcome]:
-        """Execute the batch in entry ``index``; one outcome per command, in its order.
+        """Apply the batch in entry ``index`` and return one outcome per command, in order.
 
-        A command whose request id has an outcome changes nothing and gets that
-        outcome again, also within one batch and whatever else it says. A command that
-        may have had one which is forgotten changes nothing either. Neither holds for those
-        whose outcomes are not kept: they are executed each time, whatever their request id.
+        A command whose request ID already has an outcome changes nothing and gets that outcome
+        again, even within one batch and even if its content differs. A command whose outcome may
+        have been evicted is rejected. ``REPEATABLE`` commands are exempt from both rules.
 
-        No outcomes at all: a right was taken away since the commands were allowed, so nothing of
-        them is done, nor remembered. They may be proposed again.
+        If a permission was revoked after the batch was authorized, no command is applied or
+        recorded, and the result is empty. The commands may be proposed again.
 
-        After the commands, leases end whose time is over, and what is too old is forgotten:
-        of events none that this entry made, so that whoever looks at them after each entry
-        sees all.
+        After the commands, leases and tokens expire and the retention limits are enforced. This
+        entry's own events are never compacted, so a watcher that reads after each entry sees them
+        all.
 
-        Raises ``ValueError``, with the state unchanged, for data that this release
-        cannot read. The entry is committed, so skipping it would make this replica
-        differ from the others: the node must stop.
+        Raises ``ValueError``, leaving the state unchanged, if this release cannot decode the data.
+        The node must then stop, because skipping a committed entry would make it diverge.
         """
         self._check_next(index)
         stamp, commands = decode_batch(data)
@@ -301,9 +294,9 @@ class StateMachine(StateReads):
         return results
 
     def due_ms(self, stamp: Stamp) -> int | None:
-        """The log's time at which a batch without commands would have something to do.
+        """Return the log time at which an empty batch with this stamp would have work to do.
 
-        ``stamp`` is what it would carry. None: nothing as it stands. It may be in the past.
+        That work is expiry or compaction. The time may be in the past. None means that none is due.
         """
         store = self._store
         if (
@@ -319,37 +312,37 @@ class StateMachine(StateReads):
         return min((one for one in due if one is not None), default=None)
 
     def rebase(self, bump: int, *, with_users: bool = True) -> None:
-        """Become the first state of a new cluster made of a backup, ``bump`` revisions later.
+        """Turn a restored backup into the first state of a new cluster, ``bump`` revisions later.
 
-        Keys, leases and users stay. What belongs to the former cluster goes: history, outcomes,
-        members and logins; if they are not wanted, users too.
+        Keys and leases are kept, and so are users if ``with_users`` is set. History, outcomes,
+        member metadata, alarms and login tokens belong to the old cluster and are dropped.
         """
         self._store.rebase(bump)
         end_logins(self.users)
         users = self.users if with_users else UsersTable()
         self._take_over(
             self._contents()._replace(
-                outcomes=self._forgotten(),
+                outcomes=self._empty_outcomes(),
                 members=Introductions(),
                 users=users,
                 quota=Quota(is_full=self._quota.is_full),
             )
         )
 
-    def _forgotten(self) -> OutcomeTable:
-        """Whatever is under way counts as one whose outcome is forgotten."""
+    def _empty_outcomes(self) -> OutcomeTable:
+        """Return an empty outcome table that treats all earlier outcomes as evicted."""
         return OutcomeTable(now_ms=self.time_ms, forgotten_index=self._applied_index)
 
     def freeze(self, *, with_past: bool = True) -> FrozenState:
-        """The state as it is now, to be written out while this one goes on; one at a time.
+        """Capture the state for a snapshot while applying continues. Only one may be open.
 
-        Without the past it lacks most of what :meth:`rebase` would forget: history and outcomes.
-        Unless there are users, the rest needs no higher level than the first, so every release can
-        read it. Costs no more for a large store than for a small one.
+        Without ``with_past``, history and outcomes are omitted, as :meth:`rebase` would drop them.
+        Unless it has users, such a state uses the first format level, so every release can read it.
+        The cost does not depend on the number of keys.
         """
         least_level = FIRST_LEVEL if self.users.is_untouched else USERS_LEVEL
         level = self._level if with_past else least_level
-        store, outcomes = self._store, self._outcomes if with_past else self._forgotten()
+        store, outcomes = self._store, self._outcomes if with_past else self._empty_outcomes()
         alarms = sorted(self._quota.alarms) if with_past else ()
         members = self._members if with_past else Introductions(self._members.introductions)
         head = Head(
@@ -386,25 +379,25 @@ class StateMachine(StateReads):
         )
 
     def adopt(self, other: "StateMachine") -> None:
-        """Take over the contents of ``other``, which gets those of this one: O(1).
+        """Install a snapshot's state by swapping contents with ``other``, in O(1).
 
-        A state that was frozen here stays what it is.
+        A state that was frozen earlier is unaffected.
         """
         mine = self._contents()
-        self._take_over(other._contents())  # noqa: SLF001 - one of its own kind
-        other._take_over(mine)  # noqa: SLF001 - likewise
+        self._take_over(other._contents())  # noqa: SLF001 - same class
+        other._take_over(mine)  # noqa: SLF001 - same class
 
     def drain(self) -> Iterator[None]:
-        """Give all memory back in small steps; the machine is of no use from the first on.
+        """Free all memory incrementally. The machine is unusable after the first step.
 
-        To let go of a million records at once takes a good part of a second.
+        Freeing a million records at once would block for a good part of a second.
         """
         yield from self._outcomes.drain()
         yield from self._store.drain()
         yield from self._leases.drain()
 
     def _execute(self, kind: type[Command], run: list[Command], index: int) -> list[Outcome]:
-        """Commands of one kind that follow on one another."""
+        """Execute a run of consecutive commands of the same type."""
         if kind is Put and len(run) >= PUTS_MIN:
             outcomes = self._puts.carry_out(cast("list[Put]", run), index)
             if outcomes is not None:
@@ -425,7 +418,7 @@ class StateMachine(StateReads):
         return Repeated.of(outcome)
 
     def _evict(self, stamp: Stamp, time_ms: int) -> None:
-        """Not without a stamp: no leader appends such a batch, and zeros are not "keep none"."""
+        """Enforce the stamp's retention limits. An unstamped batch's zeros are not limits."""
         if stamp == UNSTAMPED:
             return
         self._outcomes.evict(stamp, by_bytes=self._level >= OUTCOMES_BYTES_LEVEL)
@@ -471,6 +464,6 @@ class StateMachine(StateReads):
 
 
 def _is_outdated(batch: bytes, users: UsersTable) -> bool:
-    """While users count, what was allowed before the last right was taken away is not done."""
+    """Return whether auth is in use and a permission was revoked after the batch was authorized."""
     counters = users.counters
     return counters.mode is not _OFF and checked_index_of(batch) < counters.narrowed_index

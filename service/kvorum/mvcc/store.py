@@ -1,12 +1,11 @@
-"""Keys, values and revisions, those of the past too.
+"""The MVCC key-value store: current records, reads at past revisions, and size accounting.
 
-One revision numbers the whole store: it grows by one with every write that
-changes something, so it orders all writes and names a state. A reader may keep a
-record: it is never changed.
+The store has a single revision, which increases by one with every write that changes something. It
+orders all writes and identifies a state. Records are immutable, so readers may keep them.
 
-Records lie in shards, by a checksum of the key that is the same on every node: one dict of a
-million keys would hold up everybody for long whenever it grows. Their keys lie in order beside.
-What was before is in :mod:`kvorum.mvcc.history`.
+Records are sharded by a key checksum that is the same on every node, because resizing one dict of a
+million keys would stall the event loop. The keys are also kept in a sorted set. Past revisions are
+in :mod:`kvorum.mvcc.history`.
 """
 
 from bisect import bisect_left
@@ -34,20 +33,16 @@ from kvorum.mvcc.types import (
     prefix_range,
 )
 
-# --- levels:
-# Keys whose names have parts, one level at a time: folders, and the keys beside them.
-#
-# Most levels have many keys and few folders, so whole chunks of the ordered keys are looked at
-# at once: as many delimiters as their common prefix has say that no folder begins there.
+# --- Directory listings -------------------------------------------------------------------
 
 LOOKED_MAX: Final = 50_000
-"""Keys that one answer looks at, about: some milliseconds in which nobody else is served."""
+"""The approximate number of keys that one page examines, which blocks for a few milliseconds."""
 FOLDER_COST: Final = 50
-"""A folder takes the time of so many keys."""
+"""The cost of listing a folder, measured in keys."""
 
 
 class Part:
-    """What one answer takes of a level; ``limit`` None: only folders."""
+    """Collects one page of a directory listing. With ``limit`` None, it collects only folders."""
 
     def __init__(
         self,
@@ -62,29 +57,29 @@ class Part:
         self._bytes_left = bytes_max
         self._value_bytes_max = value_bytes_max
         self._get = get
-        self._looked = 0
+        self._examined = 0
 
     def add(self, entry: tuple[bytes, ...] | Folder) -> bytes | None:
-        """Where to go on if there is no room for it, or for all of it."""
+        """Add a folder or a run of keys. If the page fills up, return the key to resume at."""
         if isinstance(entry, Folder):
             if self._is_full():
                 return entry.prefix
             self.folders.append(entry)
-            self._looked += FOLDER_COST
+            self._examined += FOLDER_COST
             return None
         if self._limit is not None:
-            return next((key for key in entry if not self._has_taken(key)), None)
+            return next((key for key in entry if not self._try_add(key)), None)
         if self._is_full():
             return entry[0]
-        self._looked += len(entry)
+        self._examined += len(entry)
         return None
 
     def _is_full(self) -> bool:
         if self._limit is not None and len(self.items) + len(self.folders) >= self._limit:
             return True
-        return self._looked >= LOOKED_MAX or self._bytes_left <= 0
+        return self._examined >= LOOKED_MAX or self._bytes_left <= 0
 
-    def _has_taken(self, key: bytes) -> bool:
+    def _try_add(self, key: bytes) -> bool:
         if self._is_full():
             return False
         record = self._get(key)
@@ -98,22 +93,28 @@ class Part:
 
 
 class Levels:
-    """Of all keys below ``prefix``; ``delimiter`` is one character."""
+    """Splits the keys under ``prefix`` into direct children and folders at a delimiter character.
+
+    Most listings have many keys and few folders, so a whole chunk is tested at once: if its keys
+    contain no more delimiters than the prefix accounts for, it has no folder.
+    """
 
     def __init__(self, keys: OrderedKeys[bytes], prefix: bytes, delimiter: bytes) -> None:
         self._keys = keys
         self._prefix = prefix
         self._end = prefix_range(prefix).end
         self._delimiter = delimiter
-        self._behind = delimiter[:-1] + bytes((delimiter[-1] + 1,))  # UTF-8 has no byte 0xff
-        self._usual = prefix.count(delimiter)  # in a key of this level
+        self._after_delimiter = delimiter[:-1] + bytes(
+            (delimiter[-1] + 1,)
+        )  # UTF-8 has no byte 0xff
+        self._depth = prefix.count(delimiter)  # delimiters in a direct child
 
     @property
     def count(self) -> int:
         return self._keys.count(self._prefix, self._end)
 
     def entries(self, start: bytes) -> Iterator[tuple[bytes, ...] | Folder]:
-        """Keys of this level, as many as stand together, and folders: in order, from ``start``."""
+        """Yield folders and runs of direct children in key order, from ``start``."""
         rank = self._keys.count(self._prefix, start)
         pieces = self._keys.pieces(start, self._end)
         while (piece := next(pieces, None)) is not None:
@@ -121,58 +122,55 @@ class Levels:
             for entry in self._of_piece(piece, rank):
                 yield entry
                 rank += entry.keys if isinstance(entry, Folder) else len(entry)
-            if isinstance(entry, Folder):  # it may go on: pass over the rest of it
+            if isinstance(entry, Folder):  # It may continue in later chunks: skip them.
                 pieces = self._keys.pieces(self._end_of(entry), self._end)
 
     def _end_of(self, folder: Folder) -> bytes:
-        return folder.prefix[: -len(self._delimiter)] + self._behind
+        return folder.prefix[: -len(self._delimiter)] + self._after_delimiter
 
     def _of_piece(
         self, piece: tuple[bytes, ...], rank: int
     ) -> Iterator[tuple[bytes, ...] | Folder]:
-        if b"".join(piece).count(self._delimiter) == self._usual * len(piece):
+        if b"".join(piece).count(self._delimiter) == self._depth * len(piece):
             if piece:
                 yield piece
             return
         first = len(self._prefix)
-        place = beside = 0
+        place = run_start = 0
         while place < len(piece):
             cut = piece[place].find(self._delimiter, first)
             if cut < 0:
                 place += 1
                 continue
-            if beside < place:
-                yield piece[beside:place]
-            name, end = piece[place][:cut] + self._delimiter, piece[place][:cut] + self._behind
-            beside = bisect_left(piece, end, place)
-            keys = beside - place if beside < len(piece) else self._keys.count(name, end)
+            if run_start < place:
+                yield piece[run_start:place]
+            name, end = (
+                piece[place][:cut] + self._delimiter,
+                piece[place][:cut] + self._after_delimiter,
+            )
+            run_start = bisect_left(piece, end, place)
+            keys = run_start - place if run_start < len(piece) else self._keys.count(name, end)
             yield Folder(name, keys, rank + place)
-            place = beside
-        if beside < place:
-            yield piece[beside:place]
+            place = run_start
+        if run_start < place:
+            yield piece[run_start:place]
 
 
-# --- reads:
-# What can be asked of a store: nothing here changes it.
+# --- Reads --------------------------------------------------------------------------------
 
 SHARDS: Final = 1024
-"""Of records; a power of two."""
+"""The number of record shards, a power of two."""
 MASK: Final = SHARDS - 1
 COUNTED_AT_ONCE: Final = 4096
-"""Changes that a count of the past goes through in a step: about a millisecond."""
+"""The events that a count at a past revision processes per step, about a millisecond's worth."""
 PASSED_OVER_MAX: Final = 10_000
-"""Keys that a page of the past passes over because they did not exist then: nobody else is served
-meanwhile. The next page goes on behind them."""
+"""The number of non-matching keys that one page may skip, which bounds how long it blocks."""
 STEPS_MAX: Final = 30_000
-"""Changes that a page of the past goes back through, more only for its last key: about a tenth of a
-second. The next page goes on behind that."""
+"""The history steps that one page may take, about 0.1 s. Its last key may exceed this."""
 
 
 class StoreReads:
-    """The reading half of the store, which sets what it stands on.
-
-    ``revision`` is 0 while nothing was ever written.
-    """
+    """The read-only part of :class:`Store`. ``revision`` is 0 until the first write."""
 
     __slots__ = ("_history", "_keys", "_shards", "revision")
 
@@ -185,7 +183,7 @@ class StoreReads:
         return len(self._keys)
 
     def __iter__(self) -> Iterator[tuple[bytes, Record]]:
-        """All keys in order, with their records; not while writing."""
+        """Yield all keys and records in order. The store must not change meanwhile."""
         for key in self._keys:
             yield key, self._shards[crc32(key) & MASK][key]
 
@@ -193,7 +191,7 @@ class StoreReads:
         return self._shards[crc32(key) & MASK].get(key)
 
     def get_at(self, key: bytes, revision: int) -> Record | None:
-        """What the key held at ``revision``. Raises Compacted and FutureRevision."""
+        """Return a key's record at ``revision``. Raises Compacted or FutureRevision."""
         self._check(revision)
         return self._history.former(key, self.get(key), revision)[0]
 
@@ -208,13 +206,13 @@ class StoreReads:
         containing: bytes = b"",
         value_bytes_max: int | None = None,
     ) -> RangePage:
-        """The first ``limit`` keys of a range at ``revision``, the present one for 0.
+        """Return the first ``limit`` keys of a range at ``revision``, or at the current one if 0.
 
-        Only those ``containing`` that; if all begin with something, behind it. A page ends early
-        when its keys and values come to ``bytes_max``, of each value ``value_bytes_max`` at most;
-        it has one at least, if there is one. It also ends early when it passed over
-        ``PASSED_OVER_MAX`` keys that did not exist then, or do not contain that, or went through
-        ``STEPS_MAX`` changes. Raises Compacted and FutureRevision.
+        ``containing`` filters keys by substring; in a prefix range, only the part after the prefix
+        is searched. The page ends early once its keys and values reach ``bytes_max``, counting at
+        most ``value_bytes_max`` per value, but that never leaves it empty. It also ends after
+        skipping ``PASSED_OVER_MAX`` keys that do not match or did not exist then, or after
+        ``STEPS_MAX`` history steps. Raises Compacted or FutureRevision.
         """
         revision = revision or self.revision
         if revision != self.revision:
@@ -244,9 +242,9 @@ class StoreReads:
         return RangePage(revision, tuple(page), more=False)
 
     def count(self, keys: KeyRange, revision: int = 0) -> int:
-        """How many keys a range has; O(log n) now, O(history) at a former revision.
+        """Count the keys in a range. At a past revision, this scans all later events.
 
-        Raises Compacted and FutureRevision.
+        Raises Compacted or FutureRevision.
         """
         if revision in (0, self.revision):
             return self._keys.count(keys.start, keys.end)
@@ -256,9 +254,9 @@ class StoreReads:
         return count
 
     def counting(self, keys: KeyRange, revision: int) -> Iterator[int | None]:
-        """:meth:`count` in short steps: None after each but the last, then the number.
+        """Count like :meth:`count`, in short steps: yield None after each, and finally the count.
 
-        It is that of the time of the call, whatever the store becomes between steps.
+        Writes between the steps do not affect the result.
         """
         count = self.count(keys)
         if revision in (0, self.revision):
@@ -267,7 +265,7 @@ class StoreReads:
         return _count_back(count, keys, self._history.later(revision))
 
     def narrowed(self, keys: KeyRange, offset: int, *, reverse: bool = False) -> KeyRange | None:
-        """Without the first ``offset`` keys that it has now; None if there are no more."""
+        """Return the range without its first ``offset`` current keys, or None if none are left."""
         if not reverse:
             first = self._keys.skip(keys.start, keys.end, offset)
             return None if first is None else KeyRange(first, keys.end)
@@ -285,10 +283,10 @@ class StoreReads:
         bytes_max: int,
         value_bytes_max: int | None = None,
     ) -> Level:
-        """What is below ``prefix`` from ``start`` on: keys and folders, ``limit`` of both at most.
+        """List up to ``limit`` keys and folders directly under ``prefix``, from ``start``.
 
-        A folder is all that have the same name up to the next ``delimiter``, one character. None:
-        folders only, and no limit but that of the keys that are looked at.
+        A folder groups the keys that are equal up to the next ``delimiter``, a single character.
+        With ``limit`` None, only folders are listed, and only ``LOOKED_MAX`` bounds the page.
         """
         levels = Levels(self._keys, prefix, delimiter)
         part = Part(limit, bytes_max, value_bytes_max, self.get)
@@ -296,18 +294,18 @@ class StoreReads:
         return Level(self.revision, levels.count, part.items, part.folders, rest)
 
     def changes(self, key: bytes, before: int, limit: int) -> Sequence[Change]:
-        """What happened to a key below a revision, 0 for all that is known, the newest first.
+        """Return a key's changes before a revision (0 for all), newest first.
 
-        Raises Compacted and FutureRevision.
+        Raises Compacted or FutureRevision.
         """
         before = before or self.revision + 1
         self._check(before - 1)
         return list(islice(self._history.changes(key, self.get(key), before), limit))
 
     def events(self, after_revision: int, limit: int) -> Sequence[Event]:
-        """What changed after a revision, in order: whole revisions, about ``limit`` events.
+        """Return about ``limit`` events after a revision, in order, never splitting a revision.
 
-        At least one revision, if there is one. Raises Compacted.
+        At least one revision is returned if there is any. Raises Compacted.
         """
         if after_revision >= self.revision:
             return ()
@@ -316,46 +314,46 @@ class StoreReads:
 
     @property
     def compacted_revision(self) -> int:
-        """The state at this revision is the oldest that can be read."""
+        """The oldest revision that can be read."""
         return self._history.compacted_revision
 
     @property
     def history_revisions(self) -> int:
-        """How many revisions have events."""
+        """The number of revisions whose events are retained."""
         return self.revision - self._history.compacted_revision
 
     @property
     def history_bytes(self) -> int:
-        """What history takes in memory, roughly: replaced values, keys, and something for each."""
+        """The approximate memory that the history uses."""
         return self._history.size_bytes
 
     def surplus(self, revisions_max: int, born_min_ms: int, bytes_max: int) -> int:
-        """The newest revision that has to go for these bounds, or is forgotten already.
+        """Return the revision to compact to so that the history meets these limits.
 
-        Those have to that are above the number, of batches before the time, or above the bytes.
+        The limits are a number of revisions, a minimum log time and a size.
         """
         limit = self._history.limit(born_min_ms, bytes_max)
         return max(self.revision - revisions_max, limit)
 
     @property
     def has_arrears(self) -> bool:
-        """Whether the next batch gives memory of forgotten events back."""
+        """Whether compacted events are waiting for the next batch to free their memory."""
         return self._history.has_arrears
 
     @property
     def oldest_event_ms(self) -> int | None:
-        """Log time of the oldest event, None if there is none."""
+        """The log time of the oldest retained event, or None."""
         return self._history.time_ms(self._history.compacted_revision + 1)
 
     @property
     def newest_event_ms(self) -> int | None:
-        """Log time of the newest event, None if there is none."""
+        """The log time of the newest retained event, or None."""
         return self._history.time_ms(self._history.newest)
 
     def _items(
         self, keys: KeyRange, revision: int, *, reverse: bool
     ) -> Iterator[tuple[bytes, Record | None]]:
-        """As they were at ``revision``; None for a key that did not exist then."""
+        """Yield a range's keys and their records at ``revision``; None if one did not exist."""
         present = self._keys.between(keys.start, keys.end, reverse=reverse)
         if revision == self.revision:
             shards = self._shards
@@ -370,26 +368,26 @@ class StoreReads:
             yield key, self._history.former(key, self.get(key), revision)[0]
 
     def _check(self, revision: int) -> None:
-        """Whether a state can be read."""
+        """Raise Compacted or FutureRevision if ``revision`` cannot be read."""
         oldest = self._history.compacted_revision
         if revision < oldest:
             raise Compacted(
-                f"revision {revision} is forgotten; the oldest that can be read is {oldest}",
+                f"revision {revision} has been compacted; the oldest available is {oldest}",
                 oldest_revision=oldest,
             )
         if revision > self.revision:
             raise FutureRevision(
-                f"revision {revision} is still to come; the present one is {self.revision}"
+                f"revision {revision} is in the future; the current revision is {self.revision}"
             )
 
 
 def _common_bytes(keys: KeyRange) -> int:
-    """With how many bytes all keys of a range begin that was given as a prefix."""
+    """Return the length of the prefix if the range is a prefix range, otherwise 0."""
     return len(keys.start) if keys == prefix_range(keys.start) else 0
 
 
 def _count_back(count: int, keys: KeyRange, later: Iterable[Event]) -> Iterator[int | None]:
-    """What came since is taken off, what went is added; None after each step but the last."""
+    """Undo later creations and deletions in ``count``. Yield None between steps, then the count."""
     for place, event in enumerate(later):
         if place and not place % COUNTED_AT_ONCE:
             yield None
@@ -400,32 +398,31 @@ def _count_back(count: int, keys: KeyRange, later: Iterable[Event]) -> Iterator[
     yield count
 
 
-# --- charge:
-# What a key counts for the store's quota: roughly the memory that it takes.
+# --- Size accounting for the quota --------------------------------------------------------
 
 KEY_BYTES: Final = 256
-"""For every key, beside its own length and those of its value and content type."""
+"""The fixed quota cost of a key, in addition to its name, value and content type."""
 OWN_LEASE_BYTES: Final = 320
-"""For a key that has a lease of its own. Both are part of the replicated state's meaning."""
+"""The extra cost of an implicit lease. Changing either cost would make replicas diverge."""
 
 
 def charge(key: bytes, value: bytes, lease: str, content_type: str) -> int:
-    """Bytes that a key with such a record counts."""
+    """Return the bytes that a key counts toward the quota, which approximate its memory use."""
     size_bytes = KEY_BYTES + len(key) + len(value)
-    if lease or content_type:  # the frequent case costs little
+    if lease or content_type:  # skipped in the common case
         size_bytes += len(content_type) + OWN_LEASE_BYTES * is_own(lease)
     return size_bytes
 
 
 def charge_of(key: bytes, record: Record | None) -> int:
-    """Of the record that is there; nothing for none."""
+    """Return the quota cost of a key's record, or 0 if it has none."""
     if record is None:
         return 0
     return charge(key, record.value, record.lease, record.content_type)
 
 
 def charge_of_all(keys: Sequence[bytes], records: Sequence[Record]) -> int:
-    """Of many keys with their records."""
+    """Return the total quota cost of these keys and records."""
     size_bytes = KEY_BYTES * len(keys) + sum(map(len, keys))
     for record in records:
         size_bytes += len(record.value)
@@ -435,28 +432,26 @@ def charge_of_all(keys: Sequence[bytes], records: Sequence[Record]) -> int:
 
 
 def charge_of_put(put: Put | PutOp) -> int:
-    """Of the record that this would make."""
+    """Return the quota cost of the record that a put would create."""
     if not (put.lease or put.ttl_ms or put.content_type):
         return KEY_BYTES + len(put.key) + len(put.value)
     size_bytes = charge(put.key, put.value, put.lease, put.content_type)
     return size_bytes + OWN_LEASE_BYTES if put.ttl_ms and not put.lease else size_bytes
 
 
-# --- store
-
-__all__ = ["SHARDS", "Record", "Store"]
+# --- Writes -------------------------------------------------------------------------------
 
 
 ALL: Final = 1 << 63
-"""Revisions may be forgotten, as long as no batch has begun."""
+"""The initial ``forgettable_revision``: before the first batch, any revision may be compacted."""
 
 
 class Store(StoreReads):
-    """The present record of every key, and of the past what is not forgotten.
+    """The current record of every key, and the history since the last compaction.
 
-    ``size_bytes`` is what all keys count (:mod:`kvorum.mvcc.store`). ``time_ms`` is the
-    log's time that events remember, and no event above ``forgettable_revision`` is forgotten;
-    whoever applies a batch sets both before (:meth:`begin`).
+    ``size_bytes`` is the total quota cost of all keys. ``time_ms`` is the log time given to new
+    events, and compaction stops at ``forgettable_revision``. :meth:`begin` sets both for each
+    batch.
     """
 
     __slots__ = ("_sum", "_view", "forgettable_revision", "size_bytes", "time_ms")
@@ -474,37 +469,37 @@ class Store(StoreReads):
 
     @property
     def digest(self) -> int:
-        """Of all records and of history (:mod:`kvorum.mvcc.hashing`)."""
+        """The digest of all records and the history (:mod:`kvorum.mvcc.hashing`)."""
         history = self._history
         return combine(self._sum % PRIME, history.digest, history.compacted_revision)
 
     @property
     def present_digest(self) -> int:
-        """What ``digest`` would be if history were forgotten."""
+        """The value that ``digest`` would have if the whole history were compacted."""
         return combine(self._sum % PRIME, 0, self.revision)
 
-    # --- writing -------------------------------------------------------------------------
+    # --- Writing --------------------------------------------------------------------------
 
     def begin(self, time_ms: int) -> None:
-        """A batch at this time.
+        """Start a batch at this log time.
 
-        Nothing forgets what it makes itself: watchers look at events between two batches.
+        A batch cannot compact its own events, because watchers read events between batches.
         """
         self.time_ms = time_ms
         self.forgettable_revision = self.revision
 
     def begin_at_one(self) -> None:
-        """Let the first revision be one at which nothing changed; there is no event yet."""
+        """Create an empty revision 1. The history must be empty."""
         self.revision = max(self.revision, 1)
         self._history.begin_at_one()
 
     def next_revision(self) -> int:
-        """Begin a revision, at which at least one key has to be put or deleted."""
+        """Start and return a new revision. The caller must put or delete a key at it."""
         self.revision += 1
         return self.revision
 
     def put(self, key: bytes, value: bytes, lease: str = "", content_type: str = "") -> int:
-        """Create or overwrite; returns the revision that this made."""
+        """Create or overwrite a key at a new revision, and return that revision."""
         revision = self.revision = self.revision + 1
         self.put_at(revision, key, value, lease, content_type)
         return revision
@@ -512,7 +507,7 @@ class Store(StoreReads):
     def put_at(
         self, revision: int, key: bytes, value: bytes, lease: str = "", content_type: str = ""
     ) -> Record | None:
-        """Create or overwrite at the newest revision; returns what was there before."""
+        """Create or overwrite a key at the newest revision, and return its previous record."""
         event, change = self._set(revision, key, value, lease, content_type)
         self._history.add(event, self.time_ms, change)
         return event.previous
@@ -520,10 +515,10 @@ class Store(StoreReads):
     def put_all(
         self, puts: Sequence[Put | PutOp], *, together: bool = False
     ) -> list[tuple[bytes, str]]:
-        """Each at a revision of its own, or all at the next one; then no key may come twice.
+        """Apply many puts, each at its own revision, at about half the cost of single puts.
 
-        None gets a lease, whatever it says of one. Returns keys that were taken out of leases,
-        with the ids of these. A put costs half of what it costs by itself.
+        With ``together``, they share one revision and their keys must be distinct. Leases in the
+        puts are ignored. Returns the keys that had a lease, with its ID, for the caller to detach.
         """
         first = self.revision + 1
         self.revision = first if together else self.revision + len(puts)
@@ -559,14 +554,14 @@ class Store(StoreReads):
         return _released(events)
 
     def delete(self, key: bytes) -> Record | None:
-        """Remove at a revision of its own; returns the record that was there, None for none."""
+        """Delete a key at a new revision. Return its record, or None if it did not exist."""
         old = self.delete_at(self.revision + 1, key)
         if old is not None:
             self.revision += 1
         return old
 
     def delete_at(self, revision: int, key: bytes) -> Record | None:
-        """Remove at the newest revision; returns the record that was there, None for none."""
+        """Delete a key at the newest revision. Return its record, or None if it did not exist."""
         crc = crc32(key)
         shard = self._shards[crc & MASK]
         old = shard.get(key)
@@ -579,7 +574,7 @@ class Store(StoreReads):
         self.size_bytes -= charge_of(key, old)
         del shard[key]
         if not shard:
-            self._shards[crc & MASK] = {}  # a dict keeps the room that it once needed
+            self._shards[crc & MASK] = {}  # An emptied dict does not shrink.
         self._keys.remove(key)
         self._history.add(Event(revision, key, None, old), self.time_ms, change)
         return old
@@ -587,7 +582,7 @@ class Store(StoreReads):
     def _set(
         self, revision: int, key: bytes, value: bytes, lease: str, content_type: str
     ) -> tuple[Event, int]:
-        """The new record takes the old one's place; returns what the sum grew by, too."""
+        """Store a key's new record. Return the event and the change in the digest sum."""
         crc = crc32(key)
         shard = self._shards[crc & MASK]
         old = shard.get(key)
@@ -604,46 +599,46 @@ class Store(StoreReads):
             )
             change = overwrite_digest(crc, old, record)
             self.size_bytes += len(value) - len(old.value)
-            if lease != old.lease or content_type != old.content_type:  # else this is all
+            if lease != old.lease or content_type != old.content_type:
                 former = charge(key, value, old.lease, old.content_type)
                 self.size_bytes += charge(key, value, lease, content_type) - former
         self._sum += change
         shard[key] = record
         return Event(revision, key, record, old), change
 
-    # --- the past ------------------------------------------------------------------------
+    # --- Compaction -----------------------------------------------------------------------
 
     def compact(self, revision: int) -> None:
-        """Forget what was before ``revision``, or before the batch began if that is less.
+        """Discard the history before ``revision``, but nothing from the current batch.
 
-        Takes effect at once; the memory is given back bit by bit, here and in :meth:`evict`.
+        This takes effect at once. The memory is freed incrementally, here and in :meth:`evict`.
         """
-        assert revision <= self.revision, "what is still to come cannot be forgotten"
+        assert revision <= self.revision, "cannot compact a future revision"
         self._history.forget(min(revision, self.forgettable_revision))
         self._history.sweep()
 
     def evict(self, revisions_max: int, born_min_ms: int, bytes_max: int) -> None:
-        """Forget revisions above the number, of batches before the time, and above the bytes.
+        """Compact the history to meet the retention limits on count, age and size.
 
-        Those of the batch that is being applied stay until the next one.
+        The revisions of the current batch are kept until the next one.
         """
         limit = self.surplus(revisions_max, born_min_ms, bytes_max)
         self._history.forget(min(limit, self.forgettable_revision))
         self._history.sweep()
 
     def rebase(self, bump: int) -> None:
-        """Go on ``bump`` revisions later, without a past."""
+        """Advance the revision by ``bump`` and discard the whole history."""
         self.revision += bump
         self._history.forget(self.revision)
         self._history.sweep()
 
-    # --- snapshots -----------------------------------------------------------------------
+    # --- Snapshots ------------------------------------------------------------------------
 
     def load(self, keys: Sequence[bytes], records: Sequence[Record]) -> None:
-        """Take over records of keys behind all that are here, as they are, in order.
+        """Append records from a snapshot. Their keys must be sorted and follow all present keys.
 
-        Leaves the revision to the caller. Raises ``ValueError`` for keys out of order; the store
-        is of no use then.
+        The caller sets the revision. Raises ``ValueError`` for keys out of order, after which the
+        store is unusable.
         """
         self._keys.extend(keys)
         crcs = list(map(crc32, keys))
@@ -654,7 +649,7 @@ class Store(StoreReads):
         self.size_bytes += charge_of_all(keys, records)
 
     def load_event(self, event: Event, time_ms: int) -> None:
-        """Take over the next event; the records are here already."""
+        """Append the next event from a snapshot, after all records have been loaded."""
         crc, record, previous = crc32(event.key), event.record, event.previous
         if previous is None:
             change = 0 if record is None else record_digest(crc, record)
@@ -665,7 +660,7 @@ class Store(StoreReads):
         self._history.add(event, time_ms, change)
 
     def freeze(self, *, with_past: bool = True) -> StoreView:
-        """All as it is now, whatever is written from here on; one at a time."""
+        """Return a view that later writes do not affect. Only one view may be open at a time."""
         assert self._view is None, "one view of a store at a time"
         self._view = StoreView(
             FrozenMap(self._keys, self.get),
@@ -675,13 +670,13 @@ class Store(StoreReads):
         return self._view
 
     def thaw(self, view: StoreView) -> None:
-        """Nobody needs the view any more; idempotent."""
+        """Stop maintaining a view. This is idempotent."""
         if self._view is view:
             self._view = None
 
     def drain(self) -> Iterator[None]:
-        """Give everything back to memory, a shard at each step: all at once takes long."""
-        assert self._view is None, "somebody still reads these records"
+        """Free the memory incrementally, yielding after each step to avoid a long pause."""
+        assert self._view is None, "a view of the store is still open"
         for shard in self._shards:
             shard.clear()
             yield
@@ -694,7 +689,7 @@ def _revisions(first: int, count: int, together: bool) -> Iterable[int]:
 
 
 def _released(events: Iterable[Event]) -> list[tuple[bytes, str]]:
-    """Keys that were in a lease before, with its id."""
+    """Return the key and lease ID of each event whose previous record had a lease."""
     return [
         (event.key, event.previous.lease)
         for event in events

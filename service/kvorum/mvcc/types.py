@@ -1,4 +1,7 @@
-"""What the replicated state and its log are made of."""
+"""Value types of the state machine: records, events, key ranges and command outcomes.
+
+They are in a module of their own because mypyc cannot compile msgspec Structs.
+"""
 
 from collections.abc import Iterator, Sequence
 from enum import IntEnum
@@ -9,27 +12,24 @@ from msgspec.structs import astuple
 
 from kvorum.mvcc.keys import FrozenMap
 
-# --- row
-
 
 class Row(Struct, frozen=True, gc=False, array_like=True, forbid_unknown_fields=True):
-    """In the log and in snapshots an array of its fields in their order.
+    """The base of structs that are stored in the log and in snapshots, as arrays of their fields.
 
-    A field that this release does not know is refused, never ignored. Otherwise replicas of two
-    releases would make different states of one entry. The cyclic garbage collector passes rows by.
+    Unknown fields are rejected, never ignored, because replicas of two releases would otherwise
+    derive different states from one entry. Rows are not tracked by the cyclic garbage collector.
     """
 
 
-# --- record:
-# What is kept of a key, and of a change of a key.
+# --- Records, events and ranges -----------------------------------------------------------
 
 
 class Record(Row, frozen=True):
-    """A key's value and the revisions that made it.
+    """A key's value and metadata, like etcd's KeyValue.
 
-    ``version`` counts the writes since the key was created, from 1. ``content_type`` "" says
-    that the value is JSON text; otherwise it is any bytes, of that media type. ``lease`` is the
-    id of the lease whose end deletes the key, "" for none.
+    ``version`` counts the writes since the key was created, starting at 1. ``lease`` is the ID of
+    the lease that the key is attached to, or "". If ``content_type`` is "", the value is JSON text;
+    otherwise it is arbitrary bytes of that media type.
     """
 
     value: bytes
@@ -41,10 +41,10 @@ class Record(Row, frozen=True):
 
 
 class Event(Struct, frozen=True, gc=False):
-    """One key changed at ``revision``: it was put if ``record`` is there, else deleted.
+    """A change to one key at ``revision``: a put, or a delete if ``record`` is None.
 
-    ``previous`` is what it held before, None if it did not exist. Several keys may change at
-    one revision; their events stand together, in the order in which they were written.
+    ``previous`` is the key's prior record, or None if it did not exist. The events of one revision
+    are adjacent and in write order.
     """
 
     revision: int
@@ -54,7 +54,11 @@ class Event(Struct, frozen=True, gc=False):
 
 
 class Folder(Struct, frozen=True, gc=False):
-    """The ``keys`` that begin with ``prefix``, behind ``offset`` others below the same level."""
+    """A common key prefix in a directory listing.
+
+    ``keys`` is the number of keys under it. ``offset`` is the number of keys that precede it under
+    the listed prefix.
+    """
 
     prefix: bytes
     keys: int
@@ -62,9 +66,10 @@ class Folder(Struct, frozen=True, gc=False):
 
 
 class Level(Struct, frozen=True):
-    """One level as it is at ``revision``, or a part of it, which goes on at ``rest``.
+    """One page of a directory listing at ``revision``.
 
-    ``count``: all keys below, those in folders included.
+    ``count`` is the number of keys under the prefix, including those in folders. ``rest`` is the
+    key at which the next page starts, or None.
     """
 
     revision: int
@@ -74,12 +79,8 @@ class Level(Struct, frozen=True):
     rest: bytes | None
 
 
-# --- key_range:
-# Ranges of keys, and what reading one gives.
-
-
 class KeyRange(Row, frozen=True):
-    """All keys from ``start`` up to, but without, ``end``; ``end`` None: no upper bound."""
+    """The keys from ``start`` (inclusive) to ``end`` (exclusive, or None for no upper bound)."""
 
     start: bytes
     end: bytes | None
@@ -92,21 +93,21 @@ EVERYTHING: Final = KeyRange(b"", None)
 
 
 def prefix_range(prefix: bytes) -> KeyRange:
-    """All keys that begin with ``prefix``; every key for an empty one."""
+    """Return the range of keys that start with ``prefix``. An empty prefix matches every key."""
     stem = prefix.rstrip(b"\xff")
     return KeyRange(prefix, stem[:-1] + bytes((stem[-1] + 1,)) if stem else None)
 
 
 def single_key(key: bytes) -> KeyRange:
-    """This key alone."""
+    """Return the range that contains only ``key``."""
     return KeyRange(key, key + b"\0")
 
 
 class RangePage(Struct, frozen=True, gc=False):
-    """Keys of a range as they were at ``revision``, in the order that was asked for.
+    """One page of a range read at ``revision``, in the requested order.
 
-    ``more``: there may be keys beyond ``last``, behind which the next page begins. That is the
-    last key looked at: a page of the past may have no items at all.
+    If ``more`` is set, the next page starts after ``last``. That is the last key examined, not the
+    last one returned: a page at a past revision can be empty.
     """
 
     revision: int
@@ -115,26 +116,23 @@ class RangePage(Struct, frozen=True, gc=False):
     last: bytes | None = None
 
 
-# --- outcome:
-# What became of a command: kept in the replicated state under its request id.
-#
-# Messages are part of that state too, so a release that changes one must be able
-# to stand beside a release that did not.
+# Outcome messages are stored in the replicated state and included in its hash. Changing one would
+# make replicas of different releases diverge.
 
 SUCCESS_MESSAGE = "success"
 MISMATCH_MESSAGE = "old value does not match"
 READ_MISSING_MESSAGE = "key not found"
-"""For a read of a missing key; a write of one answers :func:`missing_key_message`."""
+"""The message for reading a missing key. Writes use :func:`missing_key_message`."""
 EXPIRED_MESSAGE = "an earlier attempt may have been applied and forgotten"
-"""For a command that was on its way for longer than outcomes are kept."""
+"""The message for a command that was in flight for longer than outcomes are retained."""
 MEMBER_TAKEN_MESSAGE = "this member is known with another uid"
-"""For an introduction under the id of a member whose data directory is another one."""
+"""The message for a member that registers with a different data directory than before."""
 INTERNAL_KEY_MESSAGE = "cannot get value of internal key"
-"""For a client that names the key under which outcomes are kept."""
+"""The message for a client that accesses the reserved key of the outcome table."""
 
 
 OTHERWISE_MESSAGE = "a comparison does not hold"
-"""For a transaction that took its other branch."""
+"""The message for a transaction whose comparisons failed."""
 LEASE_TAKEN_MESSAGE = "this lease id is taken"
 LEASE_RESERVED_MESSAGE = 'lease ids that begin with "ttl-" are made by the store'
 FULL_MESSAGE = "the store is full: delete keys, or raise its quota"
@@ -144,55 +142,54 @@ TOO_MANY_COMPARED_MESSAGE = "it compares too many keys or too large values: comp
 
 
 def missing_key_message(key: bytes) -> str:
-    """For a compare-and-set or delete of a key that does not exist; never raises."""
+    """Build the message for a compare-and-set or delete of a missing key. Never raises."""
     return f'key "{key.decode("utf-8", "backslashreplace")}" doesn\'t exist'
 
 
 def missing_lease_message(lease: str) -> str:
-    """For whatever names a lease that never was, or has ended."""
+    """Build the message for a lease that never existed, has expired or was revoked."""
     return f'lease "{lease}" doesn\'t exist'
 
 
 def compacted_message(revision: int, oldest: int) -> str:
-    """For compacting to a revision below the oldest that is left."""
+    """Build the message for compacting to a revision that is already compacted."""
     return f"revision {revision} is compacted; the oldest one left is {oldest}"
 
 
 def future_message(revision: int, newest: int) -> str:
-    """For compacting to a revision that the store has not reached."""
+    """Build the message for compacting to a revision that the store has not reached."""
     return f"revision {revision} is not there yet; the newest one is {newest}"
 
 
 class Status(IntEnum):
-    """How a command ended; numbers are part of the replicated state, never reused."""
+    """The result code of a command. The numbers are replicated state and are never reused."""
 
     SUCCESS = 0
     KEY_NOT_FOUND = 1
     VALUE_MISMATCH = 2
-    EXPIRED = 3  # not executed: an earlier attempt may have been, and been forgotten
-    CONFLICT = 4  # what it names belongs to somebody else
-    OTHERWISE = 5  # a transaction whose comparisons did not hold: its other branch was taken
-    LEASE_NOT_FOUND = 6  # it never existed, or has ended
-    FULL = 7  # the store is at its quota
-    TOO_MANY = 8  # it would delete, or compare, more than one command may
-    COMPACTED = 9  # the revision to compact to is below the one compacted to already
-    FUTURE_REVISION = 10  # the store has not reached the revision that it names
-    USERS_REFUSED = 11  # a change of users broke a rule: kvorum.mvcc.auth has the message
+    EXPIRED = 3  # not executed, because an earlier attempt's outcome may have been evicted
+    CONFLICT = 4  # The lease ID or member ID is taken or reserved.
+    OTHERWISE = 5  # A transaction's comparisons failed, so its else branch ran.
+    LEASE_NOT_FOUND = 6  # It never existed, has expired or was revoked.
+    FULL = 7  # The store has reached its quota.
+    TOO_MANY = 8  # It would delete or compare more than one command may.
+    COMPACTED = 9  # The compaction target is already compacted.
+    FUTURE_REVISION = 10  # The store has not reached the requested revision.
+    USERS_REFUSED = 11  # An auth change was rejected; see kvorum.mvcc.auth.
 
 
 class Outcome(Struct, frozen=True, gc=False):
-    """The first and only result of a request id.
+    """The result of a command, stored under its request ID to deduplicate retries.
 
-    ``revision`` is the store's revision after the command: the one it made if it
-    changed something, else the one it saw.
+    ``revision`` is the store's revision after the command, whether or not the command changed it.
     """
 
     request_id: str
     status: Status
     message: str
     revision: int
-    time_ms: int  # of the batch, for retention
-    changed: int = 0  # how many keys it put or deleted; 0: it made no revision
+    time_ms: int  # the batch's log time, for retention
+    changed: int = 0  # keys put or deleted; 0 if it created no revision
 
     @property
     def success(self) -> bool:
@@ -200,10 +197,7 @@ class Outcome(Struct, frozen=True, gc=False):
 
 
 class Repeated(Outcome, frozen=True, gc=False):
-    """What a command is told whose request id had an outcome before: one equal to that.
-
-    Never stored.
-    """
+    """The result of a duplicate command. It equals the original outcome and is never stored."""
 
     @classmethod
     def of(cls, first: Outcome) -> "Repeated":
@@ -216,40 +210,38 @@ class Repeated(Outcome, frozen=True, gc=False):
         return super().__hash__()
 
 
-# --- change:
-# What one write did to a key.
+# --- History, implicit leases and views ---------------------------------------------------
 
 
 class Change(Struct, frozen=True, gc=False):
-    """A key was written at ``revision``, or deleted (None), at the log time ``time_ms``."""
+    """An entry in a key's history: a put, or a delete if ``record`` is None.
+
+    ``time_ms`` is the log time, or None if the revision has been compacted.
+    """
 
     revision: int
     record: Record | None
     time_ms: int | None
 
 
-# --- own_leases:
-# Ids of leases that the store makes by itself, for keys with a time to live.
-
 _OWN: Final = "ttl-"
 
 
 def own_lease_id(revision: int, number: int = 0) -> str:
-    """Of a key that got a time to live at this revision, as the ``number``-th one there."""
+    """Return the ID of the ``number``-th implicit lease created at this revision.
+
+    The store creates an implicit lease for each key that is put with a TTL.
+    """
     return f"{_OWN}{revision:x}-{number:x}" if number else f"{_OWN}{revision:x}"
 
 
 def is_own(lease_id: str) -> bool:
-    """Whether the store makes such ids: the lease vanishes with its last key."""
+    """Return whether a lease is implicit. Such a lease is removed with its last key."""
     return lease_id.startswith(_OWN)
 
 
-# --- store_view:
-# A store as it was at one moment.
-
-
 class StoreView(Struct, eq=False):
-    """What a store held at one moment: its records, to be read once, and its history."""
+    """A point-in-time view of a store's records and history, which can be read once."""
 
     records: FrozenMap[bytes, Record]
     events: Iterator[tuple[Event, int]]

@@ -282,7 +282,7 @@ def _settle(fs: FileSystem, path: Path, given: Identity, segment_bytes: int) -> 
         return finish_rescue(fs, path, recorded, segment_bytes=segment_bytes)
     except SnapshotDamaged as damage:
         raise DataDirectoryError(
-            f"a rescue that was pending cannot be finished: {damage}"
+            f"cannot finish an interrupted `kvorum recover`: {damage}"
         ) from damage
 
 

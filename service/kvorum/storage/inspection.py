@@ -1,4 +1,4 @@
-"""Read-only inspection of a possibly damaged data directory, for ``kvorum wal`` commands.
+"""Read-only inspection of a possibly damaged data directory, for ``kvorum wal-dump``.
 
 Recovery stops at the first damage, because it must not guess. Inspection resumes at the next record
 whose checksums are valid. :func:`judge` runs the real recovery as a dry run to find out whether a

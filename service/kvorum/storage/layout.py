@@ -14,7 +14,6 @@ from kvorum.raft.types import Index
 from kvorum.storage.fs import TEMPORARY_SUFFIX, File, FileSystem, write_file
 from kvorum.storage.worker import Worker
 
-
 IDENTITY = "identity.json"
 MISMATCH = "mismatch.json"
 
@@ -97,7 +96,7 @@ class Identity(
 
 
 class FormerIdentity(Struct, frozen=True, gc=False):
-    """An identity in format 1, where the member ID was the configured address, one of ``members``."""
+    """An identity in format 1, whose member ID is the configured address, one of ``members``."""
 
     node_id: str
     cluster_id: str
@@ -128,7 +127,7 @@ def read_identity(fs: FileSystem, path: Path) -> Identity | FormerIdentity:
             f"{file} is damaged ({cause}). Restore the file, or choose another DATA_DIR."
         ) from cause
     raise DataDirectoryError(
-        f"{file} has format version {version}, but this release supports up to {NEWEST_LEVEL}. "
+        f"{file} has format version {version}, this release knows only up to {NEWEST_LEVEL}. "
         "Use the release that wrote it, or choose another DATA_DIR."
     )
 

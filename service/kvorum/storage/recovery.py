@@ -123,7 +123,7 @@ class SegmentUsage:
         del self._segments[0]
 
 
-_CHUNK = bytes(1 << 16)
+_ZEROS = bytes(1 << 16)
 _READS = 8
 """The search for later records reads each byte at most this many times on average.
 
@@ -161,7 +161,7 @@ class SegmentScan:
             )
 
     def refuse_seal(self) -> None:
-        """Raise CorruptLog if the newest segment is sealed, which means that a later one is lost."""
+        """Raise CorruptLog if the newest segment is sealed, which means a later one is lost."""
         seal = read_seal(self.path, self.data)
         if seal is not None:
             missing = segment_path(Path(), seal)
@@ -187,7 +187,7 @@ class SegmentScan:
         return offset, batch
 
     def _payload(self, offset: int, header: Header) -> bytes | None:
-        """Return the payload of the record at ``offset``, or None if it is short or fails its CRC."""
+        """Return the payload of the record at ``offset``, or None if it is short or corrupt."""
         payload = self.data[offset + HEADER_BYTES : offset + HEADER_BYTES + header.length]
         is_sound = len(payload) == header.length and crc32c(payload) == header.payload_crc
         return payload if is_sound else None
@@ -303,9 +303,9 @@ def end_of_nonzero(data: Content, start: int) -> int:
     """Return the offset after the last non-zero byte, or ``start`` if only zeros follow it."""
     end = len(data)
     while end > start:
-        begin = max(start, end - len(_CHUNK))
+        begin = max(start, end - len(_ZEROS))
         chunk = data[begin:end]
-        if chunk != _CHUNK[: len(chunk)]:
+        if chunk != _ZEROS[: len(chunk)]:
             return begin + len(chunk.rstrip(b"\0"))
         end = begin
     return start
@@ -454,9 +454,6 @@ class Replay:
     def _term_at(self, index: Index) -> Term | None:
         run = bisect_right(self._runs, index, key=lambda run: run[0])
         return self._runs[run - 1][1] if run else self._start_term
-
-
-_ZEROS = bytes(1 << 16)
 
 
 class Tail(Struct, frozen=True, gc=False):

@@ -28,7 +28,7 @@ PAYLOAD_BYTES_MAX = 1 << 28
 _HAS_STATE, _HAS_VOTE, _STUFFED, _HAS_BASE = 1, 2, 4, 8
 _KNOWN_FLAGS = 15
 _HEADER = Layout("<IIQIII")
-_CHECKSUM = Layout("<I")
+_CRC = Layout("<I")
 _STATE = Layout("<QQH")
 _BASE = Layout("<QQ")
 _FIRST = Layout("<Q")
@@ -115,7 +115,7 @@ def encode(
         )
     head = _HEADER.pack(len(payload), previous, sequence, crc32c(payload), len(entries), flags)
     checksum = crc32c(head)
-    header = head + _CHECKSUM.pack(checksum)
+    header = head + _CRC.pack(checksum)
     batch = Batch(hard_state, entries, base)
     return Frame(sequence, previous, checksum, header, payload, batch)
 
@@ -130,7 +130,7 @@ def decode_header(data: Content, offset: int) -> Header | None:
         header = header.ljust(HEADER_BYTES, b"\0")
     if header == _ZERO_HEADER:
         return None
-    (checksum,) = _CHECKSUM.unpack_from(header, _HEADER.size)
+    (checksum,) = _CRC.unpack_from(header, _HEADER.size)
     if crc32c(header[: _HEADER.size]) != checksum:
         raise BadRecord("the checksum of a record header is wrong")
     length, previous, sequence, payload_crc, entries, flags = _HEADER.unpack_from(header)
@@ -222,7 +222,6 @@ _MAGIC = b"KVORUMW1"
 _SUFFIX = ".wal"
 _NAME_DIGITS = 16
 _SEGMENT_HEADER = Layout("<8sQQI")
-_CRC = Layout("<I")
 _SEAL = Layout("<Q")
 
 

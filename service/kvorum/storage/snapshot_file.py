@@ -18,7 +18,6 @@ from kvorum.raft.types import EntryId, Index, Term
 from kvorum.storage.fs import FileSystem, Opener, SequentialFile
 from kvorum.storage.segment import crc32c
 
-
 extend_crc: Callable[[int, bytes], int] = google_crc32c.extend
 
 HEAD_BYTES = 32

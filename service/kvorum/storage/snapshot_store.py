@@ -32,7 +32,6 @@ from kvorum.storage.snapshot_file import (
 )
 from kvorum.storage.worker import Unfinished, Worker
 
-
 SUFFIX = ".snap"
 PART_SUFFIX = ".part"
 KEPT = 2
@@ -142,7 +141,7 @@ class SnapshotFiles:
                 self.fs.remove(self.directory / name)
 
     def is_old_part(self, name: str) -> bool:
-        """Return whether a file is a partial download that is not newer than the newest snapshot."""
+        """Return whether a file is a partial download no newer than the newest snapshot."""
         part = parse_name(name.removesuffix(PART_SUFFIX)) if name.endswith(PART_SUFFIX) else None
         return part is not None and bool(self.kept) and part[0] <= self.kept[-1].last
 

@@ -12,7 +12,6 @@ from queue import SimpleQueue
 from threading import Condition, Thread
 from typing import Any, Final, Protocol, TypeVar
 
-
 T = TypeVar("T")
 
 

@@ -11,7 +11,8 @@ from kvorum.node.ports import Origin, origin_of
 from kvorum.node.snapshots import load_state
 from kvorum.node.status import Assignment
 from kvorum.raft.types import ORIGIN
-from kvorum.storage.datadir import DataDirectory, Identity, Storage, open_storage
+from kvorum.storage.datadir import DataDirectory, Storage, open_storage
+from kvorum.storage.layout import Identity
 from kvorum.storage.recovery import recover
 from kvorum.storage.snapshot_store import SnapshotFiles
 from kvorum.testing.checks import Durable

@@ -22,7 +22,7 @@ from kvorum.node.service import KvService
 from kvorum.node.status import Assignment
 from kvorum.raft.core import Core
 from kvorum.raft.types import Entry, EntryId, HardState, Index, NodeId
-from kvorum.storage.datadir import Identity
+from kvorum.storage.layout import Identity
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 from kvorum.testing.checks import Durable, Invariants
 from kvorum.testing.sim_boot import Booted, Tenant, boot, durable_on

@@ -1,7 +1,6 @@
-"""TLS on connections of the event loop, and the files of certificates behind it.
+"""TLS for asyncio connections, and loading and reloading of certificate files.
 
-Servers put a :class:`~kvorum.tls.connection.Gate` before their protocols. It looks at the
-first byte of
-a connection, so one port can speak TLS and plain text. ``ssl.SSLObject`` does the cryptography;
-the event loop's own TLS would take twice as long for a small request.
+A server wraps its protocols in a :class:`~kvorum.tls.connection.Gate`, which inspects the first
+byte of each connection so that one port can serve both TLS and plaintext. ``ssl.SSLObject`` does
+the cryptography directly, because the event loop's own TLS takes twice as long for a small request.
 """

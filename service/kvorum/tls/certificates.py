@@ -1,4 +1,9 @@
-"""The certificate in force, and its renewal while the node runs."""
+"""Loading and validating TLS certificates, and reloading them while the node runs.
+
+:func:`load` builds SSL contexts from a certificate, its key and a CA file, and diagnoses problems
+that would make peers or clients reject the certificate. :class:`Certificates` polls the files and
+switches to new ones only if they are no worse than those in use.
+"""
 
 import asyncio
 import logging
@@ -16,19 +21,16 @@ if TYPE_CHECKING:
     from cryptography.x509 import Certificate
 
 
-# --- trial:
-# Whether nodes with the same authorities trust each other: they shake hands in memory.
-
 _FLIGHTS: Final = 3
-"""Of each side, until both have looked at the other's certificate."""
+"""Handshake steps per side after which both have verified the other's certificate."""
 _OTHER_FAULTS: Final = frozenset((9, 10, 26))
-"""OpenSSL's codes for certificates that are not valid yet, have ended, or are for another use."""
+"""OpenSSL's verification codes for not yet valid, expired and wrong purpose."""
 
 
 def distrust(server: ssl.SSLContext, client: ssl.SSLContext) -> str:
-    """Why the authorities of one do not vouch for the other's certificate; "" if they do.
+    """Run a handshake in memory and return why a certificate is not trusted, or "" if both are.
 
-    ``client`` checks no host. Dates and uses do not matter.
+    Errors about validity dates and key usage are ignored. ``client`` must not check host names.
     """
     to_server, to_client = ssl.MemoryBIO(), ssl.MemoryBIO()
     sides = (
@@ -42,13 +44,12 @@ def distrust(server: ssl.SSLContext, client: ssl.SSLContext) -> str:
             continue
         except ssl.SSLCertVerificationError as error:
             return "" if error.verify_code in _OTHER_FAULTS else error.verify_message
-        except ssl.SSLError:  # no matter of certificates
+        except ssl.SSLError:  # not a certificate problem
             return ""
     return ""
 
 
-# --- files:
-# A certificate, its key and authorities: read as a whole, tried, explained if they are wrong.
+# --- Loading ------------------------------------------------------------------------------
 
 _MISMATCH: Final = "KEY_VALUES_MISMATCH"
 _SERVER_USE: Final = "1.3.6.1.5.5.7.3.1"
@@ -57,15 +58,16 @@ _ANY_USE: Final = "2.5.29.37.0"
 
 
 class UnusableFiles(KvorumError):
-    """Says which file is wrong, why, and what to do."""
+    """The TLS files cannot be used. The message names the file and the problem."""
 
 
 class Files(NamedTuple):
-    """``prefix`` begins the names of the variables that name them: TLS or PEER_TLS.
+    """The paths of a certificate, its key and a CA file, and how they are used.
 
-    ``authorities`` signed the certificates of the other side, which must show one if it ``proves``
-    itself, as nodes do to each other; None asks for none. ``host`` is the one that it has to be
-    valid for, "" any.
+    ``prefix`` is that of their environment variables, TLS or PEER_TLS. ``authorities`` is the CA
+    file that verifies the other side; with None, no certificate is requested. ``proves`` selects
+    mutual TLS, as used between nodes. ``host`` is the name that the certificate must be valid for,
+    or "" for any.
     """
 
     prefix: str
@@ -78,15 +80,15 @@ class Files(NamedTuple):
 
 
 class Credentials(NamedTuple):
-    """``contents`` tell whether the files have changed since.
+    """The SSL contexts and metadata that were loaded from a set of TLS files.
 
-    Until ``ends_s``, seconds since 1970, all certificates of the file are valid, and those of
-    ``authorities`` that signed them. The one that ends then is valid for ``lifetime_s`` altogether.
-    The first one of the file is valid from ``own_s[0]`` to ``own_s[1]``.
-    ``contexts`` are for servers, ``client`` is for calling others, if there are authorities to
-    check them by. ``misuse``, ``misnaming`` and ``distrust`` say why others will refuse the
-    certificate: it was made for another use, for other hosts, or by another authority than theirs,
-    if they have the same as this node.
+    - ``contents``: the raw files, for detecting changes.
+    - ``ends_s``: the earliest expiry, in Unix seconds, of the file's certificates and the CAs that
+      signed them. ``lifetime_s`` is the total validity period of that certificate.
+    - ``own_s``: the start and end of the leaf certificate's validity.
+    - ``contexts``: the server contexts. ``client`` is for outgoing connections with mutual TLS.
+    - ``misuse``, ``misnaming``, ``distrust``: why others will reject the certificate (wrong key
+      usage, wrong host names, or not signed by a CA in this node's CA file), or "".
     """
 
     contents: tuple[bytes, ...]
@@ -105,7 +107,7 @@ class Credentials(NamedTuple):
 
 
 def contents_of(files: Files) -> tuple[bytes, ...]:
-    """Raises :class:`UnusableFiles`."""
+    """Read the certificate, key and CA files. Raises :class:`UnusableFiles`."""
     named = [
         (f"{files.prefix}_CERT_FILE", files.certificate),
         (f"{files.prefix}_KEY_FILE", files.key),
@@ -123,7 +125,7 @@ def _read(variable: str, path: Path) -> bytes:
 
 
 def load(files: Files, protocols: Sequence[Sequence[str]]) -> Credentials:
-    """A context of a server for each of ``protocols``, what it offers by ALPN (RFC 7301).
+    """Load the files, with one server context for each list of ALPN protocols (RFC 7301).
 
     Raises :class:`UnusableFiles`.
     """
@@ -131,7 +133,7 @@ def load(files: Files, protocols: Sequence[Sequence[str]]) -> Credentials:
         return _load(files, protocols)
     except UnusableFiles:
         raise
-    except Exception as error:  # libraries raise many kinds for what others wrote
+    except Exception as error:  # Malformed files raise many different exception types.
         why = f"{files.certificate} and {files.key} cannot be used"
         raise UnusableFiles(f"{why}: {error} ({type(error).__name__})") from error
 
@@ -139,26 +141,26 @@ def load(files: Files, protocols: Sequence[Sequence[str]]) -> Credentials:
 def _load(files: Files, protocols: Sequence[Sequence[str]]) -> Credentials:
     contents = contents_of(files)
     name = f"{files.prefix}_CERT_FILE {files.certificate}"
-    told = _read_certificates(name, contents[0])
+    parsed = _read_certificates(name, contents[0])
     contexts = tuple(_server_context(files, offered) for offered in protocols)
     client = _client_context(files, protocols[0]) if files.proves else None
     distrusted = _distrust(name, files, contexts[0]) if files.proves else ""
     if contents_of(files) != contents:
-        raise UnusableFiles(f"{files.certificate} and {files.key} are being written")
+        raise UnusableFiles(f"{files.certificate} and {files.key} changed while being read")
     return Credentials(
         contents,
-        *_first_end(told.certificates, contexts[0]),
-        told.own_s,
+        *_first_end(parsed.certificates, contexts[0]),
+        parsed.own_s,
         contexts,
         client,
-        misuse=_misuse(name, files, told.uses),
-        misnaming=_misnaming(name, files.host, told.names),
+        misuse=_misuse(name, files, parsed.uses),
+        misnaming=_misnaming(name, files.host, parsed.names),
         distrust=distrusted,
     )
 
 
 class _Told(NamedTuple):
-    """All of the file; time, uses (None: any) and hosts of the first."""
+    """The certificates in a file, and the leaf's validity, key usages (None for any) and names."""
 
     certificates: Sequence["Certificate"]
     own_s: tuple[float, float]
@@ -167,7 +169,7 @@ class _Told(NamedTuple):
 
 
 def _read_certificates(name: str, pem: bytes) -> _Told:
-    from cryptography import x509  # noqa: PLC0415 - a node without TLS starts sooner
+    from cryptography import x509  # noqa: PLC0415 - keeps startup fast without TLS
 
     try:
         found = x509.load_pem_x509_certificates(pem)
@@ -192,12 +194,12 @@ def _read_certificates(name: str, pem: bytes) -> _Told:
 def _first_end(
     certificates: Sequence["Certificate"], context: ssl.SSLContext
 ) -> tuple[float, float]:
-    """``ends_s`` and ``lifetime_s`` of :class:`Credentials`; the context has the authorities."""
+    """Return the expiry and lifetime of whichever certificate or signing CA expires first."""
     known = context.get_ca_certs(binary_form=True)
     ends = [_end(certificate) for certificate in certificates]
     for certificate in certificates:
         signers = [_end(signer) for each in known if (signer := _as_signer(each, certificate))]
-        ends += [max(signers)] if signers else []  # one that was renewed may be there twice
+        ends += [max(signers)] if signers else []  # A renewed CA may be listed twice.
     return min(ends)
 
 
@@ -207,19 +209,19 @@ def _end(certificate: "Certificate") -> tuple[float, float]:
 
 
 def _as_signer(authority: bytes, certificate: "Certificate") -> "Certificate | None":
-    """The authority if it has signed the certificate."""
+    """Return the parsed CA certificate if it signed ``certificate``, otherwise None."""
     from cryptography import x509  # noqa: PLC0415 - as above
 
     try:
         found = x509.load_der_x509_certificate(authority)
         certificate.verify_directly_issued_by(found)
-    except Exception:  # noqa: BLE001 - another one; many kinds are raised for what others wrote
+    except Exception:  # noqa: BLE001 - a mismatch or a malformed CA raises many types
         return None
     return found
 
 
 def _misuse(name: str, files: Files, uses: frozenset[str] | None) -> str:
-    """By its extended key usage (RFC 5280 §4.2.1.12)."""
+    """Describe a missing extended key usage (RFC 5280 §4.2.1.12), or return ""."""
     if uses is None or _ANY_USE in uses:
         return ""
     needed = {"server": _SERVER_USE}
@@ -229,18 +231,18 @@ def _misuse(name: str, files: Files, uses: frozenset[str] | None) -> str:
     if not missing:
         return ""
     return (
-        f"the certificate in {name} was not made for {' and '.join(missing)} use, so others will "
-        f"refuse it: get one for {' and '.join(needed)} use"
+        f"the certificate in {name} is not valid for {' and '.join(missing)} use, so it will be "
+        f"rejected: get one for {' and '.join(needed)} use"
     )
 
 
 def _misnaming(name: str, host: str, names: tuple[str, ...]) -> str:
-    """As the others will look at it."""
+    """Describe why peers will reject the certificate for ``host``, or return ""."""
     if not host or PeerCertificate("", names=names).is_for(host):
         return ""
     return (
         f"the certificate in {name} is not valid for {host}, the host of SELF_ADDRESS, so other "
-        f"nodes will refuse it: it names {', '.join(names) or 'no host'}"
+        f"nodes will reject it: it names {', '.join(names) or 'no host'}"
     )
 
 
@@ -251,25 +253,26 @@ def _distrust(name: str, files: Files, server: ssl.SSLContext) -> str:
     if not why:
         return ""
     return (
-        f"the certificate in {name} is not valid by the authorities in "
-        f"{files.authorities_variable} {files.authorities} ({why}), so nodes that have the same "
-        "authorities will refuse it. If its authority is missing there, add it to that file on all "
-        "nodes first; one between the two belongs into the certificate's own file"
+        f"the certificate in {name} is not signed by a CA in "
+        f"{files.authorities_variable} {files.authorities} ({why}), so nodes that use the same "
+        "CA file will reject it. If its CA is missing, first add it to that file on all nodes. "
+        "An intermediate CA belongs in the certificate's own file"
     )
 
 
 def _server_context(files: Files, protocols: Sequence[str]) -> ssl.SSLContext:
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
     context.options |= ssl.OP_NO_RENEGOTIATION
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # Python 3.13 refuses what others take
-    context.num_tickets = 0  # a session that is resumed costs hardly less
+    # Python 3.13 rejects certificates that others accept.
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    context.num_tickets = 0  # Session resumption would save almost nothing.
     if files.authorities is not None:
         context.verify_mode = ssl.CERT_REQUIRED if files.proves else ssl.CERT_OPTIONAL
     return _filled(context, files, protocols)
 
 
 def _client_context(files: Files, protocols: Sequence[str]) -> ssl.SSLContext:
-    """Checks the other side's name, too."""
+    """Build a client context, which also verifies the server's host name."""
     return _filled(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), files, protocols)
 
 
@@ -292,43 +295,43 @@ def _load_pair(context: ssl.SSLContext, files: Files) -> None:
     try:
         context.load_cert_chain(files.certificate, files.key, password=_no_password)
     except _Encrypted as error:
-        raise UnusableFiles(f"{key} is encrypted: a node needs it without a password") from error
+        raise UnusableFiles(f"{key} is encrypted: remove its password") from error
     except ssl.SSLError as error:
         if error.reason == _MISMATCH:
             certificate = f"{files.prefix}_CERT_FILE {files.certificate}"
-            why = f"{key} does not belong to the certificate in {certificate}"
+            why = f"{key} does not match the certificate in {certificate}"
         else:
             why = f"{key} holds no private key in PEM format, or the certificate is too weak"
         raise UnusableFiles(f"{why} ({error.reason or error})") from error
 
 
 class _Encrypted(Exception):
-    """A password is asked for."""
+    """OpenSSL asked for the password of a private key."""
 
 
 def _no_password() -> str:
     raise _Encrypted
 
 
-# --- certificates
+# --- Reloading ----------------------------------------------------------------------------
 
 LOOK_EVERY_S: Final = 10.0
 _log = logging.getLogger("kvorum.tls")
 
 
 class Certificates:
-    """Reads the files; :meth:`run` looks for newer ones.
+    """The TLS credentials in use, which :meth:`run` reloads when the files change.
 
-    Each renewal makes new contexts, for connections that begin from then on: so nobody resumes a
-    session under an authority that was removed, and a key that does not match breaks nothing.
+    Each reload creates new contexts, which apply to new connections. So no session can be resumed
+    under a CA that was removed, and a mismatched key leaves the old contexts working.
     """
 
     def __init__(self, files: Files, protocols: Sequence[Sequence[str]]) -> None:
-        """What connections offer (ALPN), one for each context. Raises ``StartError``."""
+        """Load the files, with a context for each ALPN protocol list. Raises ``StartError``."""
         self._files = files
         self._protocols = protocols
-        self._look = asyncio.Event()
-        self._complaint = ""
+        self._wakeup = asyncio.Event()
+        self._last_error = ""
         self._has_warned = False
         self.failures = 0
         try:
@@ -340,63 +343,63 @@ class Certificates:
 
     @property
     def left_s(self) -> float:
-        """Until the certificate ends, or an authority that signed it; negative afterwards."""
+        """The seconds until the certificate or its CA expires. Negative after expiry."""
         return self._credentials.ends_s - time.time()
 
     @property
     def lifetime_s(self) -> float:
-        """How long the one of them that ends first is valid altogether."""
+        """The total validity period of the certificate or CA that expires first."""
         return self._credentials.lifetime_s
 
     def context(self, number: int) -> ssl.SSLContext:
-        """That of the protocols with this number, for a connection that begins now."""
+        """Return the current server context for the ALPN protocol list with this index."""
         return self._credentials.contexts[number]
 
     @property
     def client_context(self) -> ssl.SSLContext:
-        """For a connection to another node that begins now."""
+        """The current context for connections to other nodes."""
         client = self._credentials.client
-        assert client is not None, "files that prove who this is"
+        assert client is not None, "only mutual TLS has a client context"
         return client
 
     def look_soon(self) -> None:
-        """Somebody says that the files have changed."""
-        self._look.set()
+        """Make :meth:`run` check the files now instead of at the next poll."""
+        self._wakeup.set()
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Poll the files for changes until cancelled."""
         while True:
             try:
                 async with asyncio.timeout(LOOK_EVERY_S):
-                    await self._look.wait()
+                    await self._wakeup.wait()
             except TimeoutError:
                 pass
-            self._look.clear()
+            self._wakeup.clear()
             await self.look()
 
     async def look(self) -> None:
-        """Take up what is new and fits."""
+        """Switch to changed files if they are usable. Otherwise log a warning and keep the old."""
         try:
             found = await asyncio.to_thread(self._renewed)
         except UnusableFiles as error:
             self.failures += 1
-            if str(error) != self._complaint:
-                self._complaint = str(error)
-                _log.warning("%s; the certificate that was read before stays in force", error)
+            if str(error) != self._last_error:
+                self._last_error = str(error)
+                _log.warning("%s; keeping the previous certificate", error)
             return
-        self._complaint = ""
+        self._last_error = ""
         if found is not None:
             self._credentials = found
             self._has_warned = False
             _log.info(
-                "a new certificate is in force",
+                "reloaded the TLS certificate",
                 extra={"file": str(self._files.certificate), "until": _date(found.ends_s)},
             )
             self._warn_of_faults()
         self._warn_of_end()
 
     def _renewed(self) -> Credentials | None:
-        """None if the files are what they were."""
+        """Load and validate the files if they changed, otherwise return None."""
         if contents_of(self._files) == self._credentials.contents:
             return None
         found = load(self._files, self._protocols)
@@ -406,30 +409,34 @@ class Certificates:
         return found
 
     def _fault_of(self, found: Credentials) -> str:
-        """Why others would refuse it who take the one in force; "" if they would not."""
+        """Return why ``found`` would be rejected where the current certificate is not, or ""."""
         present = self._credentials
         if found.misuse and not present.misuse:
             return found.misuse
         if self._untimely(present):
             return ""
-        is_new = found.contents[0] != present.contents[0]  # else others see what they saw before
+        # False if only the key or CA file changed.
+        is_new = found.contents[0] != present.contents[0]
         if is_new and found.distrust and not present.distrust:
             return found.distrust
         return self._untimely(found) or ("" if present.misnaming else found.misnaming)
 
     def _untimely(self, found: Credentials) -> str:
-        """Why it is not valid now; an authority beside it that has ended may be an old one."""
-        begins_s, ends_s = found.own_s
+        """Return why the leaf certificate is not valid now, or "".
+
+        Other certificates in the file are ignored, because an expired CA there may be obsolete.
+        """
+        starts_s, ends_s = found.own_s
         name = f"the certificate in {self._files.prefix}_CERT_FILE {self._files.certificate}"
         if ends_s <= time.time():
-            return f"{name} ended on {_date(ends_s)}"
-        if begins_s > time.time():
-            return f"{name} is not valid before {_date(begins_s)}"
+            return f"{name} expired on {_date(ends_s)}"
+        if starts_s > time.time():
+            return f"{name} is not valid before {_date(starts_s)}"
         return ""
 
     def _warn_of_faults(self) -> None:
-        for told in self._credentials.faults:
-            _log.warning("%s", told)
+        for fault in self._credentials.faults:
+            _log.warning("%s", fault)
 
     def _warn_of_end(self) -> None:
         if self.left_s > 0 or self._has_warned:
@@ -437,8 +444,8 @@ class Certificates:
         self._has_warned = True
         variable = f"{self._files.prefix}_CERT_FILE"
         _log.warning(
-            "the certificate in %s %s, or an authority that signed it, ended on %s: others will "
-            "refuse it. Put a new one there; it is taken up while the node runs",
+            "the certificate in %s %s, or a CA that signed it, expired on %s and will be "
+            "rejected. Replace the file; it is reloaded without a restart",
             variable,
             self._files.certificate,
             _date(self._credentials.ends_s),

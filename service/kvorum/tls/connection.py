@@ -1,4 +1,9 @@
-"""TLS between a connection and the protocol that speaks on it."""
+"""TLS on asyncio connections: the record layer, handshake throttling and TLS detection.
+
+``TlsProtocol`` and ``TlsTransport`` sit between a TCP transport and an application protocol. On a
+server, a ``Gate`` reads the first byte of each connection to choose between TLS and plaintext, and
+``Handshakes`` limits the share of the event loop that handshakes may use.
+"""
 
 import asyncio
 import ssl
@@ -9,10 +14,8 @@ from typing import Any, Final, NamedTuple, TypeVar, cast
 
 from kvorum.tls.peer_certificate import EXTRA, PeerCertificate, certificate_of, verified
 
-# --- connection
-
 RECORD_BYTES: Final = 16 << 10
-"""As long as a record may be (RFC 8446 §5.1)."""
+"""The maximum size of a TLS record (RFC 8446 §5.1)."""
 
 Data = bytes | bytearray | memoryview
 MakeProtocol = Callable[[], asyncio.BaseProtocol]
@@ -20,16 +23,19 @@ _NOBODY: Final = asyncio.Protocol()
 
 
 def _do_nothing() -> None:
-    """Where there is no connection."""
+    """Stand in for a callback while there is no connection."""
 
 
 class TlsTransport(asyncio.Transport):
-    """What the protocol inside writes to. Nothing waits here, so ``raw`` knows all limits."""
+    """The transport that encrypts what the application protocol writes.
+
+    It buffers nothing, so the flow control of ``raw`` applies unchanged.
+    """
 
     def __init__(self, raw: asyncio.Transport, tls: ssl.SSLObject, outgoing: ssl.MemoryBIO) -> None:
         super().__init__()
         self.raw = raw
-        self.inner = cast("asyncio.Protocol", None)  # until it is there
+        self.inner = cast("asyncio.Protocol", None)  # set after the handshake
         self.is_paused = False
         self.read_on: Callable[[], None] = _do_nothing
         self._tls = tls
@@ -62,7 +68,7 @@ class TlsTransport(asyncio.Transport):
                 rest = memoryview(data)
                 while sent < len(data):
                     sent += self._tls.write(rest[sent : sent + RECORD_BYTES])
-        except ssl.SSLError:  # the other side broke the protocol, and was told so
+        except ssl.SSLError:  # The peer violated the protocol and was sent an alert.
             self.raw.abort()
             return
         self.raw.write(self._outgoing.read())
@@ -78,7 +84,7 @@ class TlsTransport(asyncio.Transport):
         self.raw.pause_reading()
 
     def resume_reading(self) -> None:
-        """What has been decrypted, or can be, comes before anything new."""
+        """Resume reading, delivering buffered data before anything new from the socket."""
         if self.is_paused:
             self.is_paused = False
             asyncio.get_running_loop().call_soon(self.read_on)
@@ -90,10 +96,10 @@ class TlsTransport(asyncio.Transport):
         return self.raw.is_closing()
 
     def close(self) -> None:
-        """Say so; the other side need not answer (RFC 8446 §6.1)."""
+        """Send close_notify and close, without waiting for the peer's (RFC 8446 §6.1)."""
         if self.raw.is_closing():
             return
-        with suppress(ssl.SSLError):  # it has not said goodbye yet, or never will
+        with suppress(ssl.SSLError):  # The peer's close_notify has not arrived.
             self._tls.unwrap()
         self.raw.write(self._outgoing.read())
         self.raw.close()
@@ -117,15 +123,15 @@ Inner = TypeVar("Inner", bound=asyncio.BaseProtocol)
 async def dial(
     make: Callable[[], Inner], host: str, port: int, *, context: ssl.SSLContext, name: str
 ) -> Inner:
-    """A client's protocol, once hands are shaken. ``name`` is what the certificate must be for.
+    """Connect with TLS, and return the protocol from ``make`` once the handshake is complete.
 
-    Raises OSError; SSLError is one.
+    The server's certificate must be valid for ``name``. Raises OSError, which includes SSLError.
     """
-    name = name.removesuffix(".")  # which says that it is whole; in certificates there is none
+    name = name.removesuffix(".")  # Certificates omit the trailing dot of an absolute name.
     loop = asyncio.get_running_loop()
     made: asyncio.Future[Inner] = loop.create_future()
 
-    def begin() -> Inner:
+    def start() -> Inner:
         protocol = make()
         made.set_result(protocol)
         return protocol
@@ -135,7 +141,7 @@ async def dial(
             made.set_exception(error)
 
     transport, _ = await loop.create_connection(
-        lambda: TlsProtocol(context, begin, server_name=name, failed=fail), host, port
+        lambda: TlsProtocol(context, start, server_name=name, failed=fail), host, port
     )
     try:
         return await made
@@ -145,9 +151,9 @@ async def dial(
 
 
 class TlsProtocol(asyncio.Protocol):
-    """Shakes hands; then the protocol that ``make`` returns gets and writes plain text.
+    """Performs the TLS handshake, then passes plaintext to the protocol that ``make`` returns.
 
-    ``failed`` is called with the reason if there is no connection in the end.
+    ``failed`` is called with the error if the handshake does not complete.
     """
 
     def __init__(
@@ -158,7 +164,7 @@ class TlsProtocol(asyncio.Protocol):
         server_name: str | None = None,
         failed: Callable[[Exception], None] = lambda _: None,
     ) -> None:
-        """With the ``server_name`` that its certificate must have, this side is the client."""
+        """Act as a client if ``server_name`` is given to verify, otherwise as a server."""
         self._incoming, self._outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
         self._tls = context.wrap_bio(
             self._incoming,
@@ -168,8 +174,8 @@ class TlsProtocol(asyncio.Protocol):
         )
         self._make = make
         self._failed = failed
-        self._raw = cast("asyncio.Transport", None)  # until there is one
-        self._transport: TlsTransport | None = None  # once hands are shaken
+        self._raw = cast("asyncio.Transport", None)  # set by connection_made
+        self._transport: TlsTransport | None = None  # set after the handshake
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._raw = cast("asyncio.Transport", transport)
@@ -184,7 +190,7 @@ class TlsProtocol(asyncio.Protocol):
             self._read(self._transport)
 
     def shake_hands(self) -> None:
-        """As far as what came allows."""
+        """Advance the handshake as far as the received data allows."""
         if self._raw.is_closing():
             return
         try:
@@ -192,15 +198,15 @@ class TlsProtocol(asyncio.Protocol):
         except ssl.SSLWantReadError:
             self._raw.write(self._outgoing.read())
             return
-        except ssl.SSLError as error:  # CertificateError is one
-            self._raw.write(self._outgoing.read())  # it tells the other side why
+        except ssl.SSLError as error:  # includes CertificateError
+            self._raw.write(self._outgoing.read())  # Send the alert.
             self._raw.close()
             self._failed(error)
             return
         self._raw.write(self._outgoing.read())
-        self._begin()
+        self._start_inner()
 
-    def _begin(self) -> None:
+    def _start_inner(self) -> None:
         transport = self._transport = TlsTransport(self._raw, self._tls, self._outgoing)
         transport.read_on = self._read_on
         self.handshake_done(transport)
@@ -210,31 +216,31 @@ class TlsProtocol(asyncio.Protocol):
             self._read(transport)
 
     def handshake_done(self, transport: TlsTransport) -> None:
-        """For those who count."""
+        """React to a completed handshake. Subclasses may override this."""
 
     def _read(self, transport: TlsTransport) -> None:
         if transport.is_paused:
             return
         parts: list[bytes] = []
-        is_over = False
+        at_eof = False
         try:
             while self._incoming.pending or self._tls.pending():
                 part = self._tls.read(RECORD_BYTES)
                 if not part:
-                    is_over = True
+                    at_eof = True
                     break
                 parts.append(part)
         except ssl.SSLWantReadError:
-            pass  # the rest of a record will come
+            pass  # The record is incomplete.
         except ssl.SSLError:
             self._raw.write(self._outgoing.read())
             self._raw.close()
             return
-        if self._outgoing.pending:  # answers to new keys
+        if self._outgoing.pending:  # responses to key updates
             self._raw.write(self._outgoing.read())
         if parts:
             transport.inner.data_received(parts[0] if len(parts) == 1 else b"".join(parts))
-        if is_over and not transport.inner.eof_received():
+        if at_eof and not transport.inner.eof_received():
             transport.close()
 
     def _read_on(self) -> None:
@@ -260,29 +266,27 @@ class TlsProtocol(asyncio.Protocol):
     def connection_lost(self, exc: Exception | None) -> None:
         transport = self._transport
         if transport is None:
-            self._failed(exc or ConnectionResetError("the connection ended in the handshake"))
+            self._failed(exc or ConnectionResetError("the connection closed during the handshake"))
             return
         inner = transport.inner
-        transport.read_on = _do_nothing  # else all of them would refer to each other for ever
+        transport.read_on = _do_nothing  # Break the reference cycles.
         transport.set_protocol(_NOBODY)
         inner.connection_lost(exc)
 
 
-# --- handshakes:
-# How much of the event loop handshakes get: a node must not lose its leadership to them.
-#
-# Each costs about a millisecond, and after a fault of the network all clients come at once.
+# --- Handshake throttling -----------------------------------------------------------------
 
 SHARE_S: Final = 0.03
 EVERY_S: Final = 0.1
-"""Handshakes take at most ``SHARE_S`` of each such time, but for what the last one takes longer."""
+"""Handshakes may use ``SHARE_S`` of each such interval, plus the overrun of the last step."""
 
 
 class Handshakes:
-    """Steps of handshakes; those that have to wait are taken newest first.
+    """A time budget for handshakes, so that they cannot cost a node its leadership.
 
-    So there are always some that end, however many wait: the oldest clients are about to give up,
-    and a probe comes through.
+    A handshake takes about a millisecond, and all clients reconnect at once after a network fault.
+    Waiting steps run newest first. So some handshakes, such as a probe's, always complete, while
+    the oldest clients are about to time out anyway.
     """
 
     def __init__(
@@ -290,15 +294,15 @@ class Handshakes:
         call_later: Callable[[float, Callable[[], None]], object],
         clock: Callable[[], float],
     ) -> None:
-        """``call_later`` of an event loop; ``clock``, in seconds, need not be the loop's."""
+        """Use an event loop's ``call_later``, and any ``clock`` that counts seconds."""
         self._call_later = call_later
         self._clock = clock
-        self._taken_s = 0.0  # since the last renewal
-        self._is_counting = False  # a renewal will come
+        self._taken_s = 0.0  # time used in this interval
+        self._is_counting = False  # The end of the interval is scheduled.
         self._waiting: dict[Callable[[], None], None] = {}
 
     def take(self, step: Callable[[], None]) -> bool:
-        """False if ``step`` has to wait; it will be called."""
+        """Run ``step`` and return True, or queue it and return False if the budget is used up."""
         if self._taken_s >= SHARE_S:
             self._waiting[step] = None
             return False
@@ -306,16 +310,16 @@ class Handshakes:
         return True
 
     def forget(self, step: Callable[[], None]) -> None:
-        """Nobody waits for it any longer."""
+        """Remove a queued step whose connection has closed."""
         self._waiting.pop(step, None)
 
     def _run(self, step: Callable[[], None]) -> None:
         if not self._is_counting:
             self._is_counting = True
             self._call_later(EVERY_S, self._renew)
-        began_s = self._clock()
+        started_s = self._clock()
         step()
-        self._taken_s += self._clock() - began_s
+        self._taken_s += self._clock() - started_s
 
     def _renew(self) -> None:
         self._is_counting = False
@@ -324,23 +328,23 @@ class Handshakes:
             self._run(self._waiting.popitem()[0])
 
 
-# --- gate:
-# What a connection meets first where a server speaks TLS: its first byte decides the way.
+# --- Accepting connections ----------------------------------------------------------------
 
 HANDSHAKE: Final = 0x16
-"""How TLS begins (RFC 8446 §5.1); neither HTTP/1.1 nor HTTP/2 does."""
+"""The first byte of a TLS connection (RFC 8446 §5.1). HTTP/1.1 and HTTP/2 never start with it."""
 PATIENCE_S: Final = 30.0
-"""Within which a client has to say something, and to shake hands."""
+"""The time a client has to send its first byte and complete the handshake."""
 UNDECIDED_MIN: Final = 32
-"""So many may always be about to: they are told more kindly that a server is full."""
+"""Pending connections that are allowed even on a full server, so that they get a proper error."""
 
 
 class Rules(NamedTuple):
-    """What holds for each connection.
+    """A listener's TLS policy.
 
-    ``refusal`` is what plain text is answered, None if it is served. ``context`` gives that of the
-    certificate in force, ``counted`` is told whether a connection speaks TLS. ``are_users``: a
-    client's certificate is its right to be here, so the connection ends when that does.
+    ``context`` returns the current SSL context. ``refusal`` is the response to plaintext
+    connections, or None if they are served. ``counted`` is called with whether each connection uses
+    TLS. With ``are_users``, client certificates authenticate, so a connection is closed when its
+    certificate expires.
     """
 
     context: Callable[[], ssl.SSLContext]
@@ -350,7 +354,7 @@ class Rules(NamedTuple):
 
 
 class Gate:
-    """Before the protocols of one server: ``gate.before(make)`` in place of ``make()``."""
+    """Accepts TLS and plaintext for one server. Use ``gate.before(make)`` instead of ``make()``."""
 
     def __init__(
         self,
@@ -360,7 +364,7 @@ class Gate:
         *,
         date: Callable[[], float] = time.time,
     ) -> None:
-        """``free``: how many connections the server can still take."""
+        """Create a gate. ``free`` returns how many more connections the server can accept."""
         self.date = date
         self.rules = rules
         self.handshakes = handshakes
@@ -378,30 +382,30 @@ class Gate:
         self._undecided[transport] = later(PATIENCE_S, transport.abort)
 
     def leave(self, transport: asyncio.Transport) -> None:
-        """It is served, or gone."""
+        """Stop tracking a pending connection that is now being served or has closed."""
         timer = self._undecided.pop(transport, None)
         if timer is not None:
             timer.cancel()
 
     def close(self) -> None:
-        """Nobody would serve them any more."""
+        """Abort all pending connections, because the server is stopping."""
         for transport in tuple(self._undecided):
             transport.abort()
 
 
 class Visitor(asyncio.Protocol):
-    """Nobody knows yet what it speaks."""
+    """The protocol of a new connection until its first byte shows whether it uses TLS."""
 
     def __init__(self, gate: Gate, make: MakeProtocol) -> None:
         self._gate = gate
         self._make = make
-        self._transport = cast("asyncio.Transport", None)  # until there is one
+        self._transport = cast("asyncio.Transport", None)  # set by connection_made
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast("asyncio.Transport", transport)
         self._gate.enter(self._transport)
 
-    def connection_lost(self, exc: Exception | None) -> None:  # noqa: ARG002 - asyncio's
+    def connection_lost(self, exc: Exception | None) -> None:  # noqa: ARG002 - asyncio's signature
         self._gate.leave(self._transport)
 
     def data_received(self, data: bytes) -> None:
@@ -426,7 +430,7 @@ class Visitor(asyncio.Protocol):
 
 
 class _Arrival(TlsProtocol):
-    """A client that shakes hands when it is its turn."""
+    """A server-side TLS connection whose handshake is throttled."""
 
     def __init__(self, gate: Gate, make: MakeProtocol) -> None:
         super().__init__(gate.rules.context(), make)
@@ -434,10 +438,10 @@ class _Arrival(TlsProtocol):
         self._end: asyncio.TimerHandle | None = None
 
     def shake_hands(self) -> None:
-        if not self._gate.handshakes.take(self._take_turn):
+        if not self._gate.handshakes.take(self._handshake_step):
             self._raw.pause_reading()
 
-    def _take_turn(self) -> None:
+    def _handshake_step(self) -> None:
         if not self._raw.is_closing():
             self._raw.resume_reading()
             super().shake_hands()
@@ -452,6 +456,6 @@ class _Arrival(TlsProtocol):
     def connection_lost(self, exc: Exception | None) -> None:
         if self._end is not None:
             self._end.cancel()
-        self._gate.handshakes.forget(self._take_turn)
+        self._gate.handshakes.forget(self._handshake_step)
         self._gate.leave(self._raw)
         super().connection_lost(exc)

@@ -1,7 +1,7 @@
-"""Whose certificate the other side of a connection has shown.
+"""The verified certificate that the other side of a connection presented.
 
-Front ends ask here and nowhere else: :func:`certificate_of` for a transport, :func:`certificate_in`
-for a request of ASGI.
+Front ends get it only through :func:`certificate_of`, for a transport, or :func:`certificate_in`,
+for an ASGI request.
 """
 
 import ssl
@@ -13,14 +13,16 @@ from math import inf
 from typing import Any, Final, NamedTuple, cast
 
 EXTRA: Final = "kvorum.peer_certificate"
-"""Of a transport (``get_extra_info``) and of ASGI's scope (``extensions``)."""
+"""The key of the certificate in a transport's ``get_extra_info`` and an ASGI scope's
+``extensions``.
+"""
 
 
 class PeerCertificate(NamedTuple):
-    """Signed by the authority that the server was told, and valid when the connection began.
+    """A certificate that was signed by a trusted CA and valid when the connection was opened.
 
-    ``ends_s``, in seconds since 1970, is when it ends. ``names`` are the host names
-    and addresses that it was made for.
+    ``ends_s`` is its expiry in Unix seconds. ``names`` are its subject alternative names: host
+    names and IP addresses.
     """
 
     common_name: str
@@ -29,11 +31,11 @@ class PeerCertificate(NamedTuple):
 
     @property
     def left_s(self) -> float:
-        """Until it ends, by this machine's date."""
+        """The seconds until the certificate expires, by the local clock."""
         return self.ends_s - time.time()
 
     def is_for(self, host: str) -> bool:
-        """Whether it was made for this host, by name or IP address (RFC 9525 §6)."""
+        """Return whether the certificate is valid for a host name or IP address (RFC 9525 §6)."""
         address = _address(host)
         if address is not None:
             return any(_address(name) == address for name in self.names)
@@ -51,7 +53,7 @@ def _address(text: str) -> IPv4Address | IPv6Address | None:
 
 
 def certificate_of(transport: BaseTransport) -> PeerCertificate | None:
-    """None without TLS, and if the other side has shown none."""
+    """Return the peer's certificate, or None if it presented none or there is no TLS."""
     return cast("PeerCertificate | None", transport.get_extra_info(EXTRA))
 
 
@@ -61,7 +63,7 @@ def certificate_in(scope: Mapping[str, Any]) -> PeerCertificate | None:
 
 
 def verified(tls: ssl.SSLObject) -> PeerCertificate | None:
-    """What the handshake has checked."""
+    """Extract the peer's certificate from a completed handshake, if it presented one."""
     found = tls.getpeercert()
     if not found:
         return None
@@ -69,7 +71,8 @@ def verified(tls: ssl.SSLObject) -> PeerCertificate | None:
     named = [value for part in subject for name, value in part if name == "commonName"]
     others = cast("tuple[tuple[str, str], ...]", found.get("subjectAltName", ()))
     return PeerCertificate(
-        common_name=named[0] if len(named) == 1 else "",  # of several none is the one
+        # Several common names are ambiguous, so none is used.
+        common_name=named[0] if len(named) == 1 else "",
         ends_s=float(ssl.cert_time_to_seconds(cast("str", found["notAfter"]))),
         names=tuple(value for kind, value in others if kind in {"DNS", "IP Address"}),
     )

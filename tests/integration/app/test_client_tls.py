@@ -230,7 +230,7 @@ def test_a_new_certificate_is_taken_up_on_sighup(node: NodeProcess, authority: A
         node.process.send_signal(signal.SIGHUP)
         eventually("the new one is shown", lambda: serial_number(node) != before)
         assert staying.get(url).status_code == 200
-    assert "a new certificate is in force" in node.log
+    assert "reloaded the TLS certificate" in node.log
 
 
 def test_files_change_while_clients_come_and_go(
@@ -261,10 +261,12 @@ def test_files_change_while_clients_come_and_go(
         try:
             key = ours.key.read_bytes()
             swapped(ours.key, key[: len(key) // 2], "holds no private key")
-            swapped(ours.key, files.key.read_bytes(), "does not belong to the certificate")
+            swapped(ours.key, files.key.read_bytes(), "does not match the certificate")
             foreign = other.node("foreign")
             ours.key.write_bytes(foreign.key.read_bytes())
-            swapped(ours.certificate, foreign.certificate.read_bytes(), "certificate is in force")
+            swapped(
+                ours.certificate, foreign.certificate.read_bytes(), "reloaded the TLS certificate"
+            )
         finally:
             ends.set()
         coming.result()
@@ -276,7 +278,7 @@ def test_files_change_while_clients_come_and_go(
 def test_files_that_do_not_fit_are_named(node: NodeProcess, authority: Authority) -> None:
     one, other = authority.node("one"), authority.node("other")
     told = node.refuses_to_start(TLS_CERT_FILE=str(one.certificate), TLS_KEY_FILE=str(other.key))
-    assert f"TLS_KEY_FILE {other.key} does not belong to the certificate" in told
+    assert f"TLS_KEY_FILE {other.key} does not match the certificate" in told
 
 
 def test_a_certificate_for_another_use_is_refused_by_name(
@@ -292,7 +294,7 @@ def test_a_certificate_for_another_use_is_refused_by_name(
     node.tls = ssl._create_unverified_context()
     node.start(TLS_CERT_FILE=str(alice.certificate), TLS_KEY_FILE=str(alice.key))
     assert "not valid for server authentication" in refusal(node, authority, None)
-    assert "was not made for server use, so others will refuse it" in node.log
+    assert "is not valid for server use" in node.log
 
 
 def test_a_certificate_of_a_foreign_authority_is_refused_at_once(

@@ -4,7 +4,7 @@ import pytest
 
 from kvorum.app.options import node_options, transport_options
 from kvorum.settings.load import load_settings
-from kvorum.storage.datadir import Identity
+from kvorum.storage.layout import Identity
 
 IDENTITY = Identity(
     format_version=2,

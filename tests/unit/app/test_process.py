@@ -19,8 +19,9 @@ from kvorum.node.status import Assignment
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import EntryId, Index, NodeId, Term
 from kvorum.settings import Settings, load_settings
-from kvorum.storage.datadir import DataDirectory, Identity, Storage, open_storage
+from kvorum.storage.datadir import DataDirectory, Storage, open_storage
 from kvorum.storage.fs import OsFileSystem
+from kvorum.storage.layout import Identity
 from kvorum.telemetry.metrics.store import DiskSample
 from tests.unit.storage.inline_worker import InlineWorker
 

@@ -173,7 +173,7 @@ class TestStatus:
         backup.write_bytes(content)
         run = kvorum(f"snapshot status {backup}")
         assert run.code == 1
-        assert "does not begin like" in run.err or "ends inside its head" in run.err
+        assert "not a kvorum snapshot" in run.err or "ends inside its head" in run.err
 
     def test_a_file_that_is_missing(self, tmp_path: Path) -> None:
         run = kvorum(f"snapshot status {tmp_path}/none")

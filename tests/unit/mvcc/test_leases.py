@@ -301,7 +301,7 @@ def test_a_page_of_leases() -> None:
 def test_a_loaded_lease_is_checked() -> None:
     leases = Leases()
     leases.load(("l", 10, 20))
-    with pytest.raises(ValueError, match="there twice"):
+    with pytest.raises(ValueError, match="appears twice"):
         leases.load(("l", 10, 20))
     with pytest.raises(ValueError, match="'m', which does not exist"):
         leases.attach("m", b"k")

@@ -313,7 +313,7 @@ def test_drained_in_steps() -> None:
     machine = StateMachine()
     put(machine, *(b"key-%d" % number for number in range(3000)))
     state = machine.freeze()
-    with pytest.raises(AssertionError, match="still reads"):
+    with pytest.raises(AssertionError, match="still open"):
         list(machine.drain())
     state.close()
     assert sum(1 for _ in machine.drain()) >= SHARDS
@@ -377,21 +377,21 @@ def rows_of(block: bytes) -> list[list[object]]:
     ("row", "field", "value", "message"),
     [
         (0, 0, 4, "not in order"),
-        (0, 0, 1, "not of its time"),
-        (4, 0, 6, "not of its time"),
+        (0, 0, 1, "out of range"),
+        (4, 0, 6, "out of range"),
         (1, 1, 5_001, "not in order"),
         (4, 1, 5_002, "not in order"),
         (1, 3, 0, "history does not lead to the records"),
-        (1, 3, 2, "a record too many or none"),
-        (0, 3, 1, "a record too many or none"),
-        (2, 3, 1, "made a record that is not there"),
-        (2, 5, [b"", 2, 2, 1, "", ""], "repeats what history knows"),
-        (1, 5, [b"", 1, 2, 1, "", ""], "replaces a record that history does not know"),
-        (1, 5, [b"", 1, 1, 2, "", ""], "does not follow from what was before"),
-        (1, 5, None, "does not follow from what was before"),
-        (0, 4, [b"", 2, 3, 1, "", ""], "does not follow from what was before"),
-        (0, 2, b"k5", "does not follow from what was before"),
-        (0, 2, b"k", "repeats what history knows"),
+        (1, 3, 2, "does not match its kind"),
+        (0, 3, 1, "does not match its kind"),
+        (2, 3, 1, "missing current record"),
+        (2, 5, [b"", 2, 2, 1, "", ""], "redundant previous record"),
+        (1, 5, [b"", 1, 2, 1, "", ""], "not in the history"),
+        (1, 5, [b"", 1, 1, 2, "", ""], "inconsistent with"),
+        (1, 5, None, "inconsistent with"),
+        (0, 4, [b"", 2, 3, 1, "", ""], "inconsistent with"),
+        (0, 2, b"k5", "inconsistent with"),
+        (0, 2, b"k", "redundant previous record"),
     ],
 )
 def test_a_history_that_cannot_be_is_refused(
@@ -411,7 +411,7 @@ def test_a_history_that_does_not_lead_to_the_records_is_refused() -> None:
         with pytest.raises(SnapshotDamaged, match=r"history does not lead|not in order"):
             restored([*blocks, msgpack.encode([4, some])])
     twice = [*rows[:2], [*rows[1][:5], None], *rows[2:]]
-    with pytest.raises(SnapshotDamaged, match="a present record was replaced"):
+    with pytest.raises(SnapshotDamaged, match="replaces a current record"):
         restored([*blocks, msgpack.encode([4, twice])])
 
 

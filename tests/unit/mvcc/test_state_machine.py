@@ -23,8 +23,8 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.history import SWEEP_EVENTS
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.store import KEY_BYTES, Record
-from kvorum.mvcc.types import Outcome, Status
+from kvorum.mvcc.store import KEY_BYTES
+from kvorum.mvcc.types import Outcome, Record, Status
 
 STAMP = Stamp(time_ms=5_000, outcomes_count_max=100, outcomes_age_s_max=60)
 

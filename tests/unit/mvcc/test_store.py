@@ -13,8 +13,17 @@ from kvorum.errors import Compacted, FutureRevision
 from kvorum.mvcc import store as levels
 from kvorum.mvcc import store as store_reads
 from kvorum.mvcc.history import EVENT_BYTES, SEGMENT_BYTES, SWEEP_EVENTS, History
-from kvorum.mvcc.store import KEY_BYTES, OWN_LEASE_BYTES, Record, Store
-from kvorum.mvcc.types import Event, Folder, KeyRange, Level, own_lease_id, prefix_range, single_key
+from kvorum.mvcc.store import KEY_BYTES, OWN_LEASE_BYTES, Store
+from kvorum.mvcc.types import (
+    Event,
+    Folder,
+    KeyRange,
+    Level,
+    Record,
+    own_lease_id,
+    prefix_range,
+    single_key,
+)
 
 # --- test_store
 
@@ -265,12 +274,14 @@ def test_compacting_forgets_what_was_before() -> None:
         lambda: store.count(EVERYTHING, 3),
         lambda: store.events(3, 1),
     ):
-        with pytest.raises(Compacted, match=r"revision 3 is forgotten.* 4") as raised:
+        with pytest.raises(Compacted, match=r"revision 3 has been compacted.* 4") as raised:
             ask()
         assert raised.value.oldest_revision == 4
     forgetting(store).compact(2)
     assert store.compacted_revision == 4, "what is forgotten stays forgotten"
-    with pytest.raises(FutureRevision, match="revision 7 is still to come; the present one is 6"):
+    with pytest.raises(
+        FutureRevision, match="revision 7 is in the future; the current revision is 6"
+    ):
         store.get_at(b"a", 7)
 
 

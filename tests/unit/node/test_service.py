@@ -6,8 +6,7 @@ import pytest
 
 from kvorum.errors import Forbidden, Rejected, TooLarge
 from kvorum.mvcc.commands import CompareAndSet, Delete, LeaseKeepAlive, Put
-from kvorum.mvcc.store import Record
-from kvorum.mvcc.types import Outcome, Status
+from kvorum.mvcc.types import Outcome, Record, Status
 from kvorum.node.status import Leadership
 from kvorum.node.types import ReadResult, Staleness
 from kvorum.raft.ready import ReadState

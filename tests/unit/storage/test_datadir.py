@@ -12,8 +12,9 @@ from msgspec.structs import replace
 
 from kvorum.errors import CorruptLog, DataDirectoryError
 from kvorum.mvcc.format_level import FIRST_LEVEL, NEWEST_LEVEL
-from kvorum.storage.datadir import DataDirectory, Identity
+from kvorum.storage.datadir import DataDirectory
 from kvorum.storage.fs import FileSystem, OsFileSystem
+from kvorum.storage.layout import Identity
 from kvorum.storage.recovery import recover
 from kvorum.storage.wal import open_log
 from kvorum.storage.worker import Worker
@@ -193,7 +194,7 @@ def test_no_permission_is_explained(operation: str) -> None:
 
     message = refused(Path("/data/Node-1"), fs=MemoryFileSystem(fault))
     assert "Permission denied" in message
-    assert "right to write" in message
+    assert "write permission" in message
 
 
 def test_other_errors_of_the_disk_are_explained() -> None:
@@ -293,7 +294,7 @@ def test_a_node_that_joins_adopts_what_it_is_given(tmp_path: Path) -> None:
 def test_only_an_empty_log_is_adopted(tmp_path: Path) -> None:
     directory = opened(tmp_path)
     append(OsFileSystem(), recover(OsFileSystem(), directory.wal_path), [batch(entry(1))])
-    with pytest.raises(DataDirectoryError, match="has a log already"):
+    with pytest.raises(DataDirectoryError, match="already has a log"):
         directory.adopt("localhost:8001#1f", "c9")
     assert directory.identity.member_id == "localhost:8001"
     directory.close()

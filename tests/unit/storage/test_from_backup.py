@@ -132,7 +132,7 @@ async def test_an_interrupted_one_is_not_rescued() -> None:
     with pytest.raises(DataDirectoryError, match=r"No space left.*then restore again"):
         restored(fs)
     fs.fault = lambda _operation, _path: None
-    with pytest.raises(DataDirectoryError, match="that was interrupted"):
+    with pytest.raises(DataDirectoryError, match="was interrupted"):
         rescue(fs, DATA, cluster_id="c3", uid="u3")
     restored(fs)
     await check_restored(fs)

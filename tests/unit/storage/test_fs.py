@@ -132,7 +132,7 @@ def test_what_cannot_be_read_does_not_look_like_the_end(
 ) -> None:
     monkeypatch.setattr(os, "preadv", lambda _fd, _buffers, _offset: 100)
     (tmp_path / "f").write_bytes(CONTENT)
-    with pytest.raises(OSError, match="nothing can be read from byte 100 on"):
+    with pytest.raises(OSError, match="no data at byte 100"):
         OsFileSystem().read(tmp_path / "f")
 
 
@@ -191,7 +191,7 @@ def test_what_cannot_be_synced_is_not_read(tmp_path: Path, monkeypatch: pytest.M
 
     (tmp_path / "f").write_bytes(CONTENT)
     monkeypatch.setattr(os, "fsync", fail)
-    with pytest.raises(OSError, match="in memory of it cannot be written: No space") as caught:
+    with pytest.raises(OSError, match="cannot flush its cached pages: No space") as caught:
         OsFileSystem().read(tmp_path / "f")
     assert caught.value.filename == str(tmp_path / "f")
 

@@ -92,7 +92,10 @@ async def test_an_unfinished_snapshot_gives_its_room_to_the_log(
     stopped = asyncio.create_task(_write_until_refused(sink))
     await _fill(log, range(1, 40))
     error = await stopped
-    assert (error.errno, error.strerror) == (errno.ENOSPC, "the log needs the rest of the disk")
+    assert (error.errno, error.strerror) == (
+        errno.ENOSPC,
+        "the remaining disk space is needed for the log",
+    )
     with pytest.raises(LogWriteError, match="No space left"):  # there is nothing more to remove
         await _fill(log, range(40, 100))
     await snapshots.close()
@@ -124,7 +127,7 @@ async def test_a_snapshot_that_is_loaded_gives_its_room_to_the_log(
     filled = asyncio.create_task(_fill(log, range(1, 40)))
     while await snapshots.received(snapshot):  # noqa: ASYNC110 - nobody tells when it is removed
         await asyncio.sleep(0)
-    with pytest.raises(OSError, match="the log needs the rest of the disk"):
+    with pytest.raises(OSError, match="needed for the log"):
         _ = [block async for block in blocks]
     await filled
     assert not await snapshots.adopt(snapshot)
@@ -256,9 +259,9 @@ async def test_no_snapshot_is_read_to_its_end_while_the_log_waits(
     files.begin()
     assert not files.give_way()
     store = open_snapshots(fs, SNAPSHOTS, InlineWorker(), CLUSTER, unfinished=files)
-    with pytest.raises(OSError, match="the log needs"):
+    with pytest.raises(OSError, match="needed for the log"):
         await store.check(kept)
-    with pytest.raises(OSError, match="the log needs"):
+    with pytest.raises(OSError, match="needed for the log"):
         await store.received(snapshot)
     files.end()
     await store.check(kept)
@@ -271,7 +274,7 @@ def test_the_log_does_not_wait_for_ever(monkeypatch: pytest.MonkeyPatch) -> None
     assert not files.give_way()
     files.begin()
     assert not files.give_way()
-    with pytest.raises(OSError, match="the log needs"):
+    with pytest.raises(OSError, match="needed for the log"):
         files.check()
     files.end()
     files.check()

@@ -211,7 +211,7 @@ class TestSnapshots:
         fs = a_log(until=40, snapshots=(10, 20))
         old, new = (SNAPSHOTS / name for name in snaps(fs))
         fs.replace(new, fs.read(old))
-        assert "its name belongs to another one" in list(read_snapshots(fs, SNAPSHOTS))[-1].damage
+        assert "does not match its name" in list(read_snapshots(fs, SNAPSHOTS))[-1].damage
 
     def test_one_of_another_cluster_stops_a_start(self) -> None:
         fs = a_log(until=40, snapshots=(10, 20))

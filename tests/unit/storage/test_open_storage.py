@@ -174,7 +174,7 @@ async def test_lost_snapshots_are_noticed() -> None:
     await storage.log.release(Index(30))
     await storage.close()
     with pytest.raises(
-        CorruptLog, match="ends with entry 30, but the newest sound one ends with entry 20"
+        CorruptLog, match="ends with entry 30, but the newest valid one ends with entry 20"
     ):
         await opened(fs)
 
@@ -271,7 +271,7 @@ async def test_entries_of_the_same_history_behind_the_snapshot_are_kept() -> Non
 async def test_a_snapshot_that_contradicts_what_was_committed_is_refused() -> None:
     fs = await with_entries(until=60)
     await installed(fs, await opened(fs))
-    with pytest.raises(CorruptLog, match="not of one history"):
+    with pytest.raises(CorruptLog, match="different histories"):
         await opened(fs)
 
 

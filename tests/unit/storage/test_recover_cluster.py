@@ -212,7 +212,7 @@ async def test_with_one_in_the_only_snapshot_that_is_named() -> None:
     (only,) = snaps(fs)
     before = fs.read(DATA / "identity.json")
     fs.fault = bad_sector(only)
-    with pytest.raises(CorruptLog, match="the newest sound one does not exist") as caught:
+    with pytest.raises(CorruptLog, match="the newest valid one does not exist") as caught:
         rescued(fs)
     assert only in str(caught.value)
     assert fs.read(DATA / "identity.json") == before
@@ -307,9 +307,9 @@ async def test_a_log_that_was_cut_short_is_taken_by_nobody_else(
         patches.setattr(recover_cluster, "write_identity", _disk_full)
         with pytest.raises(DataDirectoryError, match="No space"):
             rescued(fs)
-    with pytest.raises(CorruptLog, match="the file was cut short"):
+    with pytest.raises(CorruptLog, match="the file was truncated"):
         recover(fs, WAL_PATH, at(20))
-    assert "cut short" in rescued(fs).warnings[0]
+    assert "truncated" in rescued(fs).warnings[0]
     data, storage = await reopened(fs)
     assert data.identity.cluster_id == "c2"
     assert storage.recovered.entries[-1].kind == EntryKind.MEMBERSHIP

@@ -94,7 +94,7 @@ def test_newer_format_is_named() -> None:
 def test_renamed_segment_is_refused() -> None:
     fs = new_log(many())
     fs.replace(segments(fs)[2], fs.read(segments(fs)[1]))
-    assert "once named" in refused(fs).reason
+    assert "renamed from" in refused(fs).reason
 
 
 def test_segment_of_another_log_is_refused() -> None:
@@ -196,7 +196,7 @@ def test_pages_that_stay_in_memory_are_not_built_on_either() -> None:
     fs = after_a_failed_sync()
     fs.in_use.add(FIRST)
     before = fs.after_crash(lambda: False).read(FIRST)
-    with pytest.raises(OSError, match="pages of it in memory that are not on the disk") as caught:
+    with pytest.raises(OSError, match="page cache differ from the disk") as caught:
         recover(fs, WAL)
     assert caught.value.filename == str(FIRST)
     assert fs.after_crash(lambda: True).read(FIRST) == before, "refusing changes nothing"
@@ -258,7 +258,7 @@ def test_zeroed_records_of_the_smallest_size_are_missed() -> None:
     assert end - begin == 30 * RECORD_BYTES_MIN
     fs = new_log(batches, segment_bytes=8192)
     fs.replace(FIRST, overwritten(fs.read(FIRST), begin, bytes(end - begin)))
-    assert "record 4 is missing, a later one is not" in refused(fs).reason
+    assert "record 4 is missing, but a later one exists" in refused(fs).reason
 
 
 def test_unwritten_sector_before_the_last_record_is_refused() -> None:
@@ -277,7 +277,7 @@ def test_stale_record_is_refused() -> None:
     begin, second, *_, end = offsets(THREE)
     data = fs.read(FIRST)
     fs.replace(FIRST, overwritten(data, end, data[begin:second]))
-    assert "record 1 stands where 4 belongs" in refused(fs).reason
+    assert "expected record 4, found 1" in refused(fs).reason
 
 
 def test_record_of_another_history_is_refused() -> None:
@@ -293,7 +293,7 @@ def test_absurd_length_is_refused() -> None:
     chain = frames(THREE)[-1].checksum
     head = header(0xFFFFFFE0, chain=chain, sequence=4)
     fs.replace(FIRST, overwritten(fs.read(FIRST), offsets(THREE)[-1], head))
-    assert "cannot be where" in refused(fs).reason
+    assert "invalid record length" in refused(fs).reason
 
 
 def header(length: int, *, chain: int, sequence: int) -> bytes:
@@ -394,7 +394,7 @@ def test_shortened_newest_segment_is_refused() -> None:
     """Acknowledged records may be gone with its end: a node without them must not vote."""
     fs = new_log(THREE)
     fs.replace(FIRST, fs.read(FIRST)[: offsets(THREE)[-1]])
-    assert "the file was cut short" in refused(fs).reason
+    assert "the file was truncated" in refused(fs).reason
 
 
 def test_of_a_last_copy_what_is_left_is_used() -> None:
@@ -415,8 +415,8 @@ def test_of_a_last_copy_what_is_left_is_used() -> None:
     [
         (batch(entry(5)), "entry 5 follows entry 3"),
         (batch(entry(0)), "entry 0 follows entry 3"),
-        (batch(entry(4, term=0)), "entry 4 is of term 0, the one before of 1"),
-        (batch(state=state(0)), "the current term goes back"),
+        (batch(entry(4, term=0)), "entry 4 has term 0, after term 1"),
+        (batch(state=state(0)), "the current term decreases"),
         (batch(state=state(1, "n", 4)), "entry 4 was committed, but the log ends with entry 3"),
     ],
 )
@@ -512,7 +512,7 @@ def test_a_base_without_its_snapshot_is_refused() -> None:
     for base in (ORIGIN, at(2)):
         with pytest.raises(CorruptLog, match="a snapshot that ends with entry 9 of term 2"):
             recover(fs, WAL, base)
-    with pytest.raises(CorruptLog, match="not of term 3"):
+    with pytest.raises(CorruptLog, match="snapshot's term 3"):
         recover(fs, WAL, at(9, term=3))
 
 
@@ -541,7 +541,9 @@ def test_a_hard_state_is_never_older_than_the_snapshot() -> None:
 
 @pytest.mark.parametrize("base", [at(1, term=2), at(2, term=2)])
 def test_a_snapshot_of_another_history_is_refused(base: EntryId) -> None:
-    with pytest.raises(CorruptLog, match=f"committed entry {base.index} is not of term 2"):
+    with pytest.raises(
+        CorruptLog, match=f"committed entry {base.index} does not have the snapshot's term 2"
+    ):
         recover(new_log(THREE), WAL, base)
 
 
@@ -552,4 +554,4 @@ def test_an_unknown_flag_is_refused() -> None:
     head = struct.pack("<IIQIII", *fields[:5], 16)
     content = head + struct.pack("<I", crc32c(head)) + frame.payload
     fs.replace(FIRST, overwritten(fs.read(FIRST), RECORDS_OFFSET, content))
-    assert "flags that this release does not know" in refused(fs).reason
+    assert "flags unknown to this release" in refused(fs).reason

@@ -184,7 +184,7 @@ async def test_former_data_are_not_mixed_with_those_of_another_copy() -> None:
     storage = await opened(fs)
     await storage.close()
     fs.replace(DATA / "identity.json", fs.read(DATA / f"former-{OLD}" / "identity.json"))
-    with pytest.raises(DataDirectoryError, match="holds data already"):
+    with pytest.raises(DataDirectoryError, match="already holds data"):
         begin_anew(fs)
     assert OLD in fs.read(DATA / "identity.json").decode()
 
@@ -195,7 +195,7 @@ async def test_one_that_is_half_anew_is_not_rescued() -> None:
     with pytest.raises(PowerCut):
         begin_anew(fs)
     after = fs.after_crash(lambda: True)
-    with pytest.raises(DataDirectoryError, match=f"are in former-{OLD}"):
+    with pytest.raises(DataDirectoryError, match=f"is in former-{OLD}"):
         rescue(after, DATA, cluster_id="c2", uid="u9")
 
 

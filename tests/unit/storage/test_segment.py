@@ -73,7 +73,7 @@ def test_no_sector_of_a_record_is_nearly_zero(size: int, byte: bytes) -> None:
 
 
 def test_index_gap_is_refused() -> None:
-    with pytest.raises(ValueError, match="entry 3 stands where entry 2 belongs"):
+    with pytest.raises(ValueError, match="expected entry 2, found entry 3"):
         encode(1, 0, None, [entry(1), entry(3)])
 
 
@@ -81,7 +81,7 @@ def test_batch_over_the_limit_is_refused(monkeypatch: pytest.MonkeyPatch) -> Non
     assert segment.PAYLOAD_BYTES_MAX == 1 << 28, "as the format says"
     monkeypatch.setattr(segment, "PAYLOAD_BYTES_MAX", 4096)
     chunk = b"x" * 1024
-    with pytest.raises(ValueError, match="cannot be logged"):
+    with pytest.raises(ValueError, match="exceeds the record limit"):
         encode(1, 0, None, [entry(i, data=chunk) for i in range(1, 5)])
 
 

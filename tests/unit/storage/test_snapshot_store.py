@@ -409,7 +409,7 @@ async def test_a_renamed_file_is_warned_of() -> None:
     fs.replace(other, fs.read(path))
     store = opened(fs)
     assert list(store.kept) == [snapshot]
-    assert "once named otherwise" in store.warnings[0]
+    assert "name and header differ" in store.warnings[0]
 
 
 async def test_files_with_other_names_are_left_alone() -> None:

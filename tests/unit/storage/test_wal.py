@@ -268,7 +268,7 @@ async def test_observer_sees_each_sync_on_the_event_loop(worker: Worker) -> None
 async def test_a_batch_that_cannot_be_encoded_changes_nothing(worker: Worker) -> None:
     fs = new_log()
     wal = opened(fs, worker)
-    with pytest.raises(ValueError, match="entry 3 stands where"):
+    with pytest.raises(ValueError, match="found entry 3"):
         await wal.append(None, [entry(1), entry(3)])
     await wal.append(None, [entry(1)])
     await wal.close()

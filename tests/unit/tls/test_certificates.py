@@ -34,7 +34,7 @@ def test_what_is_wrong_is_said_with_the_variable_and_the_file(tmp_path: Path) ->
     authority = Authority(tmp_path)
     one, other = authority.node("one"), authority.node("other")
     strangers = PairFiles(one.certificate, other.key)
-    assert f"TLS_KEY_FILE {other.key} does not belong" in refusal(files(strangers))
+    assert f"TLS_KEY_FILE {other.key} does not match" in refusal(files(strangers))
     missing = tmp_path / "missing"
     told = f"TLS_CERT_FILE {missing} cannot be read: No such file"
     assert told in refusal(files(PairFiles(missing, one.key)))
@@ -58,7 +58,7 @@ def test_a_key_with_a_password_is_refused_without_asking_for_it(tmp_path: Path) 
     secret = BestAvailableEncryption(b"secret")
     key = authority.pair.key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, secret)
     pair.key.write_bytes(key)
-    assert "is encrypted: a node needs it without a password" in refusal(files(pair))
+    assert "is encrypted" in refusal(files(pair))
 
 
 async def test_a_new_pair_is_in_force_for_connections_from_then_on(tmp_path: Path) -> None:
@@ -117,7 +117,7 @@ async def test_a_pair_that_does_not_fit_leaves_the_old_one_in_force(
         await found.look()
     assert found.context(0) is context
     assert found.failures == 2
-    assert [record.getMessage().count("does not belong") for record in caplog.records] == [1]
+    assert [record.getMessage().count("does not match") for record in caplog.records] == [1]
     shutil.copy(other.key, pair.key)
     await found.look()
     assert found.context(0) is not context
@@ -157,7 +157,7 @@ async def test_a_certificate_that_has_ended_only_warns(
         found = certificates(authority.node(days=0))
         await found.look()
     assert found.left_s < 0
-    assert [record.getMessage().count("others will refuse it") for record in caplog.records] == [1]
+    assert [record.getMessage().count("will be rejected") for record in caplog.records] == [1]
 
 
 async def test_a_certificate_for_another_use_warns_and_replaces_none(
@@ -166,8 +166,8 @@ async def test_a_certificate_for_another_use_warns_and_replaces_none(
     authority = Authority(tmp_path)
     pair, users, servers = authority.node(), authority.user("ann"), authority.server("server")
     cases = (
-        (files(users), "was not made for server use"),
-        (files(servers, authority.ca)._replace(proves=True), "was not made for client use"),
+        (files(users), "is not valid for server use"),
+        (files(servers, authority.ca)._replace(proves=True), "is not valid for client use"),
         (files(servers), ""),
     )
     for named, told in cases:
@@ -197,8 +197,8 @@ async def test_a_valid_certificate_is_not_replaced_by_one_that_is_not(
     assert found.context(0) is context
     assert found.failures == 2
     told = [record.getMessage() for record in caplog.records]
-    assert [" ended on " in told[0], " is not valid before " in told[1]] == [True, True]
-    assert "the certificate that was read before stays in force" in told[0]
+    assert [" expired on " in told[0], " is not valid before " in told[1]] == [True, True]
+    assert "keeping the previous certificate" in told[0]
 
 
 async def test_an_old_authority_beside_a_new_certificate_does_not_matter(tmp_path: Path) -> None:
@@ -268,7 +268,7 @@ async def test_a_nodes_own_certificate_has_to_be_by_an_authority_of_the_nodes(
     new.node()
     await found.look()
     assert (found.context(0) is context, found.failures) == (True, 1)
-    told = f"is not valid by the authorities in TLS_CLIENT_CA_FILE {authorities}"
+    told = f"is not signed by a CA in TLS_CLIENT_CA_FILE {authorities}"
     assert told in caplog.messages[0]
 
     caplog.clear()
@@ -297,7 +297,7 @@ def test_an_authority_between_belongs_into_the_certificates_file(
     pair = between.node()
     named = files(pair, root.ca)._replace(proves=True)
     Certificates(named, [("h2",)])
-    assert ["is not valid by the authorities" in told for told in caplog.messages] == [True]
+    assert ["is not signed by a CA" in told for told in caplog.messages] == [True]
     pair.certificate.write_bytes(pair.certificate.read_bytes() + between.ca.read_bytes())
     caplog.clear()
     Certificates(named, [("h2",)])
@@ -322,7 +322,7 @@ async def test_nodes_may_have_other_authorities_than_their_certificates(
     """Then it matters what the others have, which this node does not know."""
     own, others = Authority(tmp_path, "own"), Authority(tmp_path, "others")
     found = Certificates(files(own.node(), others.ca)._replace(proves=True), [("h2",)])
-    assert ["is not valid by the authorities" in told for told in caplog.messages] == [True]
+    assert ["is not signed by a CA" in told for told in caplog.messages] == [True]
     context = found.context(0)
     own.node()
     await found.look()
@@ -340,4 +340,4 @@ async def test_an_authority_is_removed_though_the_own_certificate_is_by_it(
     authorities.write_bytes(new.ca.read_bytes())
     await found.look()
     assert (found.context(0) is context, found.failures) == (False, 0)
-    assert ["is not valid by the authorities" in told for told in caplog.messages] == [True]
+    assert ["is not signed by a CA" in told for told in caplog.messages] == [True]

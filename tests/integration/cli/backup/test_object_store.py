@@ -327,7 +327,7 @@ def test_what_is_not_in_the_store(kvorum: CommandLine, bucket: TestBucket) -> No
     assert ran.err == f"kvorum: object not found: {bucket.url}/none\n"
     bucket.put("empty")
     ran = kvorum("snapshot", "status", f"{bucket.url}/empty", code=1)
-    assert "it ends inside its head" in ran.err
+    assert "it ends inside its header" in ran.err
 
 
 def test_what_is_damaged_in_the_store(kvorum: CommandLine, bucket: TestBucket) -> None:

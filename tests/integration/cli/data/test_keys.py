@@ -413,7 +413,7 @@ class TestPastRevisions:
 
     def test_the_future(self, kvorum: CommandLine, own: str) -> None:
         kvorum("put", own, "1")
-        assert "is still to come" in kvorum("get", own, "--revision", "999999999", code=1).err
+        assert "is in the future" in kvorum("get", own, "--revision", "999999999", code=1).err
 
 
 class TestNobodyThere:

@@ -1,6 +1,6 @@
 """Reads that can still be told: bounded in number and bytes."""
 
-from kvorum.mvcc.store import Record
+from kvorum.mvcc.types import Record
 from kvorum.node.reads import AnsweredReads
 from kvorum.node.types import ReadResult
 

@@ -55,7 +55,7 @@ class CheckedOnAFullDisk(CheckedDuringATick):
     def check(self, snapshot: Snapshot) -> "Future[None]":
         if self.is_full:
             self.is_full = False
-            return failed(OSError(errno.ENOSPC, "the log needs the rest of the disk"))
+            return failed(OSError(errno.ENOSPC, "the remaining disk space is needed for the log"))
         return done(None)
 
 
