@@ -20,7 +20,7 @@ STATES = (
         "lease-reaped-early",
         "a lease ends a little before its deadline",
         ("twin", "simulator"),
-        (Edit(apply, "reap", "deadline_ms > now_ms:", "deadline_ms > now_ms + 100:"),),
+        (Edit(apply, "expire_leases", "deadline_ms > now_ms:", "deadline_ms > now_ms + 100:"),),
     ),
     Mutant(
         "renewal-without-effect",
@@ -49,7 +49,7 @@ STATES = (
             Edit(
                 apply.Branch,
                 "__init__",
-                "raise Refusal(Status.LEASE_NOT_FOUND, missing_lease_message(op.lease))",
+                "raise BranchRejected(Status.LEASE_NOT_FOUND, missing_lease_message(op.lease))",
                 "break",
             ),
         ),

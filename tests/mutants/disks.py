@@ -56,11 +56,11 @@ DISKS = (
         (
             Edit(
                 SegmentScan,
-                "_judge_payload",
+                "_check_torn_payload",
                 "if not self._has_unwritten_sector(end):",
                 "if False:",
             ),
-            Edit(SegmentScan, "_judge_payload", "if self.used > end:", "if False:"),
+            Edit(SegmentScan, "_check_torn_payload", "if self.used > end:", "if False:"),
         ),
     ),
     Mutant(

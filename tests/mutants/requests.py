@@ -226,9 +226,9 @@ REQUESTS = (
             Edit(
                 OutcomeTable,
                 "evict",
-                "surplus = len(self._by_id) - stamp.outcomes_count_max\n    born",
+                "surplus = len(self._by_id) - stamp.outcomes_count_max\n    oldest",
                 "stamp = type(stamp)(stamp.time_ms, 2, stamp.outcomes_age_s_max)\n"
-                "    surplus = len(self._by_id) - stamp.outcomes_count_max\n    born",
+                "    surplus = len(self._by_id) - stamp.outcomes_count_max\n    oldest",
             ),
             Edit(
                 OutcomeTable,

@@ -46,7 +46,7 @@ def test_alive_exactly_until_the_deadline(steps: list[tuple[int, list[str]]]) ->
 REAPED = 10
 
 
-@patch.object(apply, "REAP_KEYS_MAX", REAPED)
+@patch.object(apply, "EXPIRE_KEYS_MAX", REAPED)
 @given(st.lists(st.integers(0, 25), min_size=1, max_size=6), st.integers(0, 3))
 def test_all_that_is_due_ends_within_the_bound(key_counts: list[int], empty: int) -> None:
     """As many batches as their keys need at ``REAPED`` each, leases without keys like one."""

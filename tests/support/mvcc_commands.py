@@ -43,7 +43,7 @@ def small_limits() -> Iterator[None]:
             (apply, "DELETE_KEYS_MAX", LIMITS.deleted),
             (apply, "DELETE_KEYS_MAX", LIMITS.deleted),
             (apply, "COMPARED_KEYS_MAX", LIMITS.compared),
-            (apply, "REAP_KEYS_MAX", LIMITS.reaped),
+            (apply, "EXPIRE_KEYS_MAX", LIMITS.reaped),
             (leases, "_FEW_KEYS", 2),
             (state_machine, "PUTS_MIN", 2),
         ):

@@ -33,7 +33,7 @@ from kvorum.mvcc.commands import (
     WriteOp,
 )
 from kvorum.mvcc.history import EVENT_BYTES
-from kvorum.mvcc.store import KEY_BYTES, OWN_LEASE_BYTES
+from kvorum.mvcc.store import IMPLICIT_LEASE_BYTES, KEY_BYTES
 from kvorum.mvcc.types import Event, Outcome, Record, Status
 
 _RELATIONS: dict[Relation, Callable[[Any, Any], bool]] = {
@@ -335,7 +335,7 @@ def size_of(records: dict[bytes, Record]) -> int:
 
 
 def counted(key: bytes, value: bytes, lease: str, content_type: str) -> int:
-    own = OWN_LEASE_BYTES if lease.startswith("ttl-") else 0
+    own = IMPLICIT_LEASE_BYTES if lease.startswith("ttl-") else 0
     return KEY_BYTES + len(key) + len(value) + len(content_type) + own
 
 

@@ -56,7 +56,7 @@ from kvorum.storage.datadir import DataDirectory, Storage, open_storage
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.snapshot_store import Snapshots, snapshot_path
 from kvorum.storage.wal import Wal
-from kvorum.storage.worker import ThreadWorker, Unfinished
+from kvorum.storage.worker import SpaceReclaimer, ThreadWorker
 from kvorum.telemetry.audit import AuditLog
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
 from kvorum.telemetry.metrics.store import DiskMetrics, DiskSample
@@ -248,7 +248,9 @@ def _apply_assignment(directory: DataDirectory, assignment: Assignment, settings
         directory.adopt(assignment.member_id, assignment.cluster_id)
         return
     former = directory.identity.member_id
-    directory.begin_anew(assignment.member_id, _new_uid(), segment_bytes=settings.wal_segment_bytes)
+    directory.reinitialize(
+        assignment.member_id, _new_uid(), segment_bytes=settings.wal_segment_bytes
+    )
     _log.warning(
         "this node was removed from the cluster and added anew: it begins anew, and what it had "
         "is put aside",
@@ -323,7 +325,7 @@ class _Process:
             snapshot_worker=snapshot_worker,
             segment_bytes=self._settings.wal_segment_bytes,
             observe=self._metrics.disk.synced,
-            unfinished=Unfinished(),
+            reclaimer=SpaceReclaimer(),
         )
 
     async def _run_node(self, storage: Storage[StateMachine]) -> int:
@@ -386,7 +388,7 @@ class _Process:
         self._stop.set()
 
     def _on_sighup(self) -> None:
-        self._tls.look_soon()
+        self._tls.reload_soon()
         self._terminal.stop_if_closed(self._on_signal)
 
     def _log_start(self, origin: Origin) -> None:

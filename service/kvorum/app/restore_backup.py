@@ -21,7 +21,7 @@ from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import EntryId, NodeId
-from kvorum.storage.datadir import refuse_occupied, restore_directory
+from kvorum.storage.datadir import check_empty, restore_directory
 from kvorum.storage.fs import FileSystem, Opener
 from kvorum.storage.layout import Identity, format_at
 from kvorum.storage.snapshot_file import Head, SnapshotScan
@@ -218,7 +218,7 @@ def restore_backup(
     or else ``fs``. Raises DataDirectoryError, SnapshotDamaged, OSError of ``backup_path``.
     """
     try:
-        refuse_occupied(fs, data_dir)  # before anything takes long
+        check_empty(fs, data_dir)  # before anything takes long
     except OSError as cause:
         raise DataDirectoryError(f"{data_dir}: {cause.strerror}") from cause
     backup = load_backup(opener or fs, backup_path, progress)

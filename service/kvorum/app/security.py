@@ -80,9 +80,9 @@ class NodeTls:
         """Run them until the end."""
         return [each.run() for each in self._all]
 
-    def look_soon(self) -> None:
+    def reload_soon(self) -> None:
         for each in self._all:
-            each.look_soon()
+            each.reload_soon()
 
     def gate(self, port: Literal["rest", "etcd"], free: Callable[[], int]) -> Gate | None:
         """Before the protocols of a port for clients; None without TLS.
@@ -103,9 +103,9 @@ class NodeTls:
 
         rules = Rules(
             context=context,
-            refusal=_SPEAKS_HTTPS if self._settings.tls_mode == "required" else None,
+            plaintext_response=_SPEAKS_HTTPS if self._settings.tls_mode == "required" else None,
             counted=self._metrics.connections(port),
-            are_users=True,
+            close_on_expiry=True,
         )
         self._handshakes = self._handshakes or _handshakes()
         return Gate(rules, self._handshakes, free)
@@ -118,7 +118,7 @@ class NodeTls:
         is_required = self._settings.peer_tls_mode == "required"
         rules = Rules(
             context=lambda: certificates.context(0),
-            refusal=_SPEAKS_TLS if is_required else None,
+            plaintext_response=_SPEAKS_TLS if is_required else None,
             counted=lambda _: None,
         )
         return PeerConnector(PeerTls(certificates, Gate(rules, _handshakes()), is_required))
@@ -162,8 +162,8 @@ def _client_files(settings: Settings) -> Files:
         prefix="TLS",
         certificate=_required(settings.tls_cert_file),
         key=_required(settings.tls_key_file),
-        authorities=settings.tls_client_ca_file,
-        authorities_variable="TLS_CLIENT_CA_FILE",
+        ca_file=settings.tls_client_ca_file,
+        ca_variable="TLS_CLIENT_CA_FILE",
     )
 
 
@@ -172,9 +172,9 @@ def _peer_files(settings: Settings) -> Files:
         prefix="PEER_TLS",
         certificate=_required(settings.peer_tls_cert_file),
         key=_required(settings.peer_tls_key_file),
-        authorities=_required(settings.peer_tls_ca_file),
-        authorities_variable="PEER_TLS_CA_FILE",
-        proves=True,
+        ca_file=_required(settings.peer_tls_ca_file),
+        ca_variable="PEER_TLS_CA_FILE",
+        mutual=True,
         host=split_address(settings.self_address)[0],
     )
 

@@ -18,7 +18,7 @@ from kvorum.cli.session import reports_errors
 from kvorum.cli.snapshot import Source, source_of
 from kvorum.errors import ConfigurationError, KvorumError, StartError
 from kvorum.settings import Settings
-from kvorum.storage.fs import FileSystem, OwnersFileSystem
+from kvorum.storage.fs import ChownFileSystem, FileSystem
 from kvorum.storage.layout import (
     IDENTITY,
     FormerIdentity,
@@ -103,7 +103,7 @@ def _restored(
     """Restore the backup into the data directory. After a failure, no node can start from it."""
     with backup.reading(), progress(console, "loading", 100) as on_progress:
         return restore_backup(
-            OwnersFileSystem(),
+            ChownFileSystem(),
             backup.path,
             settings.data_dir,
             opener=backup.opener,
@@ -199,7 +199,7 @@ The restored cluster's revisions are higher than any earlier ones."""
 
 
 def run_recover(arguments: Namespace, console: Console) -> int:
-    return recover(OwnersFileSystem(), arguments.data_dir, confirmed=arguments.yes, console=console)
+    return recover(ChownFileSystem(), arguments.data_dir, confirmed=arguments.yes, console=console)
 
 
 def recover(fs: FileSystem, data_dir: Path, *, confirmed: bool, console: Console) -> int:

@@ -22,7 +22,7 @@ from kvorum.storage.inspection import (
     FoundSegment,
     FoundSnapshot,
     Verdict,
-    judge,
+    predict_start,
     read_log,
     read_snapshots,
 )
@@ -372,7 +372,7 @@ def _found_in(fs: FileSystem, path: Path, first: int, last: int | None) -> Itera
     if isinstance(identity, Identity) and identity.restoring:
         identity, problem = None, "a backup was not restored completely"
     yield verdict_line(
-        judge(fs, path, snapshots, identity) if identity else Verdict(None, ORIGIN, problem)
+        predict_start(fs, path, snapshots, identity) if identity else Verdict(None, ORIGIN, problem)
     )
 
 

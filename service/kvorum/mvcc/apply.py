@@ -9,7 +9,7 @@ from collections.abc import Iterable, Sequence
 from operator import eq, gt, lt, ne
 from typing import Final, assert_never
 
-from kvorum.mvcc.auth import Refused, UsersTable, change_users
+from kvorum.mvcc.auth import AuthChangeRejected, UsersTable, change_users
 from kvorum.mvcc.commands import (
     DELETE_KEYS_MAX,
     UNSTAMPED,
@@ -35,7 +35,7 @@ from kvorum.mvcc.commands import (
     Txn,
     WriteOp,
 )
-from kvorum.mvcc.json_compare import differ_at_sight, json_equal, json_less
+from kvorum.mvcc.json_compare import differ_trivially, json_equal, json_less
 from kvorum.mvcc.leases import Lease, Leases
 from kvorum.mvcc.members import Introduction, Introductions
 from kvorum.mvcc.outcome_table import OutcomeTable
@@ -58,10 +58,10 @@ from kvorum.mvcc.types import (
     Status,
     compacted_message,
     future_message,
-    is_own,
+    implicit_lease_id,
+    is_implicit,
     missing_key_message,
     missing_lease_message,
-    own_lease_id,
 )
 
 # --- Comparisons --------------------------------------------------------------------------
@@ -137,7 +137,7 @@ class _Comparing:
 
     def _json_holds(self, relation: Relation, value: bytes, operand: bytes) -> bool:
         has_order = relation is Relation.LESS or relation is Relation.GREATER
-        if value != operand and (has_order or not differ_at_sight(value, operand)):
+        if value != operand and (has_order or not differ_trivially(value, operand)):
             self._bytes_left -= len(value) + len(operand)
             if self._bytes_left < 0:
                 raise _TooMuch
@@ -195,7 +195,7 @@ class Quota:
             self.is_full = False
         self._set_limit()
 
-    def refuses(self, size_bytes: int, growth_bytes: int) -> bool:
+    def rejects(self, size_bytes: int, growth_bytes: int) -> bool:
         """Return whether to reject a put. One that exceeds the quota marks the store full."""
         if self.alarms:
             return True
@@ -305,7 +305,7 @@ class Writes:
 
     def _detach(self, lease_id: str, key: bytes) -> None:
         lease = self._leases.detach(lease_id, key)
-        if not lease.key_count and is_own(lease_id):
+        if not lease.key_count and is_implicit(lease_id):
             self._emptied.append(lease)
 
 
@@ -327,7 +327,7 @@ class PlainPuts:
         self._outcomes = outcomes
         self._writes = writes
 
-    def carry_out(self, puts: Sequence[Put], index: int) -> list[Outcome] | None:
+    def apply(self, puts: Sequence[Put], index: int) -> list[Outcome] | None:
         """Apply the puts of log entry ``index`` and return their outcomes.
 
         Return None without changing anything if any put has a lease, might be rejected, or might be
@@ -353,7 +353,7 @@ class PlainPuts:
 _RANGE_BYTES_MAX: Final = 1 << 62  # A range delete is limited by key count instead.
 
 
-class Refusal(Exception):
+class BranchRejected(Exception):
     """A transaction branch was rejected, with this status and message."""
 
     def __init__(self, status: Status, message: str) -> None:
@@ -365,8 +365,8 @@ class Refusal(Exception):
 class Branch:
     """The planned writes of a transaction branch, validated against the state before it.
 
-    The constructor raises :class:`Refusal`: LEASE_NOT_FOUND or TOO_MANY for the first offending
-    operation, or else FULL if the writes together exceed the quota.
+    The constructor raises :class:`BranchRejected`: LEASE_NOT_FOUND or TOO_MANY for the first
+    offending operation, or else FULL if the writes together exceed the quota.
     """
 
     __slots__ = ("_changes", "_deletions_left", "_has_leases", "_store")
@@ -385,7 +385,7 @@ class Branch:
                 continue
             if op.lease or op.ttl_ms:
                 if op.lease and leases.get(op.lease, now_ms) is None:
-                    raise Refusal(Status.LEASE_NOT_FOUND, missing_lease_message(op.lease))
+                    raise BranchRejected(Status.LEASE_NOT_FOUND, missing_lease_message(op.lease))
                 self._has_leases = True
             self._change(op.key, op)
             charged_bytes += charge_of_put(op)
@@ -393,11 +393,11 @@ class Branch:
         if (
             charged_bytes
             and size_bytes + charged_bytes > quota.limit_bytes
-            and quota.refuses(size_bytes, self._growth_bytes())
+            and quota.rejects(size_bytes, self._growth_bytes())
         ):
-            raise Refusal(Status.FULL, FULL_MESSAGE)
+            raise BranchRejected(Status.FULL, FULL_MESSAGE)
 
-    def carry_out(self, writes: Writes, leases: Leases, now_ms: int) -> int:
+    def apply(self, writes: Writes, leases: Leases, now_ms: int) -> int:
         """Apply the writes at one revision and return their count. No writes create no revision."""
         if not self._changes:
             return 0
@@ -414,7 +414,7 @@ class Branch:
             elif put.lease or put.ttl_ms:
                 lease = leases.get(put.lease, now_ms) if put.lease else None
                 if put.ttl_ms and lease is None:
-                    lease = leases.grant(own_lease_id(revision, own), put.ttl_ms, now_ms)
+                    lease = leases.grant(implicit_lease_id(revision, own), put.ttl_ms, now_ms)
                     own += 1
                 writes.put(revision, key, put.value, lease, put.content_type)
             else:
@@ -431,11 +431,11 @@ class Branch:
                 KeyRange(op.key, op.end or None), limit=limit, bytes_max=_RANGE_BYTES_MAX
             )
             if page.more and limit != op.limit:
-                raise Refusal(Status.TOO_MANY, TOO_MANY_DELETED_MESSAGE)
+                raise BranchRejected(Status.TOO_MANY, TOO_MANY_DELETED_MESSAGE)
             keys = [key for key, _ in page.items]
         self._deletions_left -= len(keys)
         if self._deletions_left < 0:
-            raise Refusal(Status.TOO_MANY, TOO_MANY_DELETED_MESSAGE)
+            raise BranchRejected(Status.TOO_MANY, TOO_MANY_DELETED_MESSAGE)
         for key in keys:
             self._change(key, None)
 
@@ -527,7 +527,7 @@ class Execution:
                 return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms, int(changed))
             case Begin():
                 if not self._store.revision:
-                    self._store.begin_at_one()
+                    self._store.add_empty_first_revision()
                 return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
             case Compact():
                 return self._compact(command, time_ms)
@@ -536,7 +536,7 @@ class Execution:
             case _:
                 assert_never(command)
 
-    def refuse_expired(self, command: Command, time_ms: int) -> Outcome:
+    def reject_stale(self, command: Command, time_ms: int) -> Outcome:
         """Build the outcome for a command that may have been executed before. Nothing changes."""
         return self._outcome(command, Status.EXPIRED, EXPIRED_MESSAGE, time_ms)
 
@@ -553,7 +553,7 @@ class Execution:
             return self._outcome(command, Status.FULL, FULL_MESSAGE, time_ms)
         revision = self._store.next_revision()
         if command.ttl_ms and lease is None:
-            lease = self._leases.grant(own_lease_id(revision), command.ttl_ms, time_ms)
+            lease = self._leases.grant(implicit_lease_id(revision), command.ttl_ms, time_ms)
         self._writes.put(revision, command.key, command.value, lease, command.content_type)
         self._writes.tidy()
         return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms, 1)
@@ -585,9 +585,9 @@ class Execution:
         ops = command.then if holds else command.orelse
         try:
             branch = Branch(self._store, self._leases, self._quota, ops, time_ms)
-        except Refusal as error:
+        except BranchRejected as error:
             return self._outcome(command, error.status, error.message, time_ms)
-        changed = branch.carry_out(self._writes, self._leases, time_ms)
+        changed = branch.apply(self._writes, self._leases, time_ms)
         if holds:
             return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms, changed)
         return self._outcome(command, Status.OTHERWISE, OTHERWISE_MESSAGE, time_ms, changed)
@@ -623,7 +623,7 @@ class Execution:
 
     def _grant(self, command: LeaseGrant, time_ms: int) -> Outcome:
         leases = self._leases
-        if is_own(command.lease):
+        if is_implicit(command.lease):
             return self._outcome(command, Status.CONFLICT, LEASE_RESERVED_MESSAGE, time_ms)
         if leases.find(command.lease) is not None:  # even if it has expired but still has keys
             return self._outcome(command, Status.CONFLICT, LEASE_TAKEN_MESSAGE, time_ms)
@@ -644,8 +644,8 @@ class Execution:
         has_keys = len(self._store) > 0
         try:
             change_users(self._users, command.change, index, time_ms, has_keys=has_keys)
-        except Refused as refused:
-            message = refused.refusal.value
+        except AuthChangeRejected as error:
+            message = error.reason.value
             return self._outcome(command, Status.USERS_REFUSED, message, time_ms)
         return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
 
@@ -657,7 +657,7 @@ class Execution:
         if size_bytes + charged_bytes <= self._quota.limit_bytes:
             return False
         growth_bytes = charged_bytes - charge_of(key, self._store.get(key))
-        return self._quota.refuses(size_bytes, growth_bytes)
+        return self._quota.rejects(size_bytes, growth_bytes)
 
     def _missing(self, command: CompareAndSet | Delete, time_ms: int) -> Outcome:
         message = missing_key_message(command.key)
@@ -676,17 +676,17 @@ class Execution:
 
 # --- Lease expiry -------------------------------------------------------------------------
 
-REAP_KEYS_MAX: Final = 512
+EXPIRE_KEYS_MAX: Final = 512
 """The most keys that lease expiry deletes per batch. A lease without keys counts as one."""
 
 
-def reap(leases: Leases, writes: Writes, now_ms: int) -> None:
+def expire_leases(leases: Leases, writes: Writes, now_ms: int) -> None:
     """Remove the leases that have expired at ``now_ms`` and delete their keys.
 
     Leases expire in order of deadline, then ID. Each one's keys are deleted at one revision, or at
     several if they exceed the batch's limit. The following batches handle what is left.
     """
-    left = REAP_KEYS_MAX
+    left = EXPIRE_KEYS_MAX
     while left > 0:
         deadline_ms = leases.first_deadline_ms
         if deadline_ms is None or deadline_ms > now_ms:

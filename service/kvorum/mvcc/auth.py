@@ -122,13 +122,13 @@ class Counters(Row, frozen=True):
     """The auth mode and the change counters of the auth table.
 
     ``revision`` is etcd's auth revision, starting at 1. ``changed_index`` is the log index of the
-    last change, or 0. ``narrowed_index`` is that of the last change that revoked any access.
+    last change, or 0. ``revoked_index`` is that of the last change that revoked any access.
     """
 
     mode: Mode = Mode.OFF
     revision: int = 1
     changed_index: int = 0
-    narrowed_index: int = 0
+    revoked_index: int = 0
     last_number: int = 0  # the last User.number assigned
 
     def allows_as(self, other: "Counters") -> bool:
@@ -141,7 +141,7 @@ SERVICE_TOKENS_MAX: Final = 100
 """The most service tokens per user."""
 LOGINS_MAX: Final = 1000
 """The most login tokens per user. One more evicts the least recently used."""
-ENDED_MAX: Final = 512
+EXPIRE_TOKENS_MAX: Final = 512
 """The most expired tokens removed per batch. The following batches remove the rest."""
 
 
@@ -304,10 +304,10 @@ class UsersTable:
 
     # --- Writing --------------------------------------------------------------------------
 
-    def changed(self, index: int, *, narrows: bool = False, counts: bool = True) -> None:
+    def changed(self, index: int, *, revokes: bool = False, counts: bool = True) -> None:
         """Record that log entry ``index`` changed the table.
 
-        ``narrows`` means that it revoked some access. ``counts`` means that it increments etcd's
+        ``revokes`` means that it revoked some access. ``counts`` means that it increments etcd's
         auth revision.
         """
         counters = self.counters
@@ -315,7 +315,7 @@ class UsersTable:
             counters,
             revision=counters.revision + counts,
             changed_index=index,
-            narrowed_index=index if narrows else counters.narrowed_index,
+            revoked_index=index if revokes else counters.revoked_index,
         )
 
     def take_over(self, other: "UsersTable") -> None:
@@ -419,7 +419,7 @@ def _text(key: bytes) -> str:
 # --- Errors -------------------------------------------------------------------------------
 
 
-class Refusal(StrEnum):
+class AuthReason(StrEnum):
     """The reasons for rejecting an auth change.
 
     The texts are stored in outcomes and must never change. Those that etcd also has are identical
@@ -447,12 +447,12 @@ class Refusal(StrEnum):
     FULL = "there are as many users, roles, permissions or tokens as there may be: delete some"
 
 
-class Refused(Exception):
+class AuthChangeRejected(Exception):
     """An auth change was rejected, and nothing was changed."""
 
-    def __init__(self, refusal: Refusal) -> None:
-        super().__init__(refusal.value)
-        self.refusal = refusal
+    def __init__(self, reason: AuthReason) -> None:
+        super().__init__(reason.value)
+        self.reason = reason
 
 
 # --- Changing users -----------------------------------------------------------------------
@@ -465,28 +465,28 @@ def change_user(
     change: AddUser | DeleteUser | SetPassword | GrantRole | RevokeRole,
     index: int,
 ) -> None:
-    """Apply a change to a user. Raises :class:`Refused`."""
+    """Apply a change to a user. Raises :class:`AuthChangeRejected`."""
     match change:
         case AddUser():
             _add_user(table, change, index)
         case DeleteUser(name):
             _keep_root(table, name == ROOT)
             table.remove_user(_user(table, name))
-            table.changed(index, narrows=True)
+            table.changed(index, revokes=True)
         case SetPassword(name, password_hash):
             user = _user(table, name)
             table.remove_tokens(tuple(table.tokens.of_user(user.number)))
             table.put_user(replace(user, password_hash=password_hash, generation=index))
-            table.changed(index, narrows=True)
+            table.changed(index, revokes=True)
         case GrantRole(name, role):
             _grant_role(table, _user(table, name), role, index)
         case RevokeRole(name, role):
             _keep_root(table, name == role == ROOT)
             user = _user(table, name)
             if role not in user.roles:
-                raise Refused(Refusal.ROLE_NOT_GRANTED)
+                raise AuthChangeRejected(AuthReason.ROLE_NOT_GRANTED)
             table.put_user(without_role(user, role))
-            table.changed(index, narrows=True)
+            table.changed(index, revokes=True)
         case _:
             assert_never(change)
 
@@ -498,25 +498,25 @@ def without_role(user: User, role: str) -> User:
 def _keep_root(table: UsersTable, is_lost: bool) -> None:
     """Reject a change that would remove root's access, unless authentication is off."""
     if is_lost and table.mode is not Mode.OFF:
-        raise Refused(Refusal.INVALID)
+        raise AuthChangeRejected(AuthReason.INVALID)
 
 
 def _user(table: UsersTable, name: str) -> User:
     user = table.users.get(name)
     if user is None:
-        raise Refused(Refusal.USER_NOT_FOUND)
+        raise AuthChangeRejected(AuthReason.USER_NOT_FOUND)
     return user
 
 
 def _add_user(table: UsersTable, change: AddUser, index: int) -> None:
     if not change.name:
-        raise Refused(Refusal.USER_EMPTY)
+        raise AuthChangeRejected(AuthReason.USER_EMPTY)
     if change.name in table.users:
-        raise Refused(Refusal.USER_EXISTS)
+        raise AuthChangeRejected(AuthReason.USER_EXISTS)
     for role in change.roles:
         _check_role(table, role)
     if len(table.users) >= USERS_MAX or table.size_bytes >= BYTES_MAX:
-        raise Refused(Refusal.FULL)
+        raise AuthChangeRejected(AuthReason.FULL)
     number, roles = table.counters.last_number + 1, tuple(sorted(set(change.roles)))
     table.counters = replace(table.counters, last_number=number)
     table.put_user(User(change.name, number, index, change.password_hash, roles))
@@ -533,7 +533,7 @@ def _grant_role(table: UsersTable, user: User, role: str, index: int) -> None:
 def _check_role(table: UsersTable, name: str) -> None:
     """Raise unless the role can be granted. As in etcd, ``root`` need not have been added."""
     if name != ROOT and name not in FIXED_ROLES and name not in table.roles:
-        raise Refused(Refusal.ROLE_NOT_FOUND)
+        raise AuthChangeRejected(AuthReason.ROLE_NOT_FOUND)
 
 
 # --- Changing roles -----------------------------------------------------------------------
@@ -548,7 +548,7 @@ def change_role(
     change: AddRole | DeleteRole | GrantPermission | RevokePermission,
     index: int,
 ) -> None:
-    """Apply a change to a role. Raises :class:`Refused`."""
+    """Apply a change to a role. Raises :class:`AuthChangeRejected`."""
     match change:
         case AddRole(name):
             _add_role(table, name, index)
@@ -561,32 +561,32 @@ def change_role(
             role = _role(table, name)
             left = tuple(one for one in role.permissions if one.keys != keys)
             if len(left) == len(role.permissions):
-                raise Refused(Refusal.PERMISSION_NOT_GRANTED)
+                raise AuthChangeRejected(AuthReason.PERMISSION_NOT_GRANTED)
             table.put_role(Role(name, left))
-            table.changed(index, narrows=True)
+            table.changed(index, revokes=True)
         case _:
             assert_never(change)
 
 
 def _role(table: UsersTable, name: str) -> Role:
-    """Return a role that may be modified, or raise :class:`Refused`."""
+    """Return a role that may be modified, or raise :class:`AuthChangeRejected`."""
     if name.startswith(RESERVED_PREFIX):
-        raise Refused(Refusal.INVALID)
+        raise AuthChangeRejected(AuthReason.INVALID)
     role = table.roles.get(name)
     if role is None:
-        raise Refused(Refusal.ROLE_NOT_FOUND)
+        raise AuthChangeRejected(AuthReason.ROLE_NOT_FOUND)
     return role
 
 
 def _add_role(table: UsersTable, name: str, index: int) -> None:
     if not name:
-        raise Refused(Refusal.ROLE_EMPTY)
+        raise AuthChangeRejected(AuthReason.ROLE_EMPTY)
     if name in table.roles or name in FIXED_ROLES:
-        raise Refused(Refusal.ROLE_EXISTS)
+        raise AuthChangeRejected(AuthReason.ROLE_EXISTS)
     if name.startswith(RESERVED_PREFIX):
-        raise Refused(Refusal.INVALID)
+        raise AuthChangeRejected(AuthReason.INVALID)
     if len(table.roles) >= ROLES_MAX or table.size_bytes >= BYTES_MAX:
-        raise Refused(Refusal.FULL)
+        raise AuthChangeRejected(AuthReason.FULL)
     table.put_role(Role(name, ()))
     table.changed(index)
 
@@ -595,7 +595,7 @@ def _delete_role(table: UsersTable, role: Role, index: int) -> None:
     table.remove_role(role)
     for user in tuple(user for user in table.users.values() if role.name in user.roles):
         table.put_user(without_role(user, role.name))
-    table.changed(index, narrows=True)
+    table.changed(index, revokes=True)
 
 
 def _grant_permission(table: UsersTable, role: Role, permission: Permission, index: int) -> None:
@@ -603,16 +603,16 @@ def _grant_permission(table: UsersTable, role: Role, permission: Permission, ind
     permissions = list(role.permissions)
     place = next((at for at, one in enumerate(permissions) if one.keys == permission.keys), None)
     if len(permissions) - (place is not None) >= PERMISSIONS_MAX or table.size_bytes >= BYTES_MAX:
-        raise Refused(Refusal.FULL)
-    narrows = False
+        raise AuthChangeRejected(AuthReason.FULL)
+    revokes = False
     if place is None:
         permissions.append(permission)
         permissions.sort(key=lambda one: one.keys.start)  # stable: the newest last on ties
     else:
-        narrows = permission.access not in (permissions[place].access, Access.BOTH)
+        revokes = permission.access not in (permissions[place].access, Access.BOTH)
         permissions[place] = permission
     table.put_role(Role(role.name, tuple(permissions)))
-    table.changed(index, narrows=narrows)
+    table.changed(index, revokes=revokes)
 
 
 # --- Changing and expiring tokens ---------------------------------------------------------
@@ -624,7 +624,7 @@ def change_token(
     index: int,
     now_ms: int,
 ) -> None:
-    """Apply a change to tokens. Raises :class:`Refused`."""
+    """Apply a change to tokens. Raises :class:`AuthChangeRejected`."""
     match change:
         case AddToken():
             _add_token(table, change, index, now_ms)
@@ -636,7 +636,7 @@ def change_token(
         case RevokeAllTokens(""):
             if table.tokens:
                 table.remove_all_tokens()
-                table.changed(index, narrows=True, counts=False)
+                table.changed(index, revokes=True, counts=False)
         case RevokeAllTokens(name):
             _revoke(table, table.tokens.of_user(_user(table, name).number), index)
         case UseTokens(ids):
@@ -645,12 +645,12 @@ def change_token(
             assert_never(change)
 
 
-def end_tokens(table: UsersTable, index: int, now_ms: int) -> None:
-    """Remove up to ``ENDED_MAX`` tokens and secrets that have expired at ``now_ms``.
+def expire_tokens(table: UsersTable, index: int, now_ms: int) -> None:
+    """Remove up to ``EXPIRE_TOKENS_MAX`` tokens and secrets that have expired at ``now_ms``.
 
     A login token expires because it is unused, so its expiry does not count as a revocation.
     """
-    for _ in range(ENDED_MAX):
+    for _ in range(EXPIRE_TOKENS_MAX):
         due_ms = table.tokens.due_ms
         if due_ms is None or due_ms > now_ms:
             return
@@ -659,10 +659,10 @@ def end_tokens(table: UsersTable, index: int, now_ms: int) -> None:
             table.remove_tokens((token,))
         else:
             table.put_token(replace(token, secrets=token.secrets[:1]))
-        table.changed(index, narrows=not token.is_login, counts=False)
+        table.changed(index, revokes=not token.is_login, counts=False)
 
 
-def end_logins(table: UsersTable) -> None:
+def drop_logins(table: UsersTable) -> None:
     """Remove all login tokens, when a backup is restored into a new cluster."""
     tokens = table.tokens.by_id.values()
     table.remove_tokens([token for token in tokens if token.is_login])
@@ -671,15 +671,15 @@ def end_logins(table: UsersTable) -> None:
 def _add_token(table: UsersTable, change: AddToken, index: int, now_ms: int) -> None:
     user = table.users.get(change.user)
     if user is None or change.generation not in (0, user.generation):
-        raise Refused(Refusal.AUTH_FAILED)
+        raise AuthChangeRejected(AuthReason.AUTH_FAILED)
     if change.id in table.tokens.by_id:
-        raise Refused(Refusal.TOKEN_EXISTS)
+        raise AuthChangeRejected(AuthReason.TOKEN_EXISTS)
     if change.idle_ms:
         _evict_login(table, user)
     else:
         _check_name(table, user, change)
     if len(table.tokens) >= TOKENS_MAX or table.size_bytes >= BYTES_MAX:
-        raise Refused(Refusal.FULL)
+        raise AuthChangeRejected(AuthReason.FULL)
     token = Token(
         id=change.id,
         user=user.number,
@@ -698,9 +698,9 @@ def _check_name(table: UsersTable, user: User, change: AddToken) -> None:
     """Reject a service token whose name is taken or whose user has too many."""
     others = [one.name for one in table.tokens.of_user(user.number) if not one.is_login]
     if change.name in others:
-        raise Refused(Refusal.TOKEN_EXISTS)
+        raise AuthChangeRejected(AuthReason.TOKEN_EXISTS)
     if len(others) >= SERVICE_TOKENS_MAX:
-        raise Refused(Refusal.FULL)
+        raise AuthChangeRejected(AuthReason.FULL)
 
 
 def _evict_login(table: UsersTable, user: User) -> None:
@@ -713,20 +713,20 @@ def _evict_login(table: UsersTable, user: User) -> None:
 def _rotate(table: UsersTable, change: RotateToken, index: int, now_ms: int) -> None:
     token = table.tokens.by_id.get(change.id)
     if token is None or token.is_login:
-        raise Refused(Refusal.TOKEN_NOT_FOUND)
+        raise AuthChangeRejected(AuthReason.TOKEN_NOT_FOUND)
     secrets = [Secret(change.digest)]
     if change.overlap_ms:
         secrets.append(Secret(token.secrets[0].digest, now_ms + change.overlap_ms))
     lasts_until_ms = now_ms + change.lasts_ms if change.lasts_ms else token.lasts_until_ms
     table.put_token(replace(token, secrets=tuple(secrets), lasts_until_ms=lasts_until_ms))
-    table.changed(index, narrows=True, counts=False)  # At most one old secret stays valid.
+    table.changed(index, revokes=True, counts=False)  # At most one old secret stays valid.
 
 
 def _revoke(table: UsersTable, tokens: Iterable[Token], index: int) -> None:
     revoked = tuple(tokens)
     if revoked:
         table.remove_tokens(revoked)
-        table.changed(index, narrows=True, counts=False)
+        table.changed(index, revokes=True, counts=False)
 
 
 def _use(table: UsersTable, ids: Iterable[str], now_ms: int) -> None:
@@ -743,7 +743,7 @@ def _use(table: UsersTable, ids: Iterable[str], now_ms: int) -> None:
 def change_users(
     table: UsersTable, change: Change, index: int, now_ms: int, *, has_keys: bool
 ) -> None:
-    """Apply an auth change from log entry ``index`` atomically. Raises :class:`Refused`.
+    """Apply an auth change from log entry ``index`` atomically. Raises :class:`AuthChangeRejected`.
 
     ``has_keys`` is whether the store has any keys, which decides the mode that ``SetUp`` selects.
     """
@@ -767,18 +767,18 @@ def _set_mode(table: UsersTable, mode: Mode, index: int) -> None:
     if mode is not Mode.OFF:
         root = table.users.get(ROOT)
         if root is None:
-            raise Refused(Refusal.ROOT_USER_MISSING)
+            raise AuthChangeRejected(AuthReason.ROOT_USER_MISSING)
         if ROOT not in root.roles:
-            raise Refused(Refusal.ROOT_ROLE_MISSING)
+            raise AuthChangeRejected(AuthReason.ROOT_ROLE_MISSING)
     table.counters = replace(table.counters, mode=mode)
     # etcd's auth revision counts only disabling authentication.
-    table.changed(index, narrows=mode > former, counts=mode is Mode.OFF)
+    table.changed(index, revokes=mode > former, counts=mode is Mode.OFF)
 
 
 def _set_up(table: UsersTable, change: SetUp, index: int, *, has_keys: bool) -> None:
     """Bootstrap auth in a scratch table first, so that the change is atomic."""
     if not table.is_untouched:
-        raise Refused(Refusal.NOT_EMPTY)
+        raise AuthChangeRejected(AuthReason.NOT_EMPTY)
     trial = UsersTable()
     for role in change.roles:
         change_role(trial, AddRole(role), index)

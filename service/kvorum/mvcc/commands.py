@@ -222,7 +222,7 @@ class Put(Row, frozen=True, tag=1):
     """Set ``key`` to ``value`` unconditionally.
 
     ``lease`` must exist. With ``ttl_ms`` instead, the key gets an implicit lease
-    (:func:`~kvorum.mvcc.types.own_lease_id`). With neither, it is detached from its lease.
+    (:func:`~kvorum.mvcc.types.implicit_lease_id`). With neither, it is detached from its lease.
     """
 
     request_id: str

@@ -173,7 +173,7 @@ SEGMENT_BYTES: Final = 1024 * EVENT_BYTES
 SWEEP_EVENTS: Final = 4096
 """The number of compacted events freed per sweep, unless new ones arrive faster."""
 _STRIDE: Final = 64
-"""The number of backward steps that ``former`` takes before it searches forward for a while."""
+"""The number of backward steps that ``record_at`` takes before it searches forward for a while."""
 
 _event_of: Final = itemgetter(0)
 
@@ -224,7 +224,7 @@ class History:
         return (self._digest - self._first_digest) % PRIME
 
     @property
-    def has_arrears(self) -> bool:
+    def needs_sweep(self) -> bool:
         """Whether compacted segments are waiting for :meth:`sweep` to free them."""
         return len(self._starts) > 1 and self._starts[1] <= self.compacted_revision + 1
 
@@ -235,7 +235,7 @@ class History:
         segment = self._segment_of(revision)
         return segment.times[revision - segment.start]
 
-    def begin_at_one(self) -> None:
+    def add_empty_first_revision(self) -> None:
         """Add revision 1, with no events and log time 0."""
         assert not self.newest, "the first revision"
         self.newest = 1
@@ -302,7 +302,7 @@ class History:
 
     # --- Reading --------------------------------------------------------------------------
 
-    def former(
+    def record_at(
         self, key: bytes, present: Record | None, revision: int
     ) -> tuple[Record | None, int]:
         """Return the record of ``key`` at an uncompacted revision, and the revision that set it.
@@ -332,7 +332,7 @@ class History:
         ``present`` is the key's current record. The last change may be compacted, in which case its
         record is known but its time is not.
         """
-        record, at = self.former(key, present, before - 1)
+        record, at = self.record_at(key, present, before - 1)
         while record is not None or at > self.compacted_revision:
             if at <= self.compacted_revision:
                 yield Change(at, record, None)
@@ -356,20 +356,22 @@ class History:
 
     # --- Compaction -----------------------------------------------------------------------
 
-    def limit(self, born_min_ms: int, bytes_max: int) -> int:
+    def limit(self, oldest_allowed_ms: int, bytes_max: int) -> int:
         """Return the revision to compact to for these limits, or the current compacted revision.
 
-        Events from before log time ``born_min_ms`` are discarded, and then the oldest until the
-        rest fit in ``bytes_max``.
+        Events from before log time ``oldest_allowed_ms`` are discarded, and then the oldest until
+        the rest fit in ``bytes_max``.
         """
         oldest_ms = self.time_ms(self.compacted_revision + 1)
         if oldest_ms is None:
             return self.compacted_revision
         limit, least = self.compacted_revision, self._size - bytes_max
         first = bisect_right(self._starts, self.compacted_revision + 1) - 1
-        if oldest_ms < born_min_ms:
-            segment = _last_segment(self._segments, first, lambda one: one.times[0] < born_min_ms)
-            limit = segment.start + bisect_left(segment.times, born_min_ms) - 1
+        if oldest_ms < oldest_allowed_ms:
+            segment = _last_segment(
+                self._segments, first, lambda one: one.times[0] < oldest_allowed_ms
+            )
+            limit = segment.start + bisect_left(segment.times, oldest_allowed_ms) - 1
         # Keep from the first revision whose running total is at least that.
         if self._first_size < least:
             segment = _last_segment(self._segments, first, lambda one: one.sizes[0] < least)
@@ -398,7 +400,7 @@ class History:
         """
         budget = max(SWEEP_EVENTS, 2 * self._added)
         self._added = 0
-        while budget > 0 and self.has_arrears:
+        while budget > 0 and self.needs_sweep:
             segment = self._segments.pop(0)
             del self._starts[0]
             budget -= segment.event_count

@@ -87,7 +87,7 @@ def json_equal(a: bytes, b: bytes) -> bool:
     """
     if a == b:
         return True
-    if differ_at_sight(a, b):
+    if differ_trivially(a, b):
         return False
     try:
         if max(len(a), len(b)) > EXACT_BYTES_MAX:
@@ -97,7 +97,7 @@ def json_equal(a: bytes, b: bytes) -> bool:
         return False
 
 
-def differ_at_sight(a: bytes, b: bytes) -> bool:
+def differ_trivially(a: bytes, b: bytes) -> bool:
     """Return whether two non-identical texts are unequal by type or length, without parsing."""
     a, b = a.strip(_BLANKS), b.strip(_BLANKS)
     kind = kind_of(a)
@@ -181,18 +181,18 @@ def _carried(digits: str, carry: int) -> str:
     return f"{stem[:-1]}{int(stem[-1]) + carry}{rolled}"
 
 
-def _refuse_constant(literal: str) -> Never:
+def _reject_constant(literal: str) -> Never:
     raise ValueError(f"{literal} is not JSON")  # NaN and Infinity are Python's extension
 
 
 # Integers are decoded as bytes, which MessagePack keeps distinct from every JSON type.
 _write: Final = msgspec.msgpack.Encoder(order="deterministic").encode
 _decode_integers_as_bytes: Final = json.JSONDecoder(
-    parse_int=str.encode, parse_constant=_refuse_constant
+    parse_int=str.encode, parse_constant=_reject_constant
 ).decode
-_decode_quickly: Final = json.JSONDecoder(parse_int=float, parse_constant=_refuse_constant).decode
+_decode_quickly: Final = json.JSONDecoder(parse_int=float, parse_constant=_reject_constant).decode
 _decode: Final = json.JSONDecoder(
-    parse_int=_number, parse_float=_number, parse_constant=_refuse_constant
+    parse_int=_number, parse_float=_number, parse_constant=_reject_constant
 ).decode
 
 

@@ -15,7 +15,7 @@ from zlib import crc32
 
 from kvorum.mvcc.hashing import PRIME
 from kvorum.mvcc.keys import FrozenMap, OrderedKeys
-from kvorum.mvcc.types import KeyRange, is_own
+from kvorum.mvcc.types import KeyRange, is_implicit
 
 _FEW_KEYS: Final = 512
 """Up to this many keys, a plain list is smaller than ``OrderedKeys`` and no slower."""
@@ -272,11 +272,11 @@ class Leases(LeaseTable):
 
     def add(self, lease: Lease) -> None:
         super().add(lease)
-        self._granted += not is_own(lease.id)
+        self._granted += not is_implicit(lease.id)
 
     def remove(self, lease: Lease) -> None:
         super().remove(lease)
-        self._granted -= not is_own(lease.id)
+        self._granted -= not is_implicit(lease.id)
 
     def attach(self, lease_id: str, key: bytes) -> None:
         """Attach a key to a lease. Raises ``ValueError`` if the lease does not exist."""

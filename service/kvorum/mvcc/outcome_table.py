@@ -85,15 +85,15 @@ class OutcomeTable:
         """The approximate memory that the outcomes use."""
         return self._text_bytes + OVERHEAD_BYTES * len(self._by_id)
 
-    def count_since(self, born_min_ms: int, least: int) -> int:
-        """Count the outcomes from log time ``born_min_ms`` onward, but return at least ``least``.
+    def count_since(self, oldest_allowed_ms: int, least: int) -> int:
+        """Count the outcomes since ``oldest_allowed_ms``, but return at least ``least``.
 
         The cost is proportional to the number of older outcomes.
         """
         count, first = len(self._by_id), self._first
         for segment in self._segments:
             outcomes = segment.outcomes
-            older = bisect_left(outcomes, born_min_ms, first, key=_time_ms_of) - first
+            older = bisect_left(outcomes, oldest_allowed_ms, first, key=_time_ms_of) - first
             count -= older
             if count <= least or first + older < len(outcomes):
                 break
@@ -155,12 +155,12 @@ class OutcomeTable:
         if stamp == UNSTAMPED:
             return
         surplus = len(self._by_id) - stamp.outcomes_count_max
-        born_min_ms = self.now_ms - stamp.outcomes_age_s_max * 1000
-        while self._by_id and self._drop_from_first_segment(surplus, born_min_ms):
+        oldest_allowed_ms = self.now_ms - stamp.outcomes_age_s_max * 1000
+        while self._by_id and self._drop_from_first_segment(surplus, oldest_allowed_ms):
             surplus = len(self._by_id) - stamp.outcomes_count_max
         bytes_max = stamp.outcomes_count_max * OUTCOME_BYTES
         while by_bytes and self._by_id and self.size_bytes > bytes_max:
-            self._drop_from_first_segment(1, born_min_ms)
+            self._drop_from_first_segment(1, oldest_allowed_ms)
 
     def _segment(self) -> _Segment:
         """Return the last segment, starting a new one if it is full."""
@@ -170,13 +170,13 @@ class OutcomeTable:
             self._segments.append(segment)
         return segment
 
-    def _drop_from_first_segment(self, surplus: int, born_min_ms: int) -> bool:
+    def _drop_from_first_segment(self, surplus: int, oldest_allowed_ms: int) -> bool:
         """Evict surplus or too old outcomes from the first segment. Return whether it emptied."""
         segment, first, by_id = self._segments[0], self._first, self._by_id
         outcomes = segment.outcomes
         end = min(first + max(surplus, 0), len(outcomes))
-        if end < len(outcomes) and outcomes[end].time_ms < born_min_ms:
-            end = bisect_left(outcomes, born_min_ms, end, key=_time_ms_of)
+        if end < len(outcomes) and outcomes[end].time_ms < oldest_allowed_ms:
+            end = bisect_left(outcomes, oldest_allowed_ms, end, key=_time_ms_of)
         text_bytes = 0
         for outcome in outcomes[first:end]:
             del by_id[outcome.request_id]

@@ -122,7 +122,7 @@ class StoreRestore:
     def _add_empty_first_revision(self, revision: int) -> None:
         """Insert an empty revision 1 if that is allowed and the history starts at revision 2."""
         if revision == 2 and self._newest[0] == 0 and self._first_may_be_empty:
-            self._store.begin_at_one()
+            self._store.add_empty_first_revision()
             self._newest = (1, 0)
 
     def _replaced(

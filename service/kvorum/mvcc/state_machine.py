@@ -8,8 +8,8 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import groupby
 from typing import Final, NamedTuple, cast
 
-from kvorum.mvcc.apply import PUTS_MIN, Execution, PlainPuts, Quota, Writes, reap
-from kvorum.mvcc.auth import UsersTable, end_logins, end_tokens
+from kvorum.mvcc.apply import PUTS_MIN, Execution, PlainPuts, Quota, Writes, expire_leases
+from kvorum.mvcc.auth import UsersTable, drop_logins, expire_tokens
 from kvorum.mvcc.commands import (
     REPEATABLE,
     UNSTAMPED,
@@ -82,9 +82,9 @@ class StateReads:
         """The log time of the newest revision, or None if it is compacted."""
         return self._store.newest_event_ms
 
-    def outcomes_since(self, born_min_ms: int, least: int) -> int:
-        """Count the outcomes from log time ``born_min_ms`` on, but return at least ``least``."""
-        return self._outcomes.count_since(born_min_ms, least)
+    def outcomes_since(self, oldest_allowed_ms: int, least: int) -> int:
+        """Count the outcomes since ``oldest_allowed_ms``, but return at least ``least``."""
+        return self._outcomes.count_since(oldest_allowed_ms, least)
 
     @property
     def time_ms(self) -> int:
@@ -285,9 +285,9 @@ class StateMachine(StateReads):
         if not _is_outdated(data, self.users):
             for kind, run in groupby(commands, type):
                 results += self._execute(kind, list(run), index)
-        reap(self._leases, self._writes, time_ms)
+        expire_leases(self._leases, self._writes, time_ms)
         if self.users.tokens:
-            end_tokens(self.users, index, time_ms)
+            expire_tokens(self.users, index, time_ms)
         self._quota.settle(self._store.size_bytes)
         self._evict(stamp, time_ms)
         self._applied_index = index
@@ -302,7 +302,7 @@ class StateMachine(StateReads):
         if (
             store.history_revisions > stamp.history_revisions_max
             or store.history_bytes > stamp.history_bytes_max
-            or store.has_arrears
+            or store.needs_sweep
         ):
             return self.time_ms
         oldest_ms = store.oldest_event_ms
@@ -318,7 +318,7 @@ class StateMachine(StateReads):
         member metadata, alarms and login tokens belong to the old cluster and are dropped.
         """
         self._store.rebase(bump)
-        end_logins(self.users)
+        drop_logins(self.users)
         users = self.users if with_users else UsersTable()
         self._take_over(
             self._contents()._replace(
@@ -399,7 +399,7 @@ class StateMachine(StateReads):
     def _execute(self, kind: type[Command], run: list[Command], index: int) -> list[Outcome]:
         """Execute a run of consecutive commands of the same type."""
         if kind is Put and len(run) >= PUTS_MIN:
-            outcomes = self._puts.carry_out(cast("list[Put]", run), index)
+            outcomes = self._puts.apply(cast("list[Put]", run), index)
             if outcomes is not None:
                 return outcomes
         return [self._execute_one(command, index) for command in run]
@@ -411,7 +411,7 @@ class StateMachine(StateReads):
         outcome = recorded.get(command.request_id)
         if outcome is None:
             if command.after_index < recorded.forgotten_index:
-                return execution.refuse_expired(command, time_ms)
+                return execution.reject_stale(command, time_ms)
             outcome = execution.execute(command, time_ms, index)
             recorded.add(outcome, index)
             return outcome
@@ -466,4 +466,4 @@ class StateMachine(StateReads):
 def _is_outdated(batch: bytes, users: UsersTable) -> bool:
     """Return whether auth is in use and a permission was revoked after the batch was authorized."""
     counters = users.counters
-    return counters.mode is not _OFF and checked_index_of(batch) < counters.narrowed_index
+    return counters.mode is not _OFF and checked_index_of(batch) < counters.revoked_index

@@ -29,19 +29,19 @@ from kvorum.mvcc.types import (
     RangePage,
     Record,
     StoreView,
-    is_own,
+    is_implicit,
     prefix_range,
 )
 
 # --- Directory listings -------------------------------------------------------------------
 
-LOOKED_MAX: Final = 50_000
+EXAMINED_KEYS_MAX: Final = 50_000
 """The approximate number of keys that one page examines, which blocks for a few milliseconds."""
 FOLDER_COST: Final = 50
 """The cost of listing a folder, measured in keys."""
 
 
-class Part:
+class ListingPage:
     """Collects one page of a directory listing. With ``limit`` None, it collects only folders."""
 
     def __init__(
@@ -77,7 +77,7 @@ class Part:
     def _is_full(self) -> bool:
         if self._limit is not None and len(self.items) + len(self.folders) >= self._limit:
             return True
-        return self._examined >= LOOKED_MAX or self._bytes_left <= 0
+        return self._examined >= EXAMINED_KEYS_MAX or self._bytes_left <= 0
 
     def _try_add(self, key: bytes) -> bool:
         if self._is_full():
@@ -92,7 +92,7 @@ class Part:
         return True
 
 
-class Levels:
+class Listing:
     """Splits the keys under ``prefix`` into direct children and folders at a delimiter character.
 
     Most listings have many keys and few folders, so a whole chunk is tested at once: if its keys
@@ -193,7 +193,7 @@ class StoreReads:
     def get_at(self, key: bytes, revision: int) -> Record | None:
         """Return a key's record at ``revision``. Raises Compacted or FutureRevision."""
         self._check(revision)
-        return self._history.former(key, self.get(key), revision)[0]
+        return self._history.record_at(key, self.get(key), revision)[0]
 
     def range(
         self,
@@ -286,12 +286,13 @@ class StoreReads:
         """List up to ``limit`` keys and folders directly under ``prefix``, from ``start``.
 
         A folder groups the keys that are equal up to the next ``delimiter``, a single character.
-        With ``limit`` None, only folders are listed, and only ``LOOKED_MAX`` bounds the page.
+        With ``limit`` None, only folders are listed, and only ``EXAMINED_KEYS_MAX`` bounds the
+        page.
         """
-        levels = Levels(self._keys, prefix, delimiter)
-        part = Part(limit, bytes_max, value_bytes_max, self.get)
-        rest = next((entry for entry in map(part.add, levels.entries(start)) if entry), None)
-        return Level(self.revision, levels.count, part.items, part.folders, rest)
+        listing = Listing(self._keys, prefix, delimiter)
+        part = ListingPage(limit, bytes_max, value_bytes_max, self.get)
+        rest = next((entry for entry in map(part.add, listing.entries(start)) if entry), None)
+        return Level(self.revision, listing.count, part.items, part.folders, rest)
 
     def changes(self, key: bytes, before: int, limit: int) -> Sequence[Change]:
         """Return a key's changes before a revision (0 for all), newest first.
@@ -327,18 +328,18 @@ class StoreReads:
         """The approximate memory that the history uses."""
         return self._history.size_bytes
 
-    def surplus(self, revisions_max: int, born_min_ms: int, bytes_max: int) -> int:
+    def surplus(self, revisions_max: int, oldest_allowed_ms: int, bytes_max: int) -> int:
         """Return the revision to compact to so that the history meets these limits.
 
         The limits are a number of revisions, a minimum log time and a size.
         """
-        limit = self._history.limit(born_min_ms, bytes_max)
+        limit = self._history.limit(oldest_allowed_ms, bytes_max)
         return max(self.revision - revisions_max, limit)
 
     @property
-    def has_arrears(self) -> bool:
+    def needs_sweep(self) -> bool:
         """Whether compacted events are waiting for the next batch to free their memory."""
-        return self._history.has_arrears
+        return self._history.needs_sweep
 
     @property
     def oldest_event_ms(self) -> int | None:
@@ -365,7 +366,7 @@ class StoreReads:
         if first is not None:
             present = merge(present, chain((first,), gone), reverse=reverse)
         for key in present:
-            yield key, self._history.former(key, self.get(key), revision)[0]
+            yield key, self._history.record_at(key, self.get(key), revision)[0]
 
     def _check(self, revision: int) -> None:
         """Raise Compacted or FutureRevision if ``revision`` cannot be read."""
@@ -402,7 +403,7 @@ def _count_back(count: int, keys: KeyRange, later: Iterable[Event]) -> Iterator[
 
 KEY_BYTES: Final = 256
 """The fixed quota cost of a key, in addition to its name, value and content type."""
-OWN_LEASE_BYTES: Final = 320
+IMPLICIT_LEASE_BYTES: Final = 320
 """The extra cost of an implicit lease. Changing either cost would make replicas diverge."""
 
 
@@ -410,7 +411,7 @@ def charge(key: bytes, value: bytes, lease: str, content_type: str) -> int:
     """Return the bytes that a key counts toward the quota, which approximate its memory use."""
     size_bytes = KEY_BYTES + len(key) + len(value)
     if lease or content_type:  # skipped in the common case
-        size_bytes += len(content_type) + OWN_LEASE_BYTES * is_own(lease)
+        size_bytes += len(content_type) + IMPLICIT_LEASE_BYTES * is_implicit(lease)
     return size_bytes
 
 
@@ -427,7 +428,9 @@ def charge_of_all(keys: Sequence[bytes], records: Sequence[Record]) -> int:
     for record in records:
         size_bytes += len(record.value)
         if record.lease or record.content_type:
-            size_bytes += len(record.content_type) + OWN_LEASE_BYTES * is_own(record.lease)
+            size_bytes += len(record.content_type) + IMPLICIT_LEASE_BYTES * is_implicit(
+                record.lease
+            )
     return size_bytes
 
 
@@ -436,25 +439,25 @@ def charge_of_put(put: Put | PutOp) -> int:
     if not (put.lease or put.ttl_ms or put.content_type):
         return KEY_BYTES + len(put.key) + len(put.value)
     size_bytes = charge(put.key, put.value, put.lease, put.content_type)
-    return size_bytes + OWN_LEASE_BYTES if put.ttl_ms and not put.lease else size_bytes
+    return size_bytes + IMPLICIT_LEASE_BYTES if put.ttl_ms and not put.lease else size_bytes
 
 
 # --- Writes -------------------------------------------------------------------------------
 
 
 ALL: Final = 1 << 63
-"""The initial ``forgettable_revision``: before the first batch, any revision may be compacted."""
+"""The initial ``compactable_revision``: before the first batch, any revision may be compacted."""
 
 
 class Store(StoreReads):
     """The current record of every key, and the history since the last compaction.
 
     ``size_bytes`` is the total quota cost of all keys. ``time_ms`` is the log time given to new
-    events, and compaction stops at ``forgettable_revision``. :meth:`begin` sets both for each
+    events, and compaction stops at ``compactable_revision``. :meth:`begin` sets both for each
     batch.
     """
 
-    __slots__ = ("_sum", "_view", "forgettable_revision", "size_bytes", "time_ms")
+    __slots__ = ("_sum", "_view", "compactable_revision", "size_bytes", "time_ms")
 
     def __init__(self, *, compacted_revision: int = 0) -> None:
         self._shards = [{} for _ in range(SHARDS)]
@@ -465,7 +468,7 @@ class Store(StoreReads):
         self.revision = compacted_revision
         self.size_bytes = 0
         self.time_ms = 0
-        self.forgettable_revision = ALL
+        self.compactable_revision = ALL
 
     @property
     def digest(self) -> int:
@@ -486,12 +489,12 @@ class Store(StoreReads):
         A batch cannot compact its own events, because watchers read events between batches.
         """
         self.time_ms = time_ms
-        self.forgettable_revision = self.revision
+        self.compactable_revision = self.revision
 
-    def begin_at_one(self) -> None:
+    def add_empty_first_revision(self) -> None:
         """Create an empty revision 1. The history must be empty."""
         self.revision = max(self.revision, 1)
-        self._history.begin_at_one()
+        self._history.add_empty_first_revision()
 
     def next_revision(self) -> int:
         """Start and return a new revision. The caller must put or delete a key at it."""
@@ -614,16 +617,16 @@ class Store(StoreReads):
         This takes effect at once. The memory is freed incrementally, here and in :meth:`evict`.
         """
         assert revision <= self.revision, "cannot compact a future revision"
-        self._history.forget(min(revision, self.forgettable_revision))
+        self._history.forget(min(revision, self.compactable_revision))
         self._history.sweep()
 
-    def evict(self, revisions_max: int, born_min_ms: int, bytes_max: int) -> None:
+    def evict(self, revisions_max: int, oldest_allowed_ms: int, bytes_max: int) -> None:
         """Compact the history to meet the retention limits on count, age and size.
 
         The revisions of the current batch are kept until the next one.
         """
-        limit = self.surplus(revisions_max, born_min_ms, bytes_max)
-        self._history.forget(min(limit, self.forgettable_revision))
+        limit = self.surplus(revisions_max, oldest_allowed_ms, bytes_max)
+        self._history.forget(min(limit, self.compactable_revision))
         self._history.sweep()
 
     def rebase(self, bump: int) -> None:

@@ -224,20 +224,24 @@ class Change(Struct, frozen=True, gc=False):
     time_ms: int | None
 
 
-_OWN: Final = "ttl-"
+_IMPLICIT_PREFIX: Final = "ttl-"
 
 
-def own_lease_id(revision: int, number: int = 0) -> str:
+def implicit_lease_id(revision: int, number: int = 0) -> str:
     """Return the ID of the ``number``-th implicit lease created at this revision.
 
     The store creates an implicit lease for each key that is put with a TTL.
     """
-    return f"{_OWN}{revision:x}-{number:x}" if number else f"{_OWN}{revision:x}"
+    return (
+        f"{_IMPLICIT_PREFIX}{revision:x}-{number:x}"
+        if number
+        else f"{_IMPLICIT_PREFIX}{revision:x}"
+    )
 
 
-def is_own(lease_id: str) -> bool:
+def is_implicit(lease_id: str) -> bool:
     """Return whether a lease is implicit. Such a lease is removed with its last key."""
-    return lease_id.startswith(_OWN)
+    return lease_id.startswith(_IMPLICIT_PREFIX)
 
 
 class StoreView(Struct, eq=False):

@@ -29,12 +29,12 @@ from kvorum.storage.layout import (
     WAL,
     FormerIdentity,
     Identity,
-    PutAside,
+    PendingArchive,
     StateMark,
+    check_not_restoring,
     format_at,
     lock_directory,
     read_identity,
-    refuse_unfinished,
     remove_leftover,
     write_identity,
 )
@@ -43,8 +43,16 @@ from kvorum.storage.recovery import Recovered, is_empty, recover, with_damage
 from kvorum.storage.segment import SEGMENT_BYTES
 from kvorum.storage.snapshot_file import ForeignFile, Head
 from kvorum.storage.snapshot_store import SnapshotFiles, Snapshots, open_snapshots
-from kvorum.storage.wal import Observe, Wal, continue_log, create_log, ignore, no_room, open_log
-from kvorum.storage.worker import Unfinished, Worker
+from kvorum.storage.wal import (
+    Observe,
+    Wal,
+    continue_log,
+    create_log,
+    free_nothing,
+    ignore,
+    open_log,
+)
+from kvorum.storage.worker import SpaceReclaimer, Worker
 
 # --- Reinitializing for a new member ------------------------------------------------------
 
@@ -54,7 +62,7 @@ FORMER = "former-"
 _PARTS = (WAL, SNAPSHOTS)
 
 
-def begin_anew(
+def reinitialize(
     fs: FileSystem, path: Path, identity: Identity, new: Identity, *, segment_bytes: int
 ) -> Identity:
     """Archive a removed member's data, give the directory to ``new``, and return its identity.
@@ -74,12 +82,12 @@ def begin_anew(
             "Move it away, and start this node again."
         )
     write_identity(fs, archive, identity)
-    pending = replace(new, putting_aside=PutAside(identity.member_id))
+    pending = replace(new, putting_aside=PendingArchive(identity.member_id))
     write_identity(fs, path, pending)
-    return finish_begin_anew(fs, path, pending, segment_bytes=segment_bytes)
+    return finish_reinitialize(fs, path, pending, segment_bytes=segment_bytes)
 
 
-def finish_begin_anew(
+def finish_reinitialize(
     fs: FileSystem, path: Path, identity: Identity, *, segment_bytes: int
 ) -> Identity:
     """Complete the archiving in ``identity.putting_aside``, from wherever it was interrupted.
@@ -209,14 +217,14 @@ class DataDirectory:
             raise _unusable(self.path, cause) from cause
         self.identity = identity
 
-    def begin_anew(self, member_id: str, uid: str, *, segment_bytes: int = SEGMENT_BYTES) -> None:
+    def reinitialize(self, member_id: str, uid: str, *, segment_bytes: int = SEGMENT_BYTES) -> None:
         """Archive the data of a removed member, and start empty as the new member ``member_id``.
 
         Raises DataDirectoryError.
         """
         new = replace(self.identity, member_id=member_id, uid=uid, members=())
         try:
-            self.identity = begin_anew(
+            self.identity = reinitialize(
                 self._fs, self.path, self.identity, new, segment_bytes=segment_bytes
             )
         except OSError as cause:
@@ -272,10 +280,10 @@ def _settle(fs: FileSystem, path: Path, given: Identity, segment_bytes: int) -> 
         upgraded = replace(given, cluster_id=recorded.cluster_id, members=recorded.members)
         write_identity(fs, path, upgraded)
         return upgraded
-    refuse_unfinished(path, recorded)
+    check_not_restoring(path, recorded)
     _check_address(path, (address_of(NodeId(recorded.member_id)),), given)
     if recorded.putting_aside is not None:
-        return finish_begin_anew(fs, path, recorded, segment_bytes=segment_bytes)
+        return finish_reinitialize(fs, path, recorded, segment_bytes=segment_bytes)
     if recorded.rescue is None:
         return recorded
     try:
@@ -335,7 +343,7 @@ def _unusable(path: Path, cause: OSError) -> DataDirectoryError:
 
 # --- Restoring a backup -------------------------------------------------------------------
 
-_NOBODYS = frozenset({LOCK, IDENTITY + TEMPORARY_SUFFIX, "lost+found"})
+_IGNORED_NAMES = frozenset({LOCK, IDENTITY + TEMPORARY_SUFFIX, "lost+found"})
 """Names that a directory may contain and still count as empty.
 
 Every new ext4 volume has ``lost+found``.
@@ -357,7 +365,7 @@ def restore_directory(
     snapshot as its base, so recovery detects it if the snapshot is lost. Raises DataDirectoryError.
     """
     try:
-        refuse_occupied(fs, path)
+        check_empty(fs, path)
         make_directories(fs, path)
         lock = lock_directory(fs, path)
         try:
@@ -377,11 +385,11 @@ def restore_directory(
         ) from cause
 
 
-def refuse_occupied(fs: FileSystem, path: Path) -> None:
+def check_empty(fs: FileSystem, path: Path) -> None:
     """Raise DataDirectoryError unless ``path`` is missing, empty or an unfinished restore."""
     if not fs.exists(path):
         return
-    occupants = sorted(set(fs.names(path)) - _NOBODYS)
+    occupants = sorted(set(fs.names(path)) - _IGNORED_NAMES)
     if not occupants or _is_unfinished(fs, path):
         return
     raise DataDirectoryError(
@@ -447,12 +455,12 @@ async def open_storage(
     snapshot_worker: Worker,
     segment_bytes: int = SEGMENT_BYTES,
     observe: Observe = ignore,
-    unfinished: Unfinished | None = None,
+    reclaimer: SpaceReclaimer | None = None,
 ) -> Storage[T]:
     """Load the newest valid snapshot and recover the log that follows it.
 
     A damaged snapshot is skipped with a warning if the log reaches back to the older one. With
-    ``unfinished``, snapshots that are being written, received or downloaded are dropped when the
+    ``reclaimer``, snapshots that are being written, received or downloaded are dropped when the
     log needs their disk space; this requires a thread for each worker.
 
     Raises DataDirectoryError or its subclass CorruptLog.
@@ -464,7 +472,7 @@ async def open_storage(
             directory.snapshots_path,
             snapshot_worker,
             directory.identity.cluster_id,
-            unfinished=unfinished,
+            reclaimer=reclaimer,
         )
         snapshot, state, damage = await _load_newest(snapshots, load)
         base = ORIGIN if snapshot is None else snapshot.last
@@ -477,7 +485,7 @@ async def open_storage(
                 segment_bytes=segment_bytes,
                 observe=observe,
                 use_level=directory.use_level,
-                make_room=no_room if unfinished is None else unfinished.give_way,
+                free_space=free_nothing if reclaimer is None else reclaimer.reclaim,
             )
         except CorruptLog as corrupt:
             raise with_damage(corrupt, damage) from corrupt

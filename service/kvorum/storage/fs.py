@@ -427,7 +427,7 @@ class OsFileSystem:
     def open_to_read(self, path: Path) -> OsReader:
         descriptor = _open(path, os.O_RDONLY)
         try:
-            _forget_cached(descriptor, path)
+            _bypass_page_cache(descriptor, path)
         except BaseException:
             os.close(descriptor)
             raise
@@ -512,7 +512,7 @@ def _open(path: Path, flags: int) -> int:
     return os.open(path, flags | os.O_CLOEXEC, 0o600)
 
 
-def _forget_cached(descriptor: int, path: Path) -> None:
+def _bypass_page_cache(descriptor: int, path: Path) -> None:
     """Flush and drop a file's cached pages, and enable O_DIRECT, so reads come from the disk.
 
     Both are needed. Dropping pages is only advice, and pages that are mapped or in use stay.
@@ -583,7 +583,7 @@ class SequentialFile:
             self._file.close()
 
 
-class OwnersFileSystem(OsFileSystem):
+class ChownFileSystem(OsFileSystem):
     """A file system for commands that root runs on the data directory of another user.
 
     New files and directories get the owner of their parent directory.
@@ -599,16 +599,16 @@ class OwnersFileSystem(OsFileSystem):
 
     def make_directory(self, path: Path) -> None:
         super().make_directory(path)
-        _give(path, os.O_DIRECTORY)
+        _chown_to_owner(path, os.O_DIRECTORY)
 
 
 def _make_for_owner(path: Path) -> None:
     """Create a file owned by its directory's owner. An existing file keeps its owner."""
     with suppress(FileExistsError):
-        _give(path, os.O_CREAT | os.O_EXCL)
+        _chown_to_owner(path, os.O_CREAT | os.O_EXCL)
 
 
-def _give(path: Path, flags: int) -> None:
+def _chown_to_owner(path: Path, flags: int) -> None:
     """If running as root, open ``path`` and give it the owner of its parent directory.
 
     Symbolic links are not followed, because the directory's owner could have planted one.
@@ -623,7 +623,7 @@ def _give(path: Path, flags: int) -> None:
         os.close(descriptor)
 
 
-class UntouchedFile:
+class DryRunFile:
     """A file that discards all writes."""
 
     def write(self, buffers: Sequence[bytes], offset: int) -> None:
@@ -655,20 +655,20 @@ class DryRun:
     def __init__(self, fs: FileSystem) -> None:
         self._fs = fs
 
-    def create(self, path: Path) -> UntouchedFile:
+    def create(self, path: Path) -> DryRunFile:
         del path
-        return UntouchedFile()
+        return DryRunFile()
 
-    def open(self, path: Path) -> UntouchedFile:
+    def open(self, path: Path) -> DryRunFile:
         del path
-        return UntouchedFile()
+        return DryRunFile()
 
     def open_to_read(self, path: Path) -> Reader:
         return self._fs.open_to_read(path)
 
-    def lock(self, path: Path) -> UntouchedFile:
+    def lock(self, path: Path) -> DryRunFile:
         del path
-        return UntouchedFile()
+        return DryRunFile()
 
     def read(self, path: Path) -> bytes:
         return self._fs.read(path)

@@ -1,8 +1,8 @@
 """Read-only inspection of a possibly damaged data directory, for ``kvorum wal-dump``.
 
 Recovery stops at the first damage, because it must not guess. Inspection resumes at the next record
-whose checksums are valid. :func:`judge` runs the real recovery as a dry run to find out whether a
-node would start.
+whose checksums are valid. :func:`predict_start` runs the real recovery as a dry run to find out
+whether a node would start.
 
 The node may be running, so files can change, appear and disappear while they are read.
 """
@@ -106,12 +106,12 @@ def read_log(fs: FileSystem, directory: Path) -> Iterator[Found]:
         if sequence and first != sequence:
             yield Damage(path, 0, f"records {sequence} to {first - 1} before it are missing")
             checksum = None
-        reading = _Reading(path, data, first, checksum)
+        reading = _SegmentInspection(path, data, first, checksum)
         yield from reading.found()
         sequence, checksum = reading.sequence, reading.checksum
 
 
-class _Reading:
+class _SegmentInspection:
     """A single pass over a segment that continues after damage."""
 
     def __init__(self, path: Path, data: bytes, first: int, checksum: int | None) -> None:
@@ -168,8 +168,8 @@ class _Reading:
         return "", header
 
     def _payload(self, header: Header) -> bytes:
-        begin = self._offset + HEADER_BYTES
-        return self._data[begin : begin + header.length]
+        start = self._offset + HEADER_BYTES
+        return self._data[start : start + header.length]
 
     def _record(self, header: Header) -> FoundRecord | Damage:
         offset, payload = self._offset, self._payload(header)
@@ -187,13 +187,13 @@ class _Reading:
         self.checksum = None
         self._offset += ALIGNMENT
         while self._offset < end:
-            header = self._sound_header()
+            header = self._valid_header()
             if header is not None and header.sequence >= self.sequence:
                 self.sequence = header.sequence
                 return
             self._offset += ALIGNMENT
 
-    def _sound_header(self) -> Header | None:
+    def _valid_header(self) -> Header | None:
         try:
             header = decode_header(self._data, self._offset)
         except BadRecord:
@@ -242,7 +242,7 @@ def _compare_name(path: Path, scan: SnapshotScan) -> None:
         raise SnapshotDamaged(f"{path}: its content is valid, but does not match its name")
 
 
-def judge(
+def predict_start(
     fs: FileSystem,
     path: Path,
     snapshots: list[FoundSnapshot],
@@ -255,18 +255,18 @@ def judge(
     """
     damage = {found.path: found.damage for found in snapshots}
     before = None
-    while (verdict := _judge_once(fs, path, damage, identity)).refusal and verdict != before:
+    while (verdict := _predict_once(fs, path, damage, identity)).refusal and verdict != before:
         before = verdict
     if not isinstance(identity, Identity):
         return verdict
     kept = None
     if verdict.refusal:
-        kept = _judge_once(fs, path, damage, identity, is_last_copy=True).recovered
+        kept = _predict_once(fs, path, damage, identity, is_last_copy=True).recovered
     wrong_at = wrong_state_at(fs, path, identity.member_id)
     return replace(verdict, wrong_at=wrong_at, as_last_copy=kept)
 
 
-def _judge_once(
+def _predict_once(
     fs: FileSystem,
     path: Path,
     damage: dict[Path, str],
@@ -290,7 +290,7 @@ def _judge_once(
                 if not damage[file]:
                     base = kept.last
         recovered = recover(
-            _StillLog(fs), log, base, is_last_copy=is_last_copy or rescue is not None
+            _FrozenLog(fs), log, base, is_last_copy=is_last_copy or rescue is not None
         )
         return Verdict(recovered, base)
     except FileNotFoundError as gone:
@@ -302,24 +302,24 @@ def _judge_once(
         return Verdict(None, base, reason)
 
 
-class _StillLog(DryRun):
+class _FrozenLog(DryRun):
     """A dry-run file system that freezes the newest segment when the directory is listed."""
 
     def __init__(self, fs: FileSystem) -> None:
         super().__init__(fs)
-        self._frozen: dict[Path, _StillFile] = {}
+        self._frozen: dict[Path, _FrozenFile] = {}
 
     def names(self, directory: Path) -> list[str]:
         names = super().names(directory)
         for newest in sorted(filter(first_sequence, names))[-1:]:
-            self._frozen[directory / newest] = _StillFile(self.read(directory / newest))
+            self._frozen[directory / newest] = _FrozenFile(self.read(directory / newest))
         return names
 
     def open_to_read(self, path: Path) -> Reader:
         return self._frozen.get(path) or super().open_to_read(path)
 
 
-class _StillFile:
+class _FrozenFile:
     """A ``Reader`` over an in-memory copy of a file."""
 
     def __init__(self, content: bytes) -> None:

@@ -60,7 +60,7 @@ class Rescue(Struct, frozen=True, gc=False):
     index: int
 
 
-class PutAside(Struct, frozen=True, gc=False):
+class PendingArchive(Struct, frozen=True, gc=False):
     """An archiving in progress of the data that belonged to the former member ``member_id``.
 
     ``is_done`` means that its files have been moved, so the ``wal`` directory is the new member's.
@@ -92,7 +92,7 @@ class Identity(
     members: tuple[str, ...]
     rescue: Rescue | None = None
     restoring: bool = False
-    putting_aside: PutAside | None = None
+    putting_aside: PendingArchive | None = None
 
 
 class FormerIdentity(Struct, frozen=True, gc=False):
@@ -132,7 +132,7 @@ def read_identity(fs: FileSystem, path: Path) -> Identity | FormerIdentity:
     )
 
 
-def refuse_unfinished(path: Path, identity: Identity) -> None:
+def check_not_restoring(path: Path, identity: Identity) -> None:
     """Raise DataDirectoryError if a restore into the directory was interrupted."""
     if identity.restoring:
         raise DataDirectoryError(

@@ -24,9 +24,9 @@ from kvorum.storage.layout import (
     WAL,
     Identity,
     Rescue,
+    check_not_restoring,
     lock_directory,
     read_identity,
-    refuse_unfinished,
     remove_leftover,
     write_identity,
 )
@@ -100,7 +100,7 @@ def _rescue(fs: FileSystem, path: Path, cluster_id: str, uid: str) -> RescueRepo
             f"{path} was written by an older release: start its node with this one, stop it "
             "again, and then try again"
         )
-    refuse_unfinished(path, identity)
+    check_not_restoring(path, identity)
     if identity.putting_aside is not None:
         raise DataDirectoryError(
             f"{path} was being reinitialized as {identity.member_id}. Start its node to finish "

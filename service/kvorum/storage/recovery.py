@@ -91,7 +91,7 @@ class SegmentUsage:
     def oldest(self) -> Path:
         return self._segments[0].path
 
-    def begin(self, path: Path, size_bytes: int) -> None:
+    def start_segment(self, path: Path, size_bytes: int) -> None:
         """Make this the current segment. Naming the current one again only updates its size."""
         if not self._segments or self._segments[-1].path != path:
             self._segments.append(_Segment(path, 0))
@@ -160,7 +160,7 @@ class SegmentScan:
                 f"record {self.sequence} is damaged or missing, or a segment is missing"
             )
 
-    def refuse_seal(self) -> None:
+    def check_unsealed(self) -> None:
         """Raise CorruptLog if the newest segment is sealed, which means a later one is lost."""
         seal = read_seal(self.path, self.data)
         if seal is not None:
@@ -189,8 +189,8 @@ class SegmentScan:
     def _payload(self, offset: int, header: Header) -> bytes | None:
         """Return the payload of the record at ``offset``, or None if it is short or corrupt."""
         payload = self.data[offset + HEADER_BYTES : offset + HEADER_BYTES + header.length]
-        is_sound = len(payload) == header.length and crc32c(payload) == header.payload_crc
-        return payload if is_sound else None
+        is_valid = len(payload) == header.length and crc32c(payload) == header.payload_crc
+        return payload if is_valid else None
 
     def _header(self, offset: int) -> Header | None:
         """Decode a record header. A bad one is corruption, because a sector cannot be torn."""
@@ -200,15 +200,15 @@ class SegmentScan:
             raise self._damage(str(bad)) from bad
 
     def _check_place(self, header: Header) -> None:
-        room = self.header.size_bytes - self.offset - HEADER_BYTES
+        space = self.header.size_bytes - self.offset - HEADER_BYTES
         if header.sequence != self.sequence:
             raise self._damage(f"expected record {self.sequence}, found {header.sequence}")
         if header.previous != self.checksum:
             raise self._damage(f"record {self.sequence} does not continue the record before it")
-        if header.length > room or header.length % ALIGNMENT:
-            raise self._damage(f"invalid record length {header.length}, with {room} bytes left")
+        if header.length > space or header.length % ALIGNMENT:
+            raise self._damage(f"invalid record length {header.length}, with {space} bytes left")
 
-    def judge_end(self, *, is_last_copy: bool) -> None:
+    def check_tail(self, *, is_last_copy: bool) -> None:
         """Classify the bytes after the last valid record as clean, torn or corrupt.
 
         A torn record adds a warning, and corruption raises CorruptLog. A truncated file is corrupt:
@@ -227,21 +227,21 @@ class SegmentScan:
             return
         header = self._header(self.offset)
         if header is None:
-            self._judge_headless()
+            self._check_torn_header()
         else:
-            self._judge_payload(self.offset + HEADER_BYTES + header.length)
+            self._check_torn_payload(self.offset + HEADER_BYTES + header.length)
         self.warnings.append(
             f"{self.path}: cut record {self.sequence} at byte {self.offset}: {cause}"
         )
 
-    def _judge_payload(self, end: int) -> None:
+    def _check_torn_payload(self, end: int) -> None:
         """Raise CorruptLog unless a record with a valid header and a bad payload is a torn tail."""
         if not self._has_unwritten_sector(end):
             raise self._damage(f"the checksum of record {self.sequence} is wrong")
         if self.used > end:
             raise self._damage(f"record {self.sequence} is bad, but it is not the last")
 
-    def _judge_headless(self) -> None:
+    def _check_torn_header(self) -> None:
         """Raise CorruptLog unless the data after an all-zero header is a torn tail."""
         sector_end = _next_sector(self.offset)
         if any(self.data[self.offset : sector_end]):
@@ -283,12 +283,12 @@ class SegmentScan:
     def _has_unwritten_sector(self, end: int) -> bool:
         if end > len(self.data):
             return True
-        begin = self.offset
-        while begin < end:
-            sector_end = min(_next_sector(begin), end)
-            if not any(self.data[begin:sector_end]):
+        start = self.offset
+        while start < end:
+            sector_end = min(_next_sector(start), end)
+            if not any(self.data[start:sector_end]):
                 return True
-            begin = sector_end
+            start = sector_end
         return False
 
     def _damage(self, reason: str, offset: int | None = None) -> CorruptLog:
@@ -303,11 +303,11 @@ def end_of_nonzero(data: Content, start: int) -> int:
     """Return the offset after the last non-zero byte, or ``start`` if only zeros follow it."""
     end = len(data)
     while end > start:
-        begin = max(start, end - len(_ZEROS))
-        chunk = data[begin:end]
+        offset = max(start, end - len(_ZEROS))
+        chunk = data[offset:end]
         if chunk != _ZEROS[: len(chunk)]:
-            return begin + len(chunk.rstrip(b"\0"))
-        end = begin
+            return offset + len(chunk.rstrip(b"\0"))
+        end = offset
     return start
 
 
@@ -335,7 +335,7 @@ class Replay:
 
     def apply(self, path: Path, size_bytes: int, batches: Iterator[tuple[int, Batch]]) -> None:
         """Apply all batches of one segment. Each comes with its offset, for error messages."""
-        self.usage.begin(path, size_bytes)
+        self.usage.start_segment(path, size_bytes)
         for offset, batch in batches:
             if batch.hard_state is not None:
                 if batch.hard_state.term < self.hard_state.term:
@@ -343,12 +343,12 @@ class Replay:
                 self.hard_state = batch.hard_state
                 self._has_state = True
             if batch.base is not None:
-                self._begin_behind(batch.base.index, batch.base.term)
+                self._reset_to(batch.base.index, batch.base.term)
             if batch.entries:
                 self._append(path, offset, batch.entries)
             self.usage.note(batch)
 
-    def _begin_behind(self, index: Index, term: Term | None) -> None:
+    def _reset_to(self, index: Index, term: Term | None) -> None:
         self._start = self._end = index
         self._start_term = term
         self._runs.clear()
@@ -358,7 +358,7 @@ class Replay:
         first = new[0].index
         if self._start is None or (self._start_term is None and first <= self._start):
             # The preceding entries were removed, or this batch replaces all known entries.
-            self._begin_behind(Index(max(0, first - 1)), None)
+            self._reset_to(Index(max(0, first - 1)), None)
         if self._start is None or not self._start < first <= self._end + 1:
             reason = f"entry {first} follows entry {self._end}"
             raise CorruptLog(str(path), offset, reason)
@@ -504,9 +504,9 @@ def recover(
     path = segment_path(directory, firsts[-1])
     with closing(fs.open_to_read(path)) as reader:
         scan = SegmentScan(path, FileContent(reader), checksum)
-        scan.refuse_seal()
+        scan.check_unsealed()
         replay.apply(path, scan.header.size_bytes, scan.batches(None))
-        scan.judge_end(is_last_copy=is_last_copy)
+        scan.check_tail(is_last_copy=is_last_copy)
         void = replay.settle(path, scan.offset)
         _repair(fs, directory, scan, [name for name in names if name.endswith(TEMPORARY_SUFFIX)])
     if not sealed:
@@ -565,7 +565,7 @@ def _repair(fs: FileSystem, directory: Path, scan: SegmentScan, leftovers: list[
                 f"{scan.path}: cleared {cleared_bytes} bytes that a failed write had left "
                 "unreadable. They had not been acknowledged."
             )
-        _refuse_stale_pages(file, scan)
+        _check_page_cache(file, scan)
         for name in leftovers:
             fs.remove(directory / name)
         if len(scan.data) < scan.header.size_bytes:
@@ -578,7 +578,7 @@ def _repair(fs: FileSystem, directory: Path, scan: SegmentScan, leftovers: list[
     fs.sync_directory(directory)
 
 
-def _refuse_stale_pages(file: File, scan: SegmentScan) -> None:
+def _check_page_cache(file: File, scan: SegmentScan) -> None:
     """Raise OSError if the page cache differs from the disk.
 
     Pages left by a failed write would otherwise be flushed along with the next records.

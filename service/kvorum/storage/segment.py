@@ -190,12 +190,12 @@ def _decode_entries(count: int, body: bytes, position: int) -> list[Entry]:
     if data_start > len(body):  # Check before allocating for ``count`` entries.
         raise BadRecord(f"the record is too short for {count} entries")
     entries: list[Entry] = []
-    begin = data_start
+    data_offset = data_start
     for index, (term, kind, size) in enumerate(_ENTRY.iter_unpack(body[start:data_start]), first):
-        end = begin + size
-        entries.append(Entry(term, Index(index), _KINDS[kind], body[begin:end]))
-        begin = end
-    if begin > len(body):
+        end = data_offset + size
+        entries.append(Entry(term, Index(index), _KINDS[kind], body[data_offset:end]))
+        data_offset = end
+    if data_offset > len(body):
         raise BadRecord(f"the record is too short for the data of {count} entries")
     return entries
 
@@ -277,7 +277,7 @@ def read_header(path: Path, data: Content) -> SegmentHeader:
         raise CorruptLog(str(path), len(data), "the file ends inside its segment header")
     sector = data[:SECTOR_BYTES]
     magic, first, size_bytes, previous = _SEGMENT_HEADER.unpack_from(sector)
-    _refuse_other_formats(path, magic)
+    _check_magic(path, magic)
     if _CRC.unpack_from(sector, _SEGMENT_HEADER.size)[0] != crc32c(sector[: _SEGMENT_HEADER.size]):
         raise CorruptLog(str(path), 0, "the checksum of the segment header is wrong")
     if first != first_sequence(path.name):
@@ -298,7 +298,7 @@ def read_seal(path: Path, data: Content) -> int | None:
     return number
 
 
-def _refuse_other_formats(path: Path, magic: bytes) -> None:
+def _check_magic(path: Path, magic: bytes) -> None:
     if magic == _MAGIC:
         return
     if magic[:-1] == _MAGIC[:-1] and magic[-1:].isdigit():

@@ -322,7 +322,7 @@ def verify(
         scan.close()
 
 
-def sound_prefix(
+def valid_prefix(
     fs: FileSystem,
     path: Path,
     cluster_ids: Collection[str],

@@ -27,10 +27,10 @@ from kvorum.storage.snapshot_file import (
     SnapshotWriter,
     parse_name,
     snapshot_name,
-    sound_prefix,
+    valid_prefix,
     verify,
 )
-from kvorum.storage.worker import Unfinished, Worker
+from kvorum.storage.worker import SpaceReclaimer, Worker
 
 SUFFIX = ".snap"
 PART_SUFFIX = ".part"
@@ -62,11 +62,11 @@ class SnapshotFiles:
         self.cluster_ids = (cluster_id, *former_ids)
         self.kept: tuple[Snapshot, ...] = ()
         self.warnings: list[str] = []
-        found = (self._look_at(name) for name in sorted(fs.names(directory)))
-        sound = [snapshot for snapshot in found if snapshot is not None]
-        sound.sort(key=_by_age)
-        self.kept = tuple(sound[-KEPT:])
-        self._surplus = sound[:-KEPT]
+        found = (self._read_header(name) for name in sorted(fs.names(directory)))
+        valid = [snapshot for snapshot in found if snapshot is not None]
+        valid.sort(key=_last_entry)
+        self.kept = tuple(valid[-KEPT:])
+        self._surplus = valid[:-KEPT]
 
     def path_of(self, snapshot: Snapshot) -> Path:
         return snapshot_path(self.directory, snapshot)
@@ -103,7 +103,7 @@ class SnapshotFiles:
         self.fs.rename(unnamed, self.path_of(snapshot))
         self.fs.sync_directory(self.directory)
         others = [kept for kept in self.kept if kept != snapshot]
-        self.kept = tuple(sorted([*others, snapshot], key=_by_age)[-KEPT:])
+        self.kept = tuple(sorted([*others, snapshot], key=_last_entry)[-KEPT:])
         self.drop_others()
 
     def distrust(self, snapshot: Snapshot) -> None:
@@ -145,7 +145,7 @@ class SnapshotFiles:
         part = parse_name(name.removesuffix(PART_SUFFIX)) if name.endswith(PART_SUFFIX) else None
         return part is not None and bool(self.kept) and part[0] <= self.kept[-1].last
 
-    def _look_at(self, name: str) -> Snapshot | None:
+    def _read_header(self, name: str) -> Snapshot | None:
         """Describe a snapshot file from its header. If it is damaged, warn and return None."""
         named = _named(name)
         if named is None:
@@ -177,7 +177,7 @@ def _named(name: str) -> tuple[EntryId, int] | None:
     return parse_name(name.removesuffix(SUFFIX)) if name.endswith(SUFFIX) else None
 
 
-def _by_age(snapshot: Snapshot) -> EntryId:
+def _last_entry(snapshot: Snapshot) -> EntryId:
     return snapshot.last
 
 
@@ -191,7 +191,7 @@ def open_snapshots(
     worker: Worker,
     cluster_id: str,
     *,
-    unfinished: Unfinished | None = None,
+    reclaimer: SpaceReclaimer | None = None,
 ) -> "Snapshots":
     """Open the snapshot directory. Call ``tidy`` once it is certain that the node will start.
 
@@ -200,7 +200,7 @@ def open_snapshots(
     make_durably(fs, directory)
     fs.sync_directory(directory)  # An earlier process may have died before syncing it.
     files = SnapshotFiles(fs, directory, cluster_id)
-    return Snapshots(files, worker, unfinished or Unfinished())
+    return Snapshots(files, worker, reclaimer or SpaceReclaimer())
 
 
 class Snapshots:
@@ -209,14 +209,14 @@ class Snapshots:
     It is used by one event loop. The caller owns the worker and closes it.
     """
 
-    def __init__(self, files: SnapshotFiles, worker: Worker, unfinished: Unfinished) -> None:
+    def __init__(self, files: SnapshotFiles, worker: Worker, reclaimer: SpaceReclaimer) -> None:
         self._files = files
         self._worker = worker
         self._readers = _Readers(files)
-        self._inbound = _Inbound(files, unfinished)
-        self._unfinished = unfinished
-        give_way = partial(_give_way, self._inbound, self._readers, unfinished)
-        unfinished.also_ask(partial(worker.submit, give_way))
+        self._inbound = _Inbound(files, reclaimer)
+        self._reclaimer = reclaimer
+        reclaim = partial(_reclaim, self._inbound, self._readers, reclaimer)
+        reclaimer.on_disk_full(partial(worker.submit, reclaim))
 
     @property
     def kept(self) -> Sequence[Snapshot]:
@@ -241,18 +241,18 @@ class Snapshots:
     def create(
         self, last: EntryId, membership: Membership, *, keep: bool = True
     ) -> "KeptSink | TemporarySink":
-        place = _Place(self._files, self._worker, self._unfinished)
+        context = _SinkContext(self._files, self._worker, self._reclaimer)
         head = Head(self._files.cluster_id, last, membership)
         if keep:
-            return KeptSink(place, head, self._inbound)
-        return TemporarySink(place, head, self._readers)
+            return KeptSink(context, head, self._inbound)
+        return TemporarySink(context, head, self._readers)
 
     async def load(self, snapshot: Snapshot) -> AsyncGenerator[bytes, None]:
         """Yield a snapshot's blocks, reading ahead and letting other tasks run between blocks."""
         loading: _Loading | None = None
         upcoming: Future[list[bytes]] | None = None
         try:
-            start = partial(_Loading, self._files, self._unfinished, snapshot)
+            start = partial(_Loading, self._files, self._reclaimer, snapshot)
             loading = await self._worker.submit(start)
             upcoming = self._worker.submit(loading.next_blocks)
             while blocks := await upcoming:
@@ -309,7 +309,7 @@ class Snapshots:
 
     def _check(self, snapshot: Snapshot) -> None:
         files = self._files
-        path, check = files.path_of(snapshot), self._unfinished.check
+        path, check = files.path_of(snapshot), self._reclaimer.check
         verify(files.fs, path, snapshot, files.cluster_ids, check)
         self._readers.join(snapshot)
 
@@ -325,15 +325,15 @@ class _Loading:
     A received snapshot occupies disk space until this is closed.
     """
 
-    def __init__(self, files: SnapshotFiles, unfinished: Unfinished, snapshot: Snapshot) -> None:
+    def __init__(self, files: SnapshotFiles, reclaimer: SpaceReclaimer, snapshot: Snapshot) -> None:
         self._scan = files.scan(snapshot)
         self._left = iter(self._scan.next_block, None)
-        self._unfinished = unfinished
-        unfinished.begin()
+        self._reclaimer = reclaimer
+        reclaimer.acquire()
 
     def next_blocks(self) -> list[bytes]:
         """Read about ``AHEAD_BYTES`` of blocks. Return an empty list at the end."""
-        self._unfinished.check()
+        self._reclaimer.check()
         blocks: list[bytes] = []
         remaining_bytes = AHEAD_BYTES
         for block in self._left:
@@ -347,31 +347,31 @@ class _Loading:
         try:
             self._scan.close()
         finally:
-            self._unfinished.end()
+            self._reclaimer.release()
 
 
-def _give_way(inbound: "_Inbound", readers: "_Readers", unfinished: Unfinished) -> None:
+def _reclaim(inbound: "_Inbound", readers: "_Readers", reclaimer: SpaceReclaimer) -> None:
     """Free disk space for the WAL by dropping downloads and closing unlinked files."""
     try:
         inbound.forget()
         readers.close_removed()
     finally:
-        unfinished.end()
+        reclaimer.release()
 
 
-class _Place(NamedTuple):
+class _SinkContext(NamedTuple):
     """The objects that every snapshot sink needs."""
 
     files: SnapshotFiles
     worker: Worker
-    unfinished: Unfinished
+    reclaimer: SpaceReclaimer
 
 
 class _Sink(ABC):
     """The common part of the ``SnapshotSink`` implementations."""
 
-    def __init__(self, place: _Place, head: Head) -> None:
-        self._files, self._worker, self._unfinished = place
+    def __init__(self, context: _SinkContext, head: Head) -> None:
+        self._files, self._worker, self._reclaimer = context
         self._head = head
         self._path = self._files.temporary_path(head.last)
         self._writer: SnapshotWriter | None = None
@@ -386,17 +386,17 @@ class _Sink(ABC):
         return self._worker.submit(self._abort)
 
     def _open(self) -> SnapshotWriter:
-        self._unfinished.check()
+        self._reclaimer.check()
         if self._writer is None:
             self._writer = SnapshotWriter(self._files.fs, self._path, self._head)
-            self._unfinished.begin()
+            self._reclaimer.acquire()
         return self._writer
 
     def _close(self) -> None:
         """Stop tracking the file, after it was finished or aborted."""
         if self._writer is not None:
             self._writer = None
-            self._unfinished.end()
+            self._reclaimer.release()
 
     def _write(self, block: bytes) -> None:
         self._open().write(block)
@@ -418,8 +418,8 @@ class _Sink(ABC):
 class KeptSink(_Sink):
     """A sink whose snapshot replaces the older of the two kept snapshots."""
 
-    def __init__(self, place: _Place, head: Head, inbound: "_Inbound") -> None:
-        super().__init__(place, head)
+    def __init__(self, context: _SinkContext, head: Head, inbound: "_Inbound") -> None:
+        super().__init__(context, head)
         self._inbound = inbound
 
     def _finish(self) -> Snapshot:
@@ -433,16 +433,16 @@ class KeptSink(_Sink):
 class TemporarySink(_Sink):
     """A sink whose file is unlinked before it is read, so that a crash leaves nothing behind."""
 
-    def __init__(self, place: _Place, head: Head, readers: "_Readers") -> None:
-        super().__init__(place, head)
+    def __init__(self, context: _SinkContext, head: Head, readers: "_Readers") -> None:
+        super().__init__(context, head)
         self._readers = readers
 
     def _finish(self) -> Snapshot:
         files, path = self._files, self._path
         snapshot = self._open().finish()
         try:
-            verify(files.fs, path, snapshot, files.cluster_ids, self._unfinished.check)
-            self._readers.take_in(snapshot, files.fs.open_to_read(path))
+            verify(files.fs, path, snapshot, files.cluster_ids, self._reclaimer.check)
+            self._readers.add_open(snapshot, files.fs.open_to_read(path))
         finally:
             files.fs.remove(path)
             self._close()
@@ -462,7 +462,7 @@ class _Readers:
         name = snapshot_name(snapshot)
         self._count[name] = self._count.get(name, 0) + 1
 
-    def take_in(self, snapshot: Snapshot, reader: Reader) -> None:
+    def add_open(self, snapshot: Snapshot, reader: Reader) -> None:
         """Add a reference to a snapshot, taking ownership of an open ``reader``."""
         name = snapshot_name(snapshot)
         if name in self._open:
@@ -516,9 +516,9 @@ class _Inbound:
     state that this release cannot read.
     """
 
-    def __init__(self, files: SnapshotFiles, unfinished: Unfinished) -> None:
+    def __init__(self, files: SnapshotFiles, reclaimer: SpaceReclaimer) -> None:
         self._files = files
-        self._unfinished = unfinished
+        self._reclaimer = reclaimer
         self._name = ""
         self._file: SequentialFile | None = None
         self._complete: Snapshot | None = None  # durable and verified
@@ -541,7 +541,7 @@ class _Inbound:
                 f"{self._files.part_path(snapshot)}: received more bytes than the snapshot has"
             )
         try:
-            self._unfinished.check()
+            self._reclaimer.check()
             file = file or self._created(snapshot)
             file.append(data)
         except OSError:
@@ -559,7 +559,7 @@ class _Inbound:
         try:
             file.sync()
             files = self._files
-            verify(files.fs, path, snapshot, files.cluster_ids, self._unfinished.check)
+            verify(files.fs, path, snapshot, files.cluster_ids, self._reclaimer.check)
         except (SnapshotDamaged, OSError):
             self.forget()  # A later sync would not write what a failed one lost.
             raise
@@ -602,7 +602,7 @@ class _Inbound:
             return self._file
         if not fs.exists(path):
             return None
-        size_bytes = sound_prefix(fs, path, self._files.cluster_ids, self._unfinished.check)
+        size_bytes = valid_prefix(fs, path, self._files.cluster_ids, self._reclaimer.check)
         self.close()
         self._name, self._file = path.name, SequentialFile(fs.open(path), size_bytes)
         return self._file

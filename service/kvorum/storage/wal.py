@@ -34,7 +34,7 @@ from kvorum.storage.worker import Worker
 
 T = TypeVar("T")
 
-_NO_ROOM = (errno.ENOSPC, errno.EDQUOT)
+_DISK_FULL = (errno.ENOSPC, errno.EDQUOT)
 _ZEROS = bytes(128 << 10)
 """Zeros that are written after a record that reaches preallocated but unwritten blocks.
 
@@ -47,7 +47,7 @@ _SMALL_BYTES = 64 << 10
 For larger ones they cost more than they save.
 """
 
-MakeRoom = Callable[[], object]
+FreeSpace = Callable[[], object]
 """A blocking callback that frees disk space by removing dispensable files."""
 UseLevel = Callable[[int], None]
 """A blocking callback that records a new format level in the data directory."""
@@ -63,8 +63,8 @@ def ignore(_seconds: float, _size_bytes: int, _entries: int) -> None:
     """Discard a measurement. This is the default ``Observe``."""
 
 
-def no_room() -> None:
-    """Free no space. This is the default ``MakeRoom``."""
+def free_nothing() -> None:
+    """Free no space. This is the default ``FreeSpace``."""
 
 
 def any_level(_level: int) -> None:
@@ -88,14 +88,14 @@ def open_log(
     segment_bytes: int = SEGMENT_BYTES,
     observe: Observe = ignore,
     use_level: UseLevel = any_level,
-    make_room: MakeRoom = no_room,
+    free_space: FreeSpace = free_nothing,
 ) -> tuple["Wal", Recovered]:
     """Recover the log after the snapshot that ends at ``base``, and open it for appending.
 
     This blocks. ``segment_bytes`` applies to new segments. Raises CorruptLog or OSError.
     """
     recovered = recover(fs, directory, base)
-    writer = continue_log(fs, recovered, segment_bytes=segment_bytes, make_room=make_room)
+    writer = continue_log(fs, recovered, segment_bytes=segment_bytes, free_space=free_space)
     return Wal(writer, worker, observe, use_level), recovered
 
 
@@ -104,10 +104,10 @@ def continue_log(
     recovered: Recovered,
     *,
     segment_bytes: int = SEGMENT_BYTES,
-    make_room: MakeRoom = no_room,
+    free_space: FreeSpace = free_nothing,
 ) -> "LogWriter":
     """Open a recovered log for appending, and write a base record if it is void. This blocks."""
-    writer = LogWriter(fs, recovered, segment_bytes=segment_bytes, make_room=make_room)
+    writer = LogWriter(fs, recovered, segment_bytes=segment_bytes, free_space=free_space)
     if recovered.void:
         try:
             writer.write(writer.frame(recovered.hard_state, (), recovered.base))
@@ -130,14 +130,14 @@ class LogWriter:
         recovered: Recovered,
         *,
         segment_bytes: int,
-        make_room: MakeRoom = no_room,
+        free_space: FreeSpace = free_nothing,
     ) -> None:
         assert segment_bytes >= RECORDS_OFFSET + 2 * ALIGNMENT, "a segment must fit a record"
         tail = recovered.tail
         self._fs = fs
         self._directory = tail.path.parent
         self._segment_bytes = segment_bytes
-        self._make_room = make_room
+        self._free_space = free_space
         self._file: File = fs.open(tail.path)
         self._offset = tail.offset
         self._size_bytes = tail.size_bytes
@@ -193,7 +193,7 @@ class LogWriter:
         self._usage.released()
         return True
 
-    def with_room(self, create: Callable[[], T]) -> T:
+    def retry_if_full(self, create: Callable[[], T]) -> T:
         """Call ``create``; if the disk is full, free space and call it once more.
 
         The retry is safe because ``create`` writes a new file from scratch.
@@ -201,9 +201,9 @@ class LogWriter:
         try:
             return create()
         except OSError as cause:
-            if cause.errno not in _NO_ROOM:
+            if cause.errno not in _DISK_FULL:
                 raise
-            self._make_room()  # Retry regardless: a snapshot may already have been removed.
+            self._free_space()  # Retry regardless: a snapshot may already have been removed.
             return create()
 
     def close(self) -> None:
@@ -216,7 +216,7 @@ class LogWriter:
         """
         size_bytes = max(self._segment_bytes, RECORDS_OFFSET + frame.size_bytes)
         self.path = segment_path(self._directory, frame.sequence)
-        file = self.with_room(partial(self._next_segment, frame, size_bytes))
+        file = self.retry_if_full(partial(self._next_segment, frame, size_bytes))
         full, self._file = self._file, file
         try:
             seal_segment(full, frame.sequence)
@@ -224,7 +224,7 @@ class LogWriter:
             full.close()
         self._offset = self._zeroed = RECORDS_OFFSET
         self._size_bytes = size_bytes
-        self._usage.begin(self.path, size_bytes)
+        self._usage.start_segment(self.path, size_bytes)
 
     def _next_segment(self, frame: Frame, size_bytes: int) -> File:
         return create_segment(
@@ -320,7 +320,7 @@ class Wal:
 
     def use_level(self, level: int) -> "Future[None]":
         """Record a format level in the data directory. The future fails with LogWriteError."""
-        return self._submit(partial(self._writer.with_room, partial(self._use_level, level)))
+        return self._submit(partial(self._writer.retry_if_full, partial(self._use_level, level)))
 
     def _submit(self, job: Callable[[], T]) -> "Future[T]":
         if self._closing is not None:

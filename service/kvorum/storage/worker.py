@@ -81,11 +81,11 @@ def _fail(future: "Future[Any]", error: Exception) -> None:
         future.set_exception(error)
 
 
-PATIENCE_S: Final = 10.0
+RECLAIM_TIMEOUT_S: Final = 10.0
 """How long the WAL waits for space. Snapshot writers check for the request after every block."""
 
 
-class Unfinished:
+class SpaceReclaimer:
     """Tracks snapshot files in use, so that they can be removed if the WAL runs out of space.
 
     A node can do without a new snapshot, but not without its log. This class is thread-safe.
@@ -97,19 +97,19 @@ class Unfinished:
         self._is_needed = False
         self._callbacks: list[Callable[[], object]] = []
 
-    def also_ask(self, callback: Callable[[], object]) -> None:
+    def on_disk_full(self, callback: Callable[[], object]) -> None:
         """Register a non-blocking callback that the WAL's thread calls when the disk is full.
 
         The callback must arrange for idle files to be removed and for ``release`` to be called.
         """
         self._callbacks.append(callback)
 
-    def begin(self) -> None:
+    def acquire(self) -> None:
         """Record that one more file is in use."""
         with self._changed:
             self._count += 1
 
-    def end(self) -> None:
+    def release(self) -> None:
         """Record that a file was completed or removed."""
         with self._changed:
             self._count -= 1
@@ -122,7 +122,7 @@ class Unfinished:
         if self._is_needed:
             raise OSError(errno.ENOSPC, "the remaining disk space is needed for the log")
 
-    def give_way(self) -> bool:
+    def reclaim(self) -> bool:
         """Ask all users to remove their files and wait.
 
         Return whether space may have been freed.
@@ -134,4 +134,4 @@ class Unfinished:
             self._is_needed = True
             for callback in self._callbacks:
                 callback()
-            return self._changed.wait_for(lambda: not self._count, PATIENCE_S)
+            return self._changed.wait_for(lambda: not self._count, RECLAIM_TIMEOUT_S)

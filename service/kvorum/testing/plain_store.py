@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from msgspec import Struct
 
-from kvorum.mvcc.apply import REAP_KEYS_MAX
+from kvorum.mvcc.apply import EXPIRE_KEYS_MAX
 from kvorum.mvcc.commands import (
     UNSTAMPED,
     Begin,
@@ -120,7 +120,7 @@ class PlainStore:
 
     def _end_leases(self) -> None:
         """Those whose time is over, the oldest deadline first; some of the rest come later."""
-        left = REAP_KEYS_MAX
+        left = EXPIRE_KEYS_MAX
         while left > 0:
             dead = [(lease.deadline_ms, id_) for id_, lease in self.leases.items()]
             if not dead or min(dead)[0] > self.now_ms:

@@ -27,7 +27,7 @@ _OTHER_FAULTS: Final = frozenset((9, 10, 26))
 """OpenSSL's verification codes for not yet valid, expired and wrong purpose."""
 
 
-def distrust(server: ssl.SSLContext, client: ssl.SSLContext) -> str:
+def _verify_in_memory(server: ssl.SSLContext, client: ssl.SSLContext) -> str:
     """Run a handshake in memory and return why a certificate is not trusted, or "" if both are.
 
     Errors about validity dates and key usage are ignored. ``client`` must not check host names.
@@ -64,8 +64,8 @@ class UnusableFiles(KvorumError):
 class Files(NamedTuple):
     """The paths of a certificate, its key and a CA file, and how they are used.
 
-    ``prefix`` is that of their environment variables, TLS or PEER_TLS. ``authorities`` is the CA
-    file that verifies the other side; with None, no certificate is requested. ``proves`` selects
+    ``prefix`` is that of their environment variables, TLS or PEER_TLS. ``ca_file`` is the CA
+    file that verifies the other side; with None, no certificate is requested. ``mutual`` selects
     mutual TLS, as used between nodes. ``host`` is the name that the certificate must be valid for,
     or "" for any.
     """
@@ -73,9 +73,9 @@ class Files(NamedTuple):
     prefix: str
     certificate: Path
     key: Path
-    authorities: Path | None = None
-    authorities_variable: str = ""
-    proves: bool = False
+    ca_file: Path | None = None
+    ca_variable: str = ""
+    mutual: bool = False
     host: str = ""
 
 
@@ -83,27 +83,27 @@ class Credentials(NamedTuple):
     """The SSL contexts and metadata that were loaded from a set of TLS files.
 
     - ``contents``: the raw files, for detecting changes.
-    - ``ends_s``: the earliest expiry, in Unix seconds, of the file's certificates and the CAs that
-      signed them. ``lifetime_s`` is the total validity period of that certificate.
+    - ``expires_s``: the earliest expiry, in Unix seconds, of the file's certificates and the CAs
+      that signed them. ``lifetime_s`` is the total validity period of that certificate.
     - ``own_s``: the start and end of the leaf certificate's validity.
     - ``contexts``: the server contexts. ``client`` is for outgoing connections with mutual TLS.
-    - ``misuse``, ``misnaming``, ``distrust``: why others will reject the certificate (wrong key
-      usage, wrong host names, or not signed by a CA in this node's CA file), or "".
+    - ``usage_error``, ``host_error``, ``trust_error``: why others will reject the certificate
+      (wrong key usage, wrong host names, or not signed by a CA in this node's CA file), or "".
     """
 
     contents: tuple[bytes, ...]
-    ends_s: float
+    expires_s: float
     lifetime_s: float
     own_s: tuple[float, float]
     contexts: tuple[ssl.SSLContext, ...]
     client: ssl.SSLContext | None
-    misuse: str = ""
-    misnaming: str = ""
-    distrust: str = ""
+    usage_error: str = ""
+    host_error: str = ""
+    trust_error: str = ""
 
     @property
     def faults(self) -> tuple[str, ...]:
-        return tuple(filter(None, (self.misuse, self.misnaming, self.distrust)))
+        return tuple(filter(None, (self.usage_error, self.host_error, self.trust_error)))
 
 
 def contents_of(files: Files) -> tuple[bytes, ...]:
@@ -112,8 +112,8 @@ def contents_of(files: Files) -> tuple[bytes, ...]:
         (f"{files.prefix}_CERT_FILE", files.certificate),
         (f"{files.prefix}_KEY_FILE", files.key),
     ]
-    if files.authorities is not None:
-        named.append((files.authorities_variable, files.authorities))
+    if files.ca_file is not None:
+        named.append((files.ca_variable, files.ca_file))
     return tuple(_read(variable, path) for variable, path in named)
 
 
@@ -143,23 +143,23 @@ def _load(files: Files, protocols: Sequence[Sequence[str]]) -> Credentials:
     name = f"{files.prefix}_CERT_FILE {files.certificate}"
     parsed = _read_certificates(name, contents[0])
     contexts = tuple(_server_context(files, offered) for offered in protocols)
-    client = _client_context(files, protocols[0]) if files.proves else None
-    distrusted = _distrust(name, files, contexts[0]) if files.proves else ""
+    client = _client_context(files, protocols[0]) if files.mutual else None
+    trust_error = _trust_error(name, files, contexts[0]) if files.mutual else ""
     if contents_of(files) != contents:
         raise UnusableFiles(f"{files.certificate} and {files.key} changed while being read")
     return Credentials(
         contents,
-        *_first_end(parsed.certificates, contexts[0]),
+        *_first_expiry(parsed.certificates, contexts[0]),
         parsed.own_s,
         contexts,
         client,
-        misuse=_misuse(name, files, parsed.uses),
-        misnaming=_misnaming(name, files.host, parsed.names),
-        distrust=distrusted,
+        usage_error=_usage_error(name, files, parsed.uses),
+        host_error=_host_error(name, files.host, parsed.names),
+        trust_error=trust_error,
     )
 
 
-class _Told(NamedTuple):
+class _Parsed(NamedTuple):
     """The certificates in a file, and the leaf's validity, key usages (None for any) and names."""
 
     certificates: Sequence["Certificate"]
@@ -168,7 +168,7 @@ class _Told(NamedTuple):
     names: tuple[str, ...]
 
 
-def _read_certificates(name: str, pem: bytes) -> _Told:
+def _read_certificates(name: str, pem: bytes) -> _Parsed:
     from cryptography import x509  # noqa: PLC0415 - keeps startup fast without TLS
 
     try:
@@ -183,7 +183,7 @@ def _read_certificates(name: str, pem: bytes) -> _Told:
             case x509.SubjectAlternativeName() as value:
                 names += value.get_values_for_type(x509.DNSName)
                 names += map(str, value.get_values_for_type(x509.IPAddress))
-    return _Told(
+    return _Parsed(
         found,
         (found[0].not_valid_before_utc.timestamp(), found[0].not_valid_after_utc.timestamp()),
         uses,
@@ -191,41 +191,41 @@ def _read_certificates(name: str, pem: bytes) -> _Told:
     )
 
 
-def _first_end(
+def _first_expiry(
     certificates: Sequence["Certificate"], context: ssl.SSLContext
 ) -> tuple[float, float]:
     """Return the expiry and lifetime of whichever certificate or signing CA expires first."""
     known = context.get_ca_certs(binary_form=True)
-    ends = [_end(certificate) for certificate in certificates]
+    ends = [_expiry(certificate) for certificate in certificates]
     for certificate in certificates:
-        signers = [_end(signer) for each in known if (signer := _as_signer(each, certificate))]
+        signers = [_expiry(signer) for each in known if (signer := _as_signer(each, certificate))]
         ends += [max(signers)] if signers else []  # A renewed CA may be listed twice.
     return min(ends)
 
 
-def _end(certificate: "Certificate") -> tuple[float, float]:
+def _expiry(certificate: "Certificate") -> tuple[float, float]:
     end = certificate.not_valid_after_utc
     return end.timestamp(), (end - certificate.not_valid_before_utc).total_seconds()
 
 
-def _as_signer(authority: bytes, certificate: "Certificate") -> "Certificate | None":
+def _as_signer(ca: bytes, certificate: "Certificate") -> "Certificate | None":
     """Return the parsed CA certificate if it signed ``certificate``, otherwise None."""
     from cryptography import x509  # noqa: PLC0415 - as above
 
     try:
-        found = x509.load_der_x509_certificate(authority)
+        found = x509.load_der_x509_certificate(ca)
         certificate.verify_directly_issued_by(found)
     except Exception:  # noqa: BLE001 - a mismatch or a malformed CA raises many types
         return None
     return found
 
 
-def _misuse(name: str, files: Files, uses: frozenset[str] | None) -> str:
+def _usage_error(name: str, files: Files, uses: frozenset[str] | None) -> str:
     """Describe a missing extended key usage (RFC 5280 §4.2.1.12), or return ""."""
     if uses is None or _ANY_USE in uses:
         return ""
     needed = {"server": _SERVER_USE}
-    if files.proves:
+    if files.mutual:
         needed["client"] = _CLIENT_USE
     missing = [word for word, use in needed.items() if use not in uses]
     if not missing:
@@ -236,7 +236,7 @@ def _misuse(name: str, files: Files, uses: frozenset[str] | None) -> str:
     )
 
 
-def _misnaming(name: str, host: str, names: tuple[str, ...]) -> str:
+def _host_error(name: str, host: str, names: tuple[str, ...]) -> str:
     """Describe why peers will reject the certificate for ``host``, or return ""."""
     if not host or PeerCertificate("", names=names).is_for(host):
         return ""
@@ -246,15 +246,15 @@ def _misnaming(name: str, host: str, names: tuple[str, ...]) -> str:
     )
 
 
-def _distrust(name: str, files: Files, server: ssl.SSLContext) -> str:
+def _trust_error(name: str, files: Files, server: ssl.SSLContext) -> str:
     client = _client_context(files, ())
     client.check_hostname = False
-    why = distrust(server, client)
+    why = _verify_in_memory(server, client)
     if not why:
         return ""
     return (
         f"the certificate in {name} is not signed by a CA in "
-        f"{files.authorities_variable} {files.authorities} ({why}), so nodes that use the same "
+        f"{files.ca_variable} {files.ca_file} ({why}), so nodes that use the same "
         "CA file will reject it. If its CA is missing, first add it to that file on all nodes. "
         "An intermediate CA belongs in the certificate's own file"
     )
@@ -266,25 +266,25 @@ def _server_context(files: Files, protocols: Sequence[str]) -> ssl.SSLContext:
     # Python 3.13 rejects certificates that others accept.
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     context.num_tickets = 0  # Session resumption would save almost nothing.
-    if files.authorities is not None:
-        context.verify_mode = ssl.CERT_REQUIRED if files.proves else ssl.CERT_OPTIONAL
-    return _filled(context, files, protocols)
+    if files.ca_file is not None:
+        context.verify_mode = ssl.CERT_REQUIRED if files.mutual else ssl.CERT_OPTIONAL
+    return _configure(context, files, protocols)
 
 
 def _client_context(files: Files, protocols: Sequence[str]) -> ssl.SSLContext:
     """Build a client context, which also verifies the server's host name."""
-    return _filled(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), files, protocols)
+    return _configure(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), files, protocols)
 
 
-def _filled(context: ssl.SSLContext, files: Files, protocols: Sequence[str]) -> ssl.SSLContext:
+def _configure(context: ssl.SSLContext, files: Files, protocols: Sequence[str]) -> ssl.SSLContext:
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # An intermediate CA is enough.
     context.set_alpn_protocols(list(protocols))
     _load_pair(context, files)
-    if files.authorities is not None:
+    if files.ca_file is not None:
         try:
-            context.load_verify_locations(files.authorities)
+            context.load_verify_locations(files.ca_file)
         except ssl.SSLError as error:
-            name = f"{files.authorities_variable} {files.authorities}"
+            name = f"{files.ca_variable} {files.ca_file}"
             why = f"{name} holds no certificate in PEM format ({error.reason or error})"
             raise UnusableFiles(why) from error
     return context
@@ -315,7 +315,7 @@ def _no_password() -> str:
 
 # --- Reloading ----------------------------------------------------------------------------
 
-LOOK_EVERY_S: Final = 10.0
+POLL_INTERVAL_S: Final = 10.0
 _log = logging.getLogger("kvorum.tls")
 
 
@@ -338,13 +338,13 @@ class Certificates:
             self._credentials = load(files, protocols)
         except UnusableFiles as error:
             raise StartError(str(error)) from error
-        self._warn_of_faults()
-        self._warn_of_end()
+        self._log_faults()
+        self._warn_if_expired()
 
     @property
     def left_s(self) -> float:
         """The seconds until the certificate or its CA expires. Negative after expiry."""
-        return self._credentials.ends_s - time.time()
+        return self._credentials.expires_s - time.time()
 
     @property
     def lifetime_s(self) -> float:
@@ -362,7 +362,7 @@ class Certificates:
         assert client is not None, "only mutual TLS has a client context"
         return client
 
-    def look_soon(self) -> None:
+    def reload_soon(self) -> None:
         """Make :meth:`run` check the files now instead of at the next poll."""
         self._wakeup.set()
 
@@ -370,14 +370,14 @@ class Certificates:
         """Poll the files for changes until cancelled."""
         while True:
             try:
-                async with asyncio.timeout(LOOK_EVERY_S):
+                async with asyncio.timeout(POLL_INTERVAL_S):
                     await self._wakeup.wait()
             except TimeoutError:
                 pass
             self._wakeup.clear()
-            await self.look()
+            await self.reload()
 
-    async def look(self) -> None:
+    async def reload(self) -> None:
         """Switch to changed files if they are usable. Otherwise log a warning and keep the old."""
         try:
             found = await asyncio.to_thread(self._renewed)
@@ -393,10 +393,10 @@ class Certificates:
             self._has_warned = False
             _log.info(
                 "reloaded the TLS certificate",
-                extra={"file": str(self._files.certificate), "until": _date(found.ends_s)},
+                extra={"file": str(self._files.certificate), "until": _date(found.expires_s)},
             )
-            self._warn_of_faults()
-        self._warn_of_end()
+            self._log_faults()
+        self._warn_if_expired()
 
     def _renewed(self) -> Credentials | None:
         """Load and validate the files if they changed, otherwise return None."""
@@ -411,34 +411,34 @@ class Certificates:
     def _fault_of(self, found: Credentials) -> str:
         """Return why ``found`` would be rejected where the current certificate is not, or ""."""
         present = self._credentials
-        if found.misuse and not present.misuse:
-            return found.misuse
-        if self._untimely(present):
+        if found.usage_error and not present.usage_error:
+            return found.usage_error
+        if self._validity_error(present):
             return ""
         # False if only the key or CA file changed.
         is_new = found.contents[0] != present.contents[0]
-        if is_new and found.distrust and not present.distrust:
-            return found.distrust
-        return self._untimely(found) or ("" if present.misnaming else found.misnaming)
+        if is_new and found.trust_error and not present.trust_error:
+            return found.trust_error
+        return self._validity_error(found) or ("" if present.host_error else found.host_error)
 
-    def _untimely(self, found: Credentials) -> str:
+    def _validity_error(self, found: Credentials) -> str:
         """Return why the leaf certificate is not valid now, or "".
 
         Other certificates in the file are ignored, because an expired CA there may be obsolete.
         """
-        starts_s, ends_s = found.own_s
+        starts_s, expires_s = found.own_s
         name = f"the certificate in {self._files.prefix}_CERT_FILE {self._files.certificate}"
-        if ends_s <= time.time():
-            return f"{name} expired on {_date(ends_s)}"
+        if expires_s <= time.time():
+            return f"{name} expired on {_date(expires_s)}"
         if starts_s > time.time():
             return f"{name} is not valid before {_date(starts_s)}"
         return ""
 
-    def _warn_of_faults(self) -> None:
+    def _log_faults(self) -> None:
         for fault in self._credentials.faults:
             _log.warning("%s", fault)
 
-    def _warn_of_end(self) -> None:
+    def _warn_if_expired(self) -> None:
         if self.left_s > 0 or self._has_warned:
             return
         self._has_warned = True
@@ -448,7 +448,7 @@ class Certificates:
             "rejected. Replace the file; it is reloaded without a restart",
             variable,
             self._files.certificate,
-            _date(self._credentials.ends_s),
+            _date(self._credentials.expires_s),
         )
 
 

@@ -19,7 +19,7 @@ RECORD_BYTES: Final = 16 << 10
 
 Data = bytes | bytearray | memoryview
 MakeProtocol = Callable[[], asyncio.BaseProtocol]
-_NOBODY: Final = asyncio.Protocol()
+_DETACHED: Final = asyncio.Protocol()
 
 
 def _do_nothing() -> None:
@@ -37,7 +37,7 @@ class TlsTransport(asyncio.Transport):
         self.raw = raw
         self.inner = cast("asyncio.Protocol", None)  # set after the handshake
         self.is_paused = False
-        self.read_on: Callable[[], None] = _do_nothing
+        self.on_resume: Callable[[], None] = _do_nothing
         self._tls = tls
         self._outgoing = outgoing
         self._certificate: PeerCertificate | None = verified(tls)
@@ -87,7 +87,7 @@ class TlsTransport(asyncio.Transport):
         """Resume reading, delivering buffered data before anything new from the socket."""
         if self.is_paused:
             self.is_paused = False
-            asyncio.get_running_loop().call_soon(self.read_on)
+            asyncio.get_running_loop().call_soon(self.on_resume)
 
     def is_reading(self) -> bool:
         return not self.is_paused and not self.raw.is_closing()
@@ -180,16 +180,16 @@ class TlsProtocol(asyncio.Protocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._raw = cast("asyncio.Transport", transport)
         if not self._tls.server_side:
-            self.shake_hands()
+            self.do_handshake()
 
     def data_received(self, data: bytes) -> None:
         self._incoming.write(data)
         if self._transport is None:
-            self.shake_hands()
+            self.do_handshake()
         else:
             self._read(self._transport)
 
-    def shake_hands(self) -> None:
+    def do_handshake(self) -> None:
         """Advance the handshake as far as the received data allows."""
         if self._raw.is_closing():
             return
@@ -208,7 +208,7 @@ class TlsProtocol(asyncio.Protocol):
 
     def _start_inner(self) -> None:
         transport = self._transport = TlsTransport(self._raw, self._tls, self._outgoing)
-        transport.read_on = self._read_on
+        transport.on_resume = self._resume
         self.handshake_done(transport)
         transport.set_protocol(self._make())
         transport.inner.connection_made(transport)
@@ -243,7 +243,7 @@ class TlsProtocol(asyncio.Protocol):
         if at_eof and not transport.inner.eof_received():
             transport.close()
 
-    def _read_on(self) -> None:
+    def _resume(self) -> None:
         transport = self._transport
         if transport is None or not transport.is_reading():
             return
@@ -269,8 +269,8 @@ class TlsProtocol(asyncio.Protocol):
             self._failed(exc or ConnectionResetError("the connection closed during the handshake"))
             return
         inner = transport.inner
-        transport.read_on = _do_nothing  # Break the reference cycles.
-        transport.set_protocol(_NOBODY)
+        transport.on_resume = _do_nothing  # Break the reference cycles.
+        transport.set_protocol(_DETACHED)
         inner.connection_lost(exc)
 
 
@@ -332,25 +332,25 @@ class Handshakes:
 
 HANDSHAKE: Final = 0x16
 """The first byte of a TLS connection (RFC 8446 §5.1). HTTP/1.1 and HTTP/2 never start with it."""
-PATIENCE_S: Final = 30.0
+HANDSHAKE_TIMEOUT_S: Final = 30.0
 """The time a client has to send its first byte and complete the handshake."""
-UNDECIDED_MIN: Final = 32
+PENDING_MIN: Final = 32
 """Pending connections that are allowed even on a full server, so that they get a proper error."""
 
 
 class Rules(NamedTuple):
     """A listener's TLS policy.
 
-    ``context`` returns the current SSL context. ``refusal`` is the response to plaintext
+    ``context`` returns the current SSL context. ``plaintext_response`` is the response to plaintext
     connections, or None if they are served. ``counted`` is called with whether each connection uses
-    TLS. With ``are_users``, client certificates authenticate, so a connection is closed when its
-    certificate expires.
+    TLS. With ``close_on_expiry``, client certificates authenticate, so a connection is closed when
+    its certificate expires.
     """
 
     context: Callable[[], ssl.SSLContext]
-    refusal: bytes | None
+    plaintext_response: bytes | None
     counted: Callable[[bool], None]
-    are_users: bool = False
+    close_on_expiry: bool = False
 
 
 class Gate:
@@ -369,31 +369,31 @@ class Gate:
         self.rules = rules
         self.handshakes = handshakes
         self._free = free
-        self._undecided: dict[asyncio.Transport, asyncio.TimerHandle] = {}
+        self._pending: dict[asyncio.Transport, asyncio.TimerHandle] = {}
 
     def before(self, make: MakeProtocol) -> asyncio.Protocol:
-        return Visitor(self, make)
+        return DetectTls(self, make)
 
     def enter(self, transport: asyncio.Transport) -> None:
-        if len(self._undecided) >= max(UNDECIDED_MIN, self._free()):
+        if len(self._pending) >= max(PENDING_MIN, self._free()):
             transport.close()
             return
         later = asyncio.get_running_loop().call_later
-        self._undecided[transport] = later(PATIENCE_S, transport.abort)
+        self._pending[transport] = later(HANDSHAKE_TIMEOUT_S, transport.abort)
 
     def leave(self, transport: asyncio.Transport) -> None:
         """Stop tracking a pending connection that is now being served or has closed."""
-        timer = self._undecided.pop(transport, None)
+        timer = self._pending.pop(transport, None)
         if timer is not None:
             timer.cancel()
 
     def close(self) -> None:
         """Abort all pending connections, because the server is stopping."""
-        for transport in tuple(self._undecided):
+        for transport in tuple(self._pending):
             transport.abort()
 
 
-class Visitor(asyncio.Protocol):
+class DetectTls(asyncio.Protocol):
     """The protocol of a new connection until its first byte shows whether it uses TLS."""
 
     def __init__(self, gate: Gate, make: MakeProtocol) -> None:
@@ -415,12 +415,12 @@ class Visitor(asyncio.Protocol):
         is_tls = data[0] == HANDSHAKE
         rules.counted(is_tls)
         if is_tls:
-            self._hand_over(_Arrival(self._gate, self._make), data)
-        elif rules.refusal is None:
+            self._hand_over(_ServerTlsProtocol(self._gate, self._make), data)
+        elif rules.plaintext_response is None:
             self._gate.leave(transport)
             self._hand_over(cast("asyncio.Protocol", self._make()), data)
         else:
-            transport.write(rules.refusal)
+            transport.write(rules.plaintext_response)
             transport.close()
 
     def _hand_over(self, protocol: asyncio.Protocol, data: bytes) -> None:
@@ -429,7 +429,7 @@ class Visitor(asyncio.Protocol):
         protocol.data_received(data)
 
 
-class _Arrival(TlsProtocol):
+class _ServerTlsProtocol(TlsProtocol):
     """A server-side TLS connection whose handshake is throttled."""
 
     def __init__(self, gate: Gate, make: MakeProtocol) -> None:
@@ -437,20 +437,20 @@ class _Arrival(TlsProtocol):
         self._gate = gate
         self._end: asyncio.TimerHandle | None = None
 
-    def shake_hands(self) -> None:
+    def do_handshake(self) -> None:
         if not self._gate.handshakes.take(self._handshake_step):
             self._raw.pause_reading()
 
     def _handshake_step(self) -> None:
         if not self._raw.is_closing():
             self._raw.resume_reading()
-            super().shake_hands()
+            super().do_handshake()
 
     def handshake_done(self, transport: TlsTransport) -> None:
         self._gate.leave(self._raw)
         certificate = certificate_of(transport)
-        if certificate is not None and self._gate.rules.are_users:
-            left_s = max(0.0, certificate.ends_s - self._gate.date())
+        if certificate is not None and self._gate.rules.close_on_expiry:
+            left_s = max(0.0, certificate.expires_s - self._gate.date())
             self._end = asyncio.get_running_loop().call_later(left_s, transport.close)
 
     def connection_lost(self, exc: Exception | None) -> None:

@@ -21,18 +21,18 @@ EXTRA: Final = "kvorum.peer_certificate"
 class PeerCertificate(NamedTuple):
     """A certificate that was signed by a trusted CA and valid when the connection was opened.
 
-    ``ends_s`` is its expiry in Unix seconds. ``names`` are its subject alternative names: host
+    ``expires_s`` is its expiry in Unix seconds. ``names`` are its subject alternative names: host
     names and IP addresses.
     """
 
     common_name: str
-    ends_s: float = inf
+    expires_s: float = inf
     names: tuple[str, ...] = ()
 
     @property
     def left_s(self) -> float:
         """The seconds until the certificate expires, by the local clock."""
-        return self.ends_s - time.time()
+        return self.expires_s - time.time()
 
     def is_for(self, host: str) -> bool:
         """Return whether the certificate is valid for a host name or IP address (RFC 9525 §6)."""
@@ -73,6 +73,6 @@ def verified(tls: ssl.SSLObject) -> PeerCertificate | None:
     return PeerCertificate(
         # Several common names are ambiguous, so none is used.
         common_name=named[0] if len(named) == 1 else "",
-        ends_s=float(ssl.cert_time_to_seconds(cast("str", found["notAfter"]))),
+        expires_s=float(ssl.cert_time_to_seconds(cast("str", found["notAfter"]))),
         names=tuple(value for kind, value in others if kind in {"DNS", "IP Address"}),
     )

@@ -32,13 +32,15 @@ def tls(tmp_path: Path) -> MakeTls:
             prefix="PEER_TLS",
             certificate=pair.certificate,
             key=pair.key,
-            authorities=authority.ca,
-            authorities_variable="PEER_TLS_CA_FILE",
-            proves=True,
+            ca_file=authority.ca,
+            ca_variable="PEER_TLS_CA_FILE",
+            mutual=True,
             host=hosts[0],
         )
         certificates = Certificates(files, [["h2"]])
-        rules = Rules(lambda: certificates.context(0), refusal=b"", counted=lambda _: None)
+        rules = Rules(
+            lambda: certificates.context(0), plaintext_response=b"", counted=lambda _: None
+        )
         handshakes = Handshakes(asyncio.get_running_loop().call_later, time.perf_counter)
         return PeerTls(certificates, Gate(rules, handshakes), is_required=True)
 

@@ -4,7 +4,7 @@ import pytest
 
 from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc import auth
-from kvorum.mvcc.auth import Refusal, described
+from kvorum.mvcc.auth import AuthReason, described
 from kvorum.mvcc.commands import (
     Access,
     AddRole,
@@ -94,10 +94,10 @@ def test_what_is_refused_changes_nothing(bench: UsersBench, change: Change, refu
 
 def test_users_count_only_with_a_root_who_has_the_role(bench: UsersBench) -> None:
     bench.do(AddUser("root"))
-    assert bench.change(SetMode(Mode.ON)) is Refusal.ROOT_ROLE_MISSING
+    assert bench.change(SetMode(Mode.ON)) is AuthReason.ROOT_ROLE_MISSING
     bench.do(GrantRole("root", "root"), SetMode(Mode.ON))
     for lost in (DeleteUser("root"), RevokeRole("root", "root"), DeleteRole("root")):
-        assert bench.change(lost) is Refusal.INVALID
+        assert bench.change(lost) is AuthReason.INVALID
     bench.do(SetMode(Mode.OFF), DeleteUser("root"))
 
 
@@ -132,26 +132,26 @@ def test_etcds_revision_counts_as_etcd_does(bench: UsersBench) -> None:
 
 
 def test_what_takes_something_away_is_told_from_what_does_not(bench: UsersBench) -> None:
-    def narrows(change: Change) -> bool:
+    def revokes(change: Change) -> bool:
         bench.do(change)
         counters = bench.table.counters
         assert counters.changed_index == bench.machine.applied_index
-        return counters.narrowed_index == counters.changed_index
+        return counters.revoked_index == counters.changed_index
 
     both = Permission(Access.BOTH, single_key(b"a"))
     for widening in (ROOT, AddRole("r"), GrantPermission("r", READ_A), GrantPermission("r", both)):
-        assert not narrows(widening)
-    assert narrows(GrantPermission("r", READ_A)), "writing is gone"
-    assert not narrows(AddUser("ann"))
-    assert not narrows(GrantRole("ann", "r"))
-    assert narrows(RevokeRole("ann", "r"))
-    assert narrows(RevokePermission("r", single_key(b"a")))
-    assert narrows(DeleteRole("r"))
-    assert narrows(SetPassword("ann", ""))
-    assert narrows(DeleteUser("ann"))
-    assert narrows(SetMode(Mode.ON))
-    assert not narrows(SetMode(Mode.OPTIONAL))
-    assert not narrows(SetMode(Mode.OFF))
+        assert not revokes(widening)
+    assert revokes(GrantPermission("r", READ_A)), "writing is gone"
+    assert not revokes(AddUser("ann"))
+    assert not revokes(GrantRole("ann", "r"))
+    assert revokes(RevokeRole("ann", "r"))
+    assert revokes(RevokePermission("r", single_key(b"a")))
+    assert revokes(DeleteRole("r"))
+    assert revokes(SetPassword("ann", ""))
+    assert revokes(DeleteUser("ann"))
+    assert revokes(SetMode(Mode.ON))
+    assert not revokes(SetMode(Mode.OPTIONAL))
+    assert not revokes(SetMode(Mode.OFF))
 
 
 def test_bounds_are_those_of_the_log(bench: UsersBench, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -159,22 +159,22 @@ def test_bounds_are_those_of_the_log(bench: UsersBench, monkeypatch: pytest.Monk
     monkeypatch.setattr(auth, "ROLES_MAX", 1)
     monkeypatch.setattr(auth, "PERMISSIONS_MAX", 1)
     bench.do(AddUser("a"), AddRole("a"), GrantPermission("a", READ_A))
-    assert bench.change(AddUser("b")) is Refusal.FULL
-    assert bench.change(AddRole("b")) is Refusal.FULL
-    assert bench.change(GrantPermission("a", Permission(Access.READ, ALL))) is Refusal.FULL
+    assert bench.change(AddUser("b")) is AuthReason.FULL
+    assert bench.change(AddRole("b")) is AuthReason.FULL
+    assert bench.change(GrantPermission("a", Permission(Access.READ, ALL))) is AuthReason.FULL
     bench.do(GrantPermission("a", Permission(Access.BOTH, single_key(b"a"))))
 
 
 def test_a_new_cluster_is_set_up_at_once_and_once(bench: UsersBench) -> None:
     set_up = SetUp((ROOT, AddUser("jobs", "h", ("r",))), ("r",), (GrantPermission("r", READ_A),))
-    assert bench.change(SetUp((AddUser("ann"),))) is Refusal.ROOT_USER_MISSING
-    assert bench.change(SetUp((ROOT, AddUser("jobs", "h", ("r",))))) is Refusal.ROLE_NOT_FOUND
+    assert bench.change(SetUp((AddUser("ann"),))) is AuthReason.ROOT_USER_MISSING
+    assert bench.change(SetUp((ROOT, AddUser("jobs", "h", ("r",))))) is AuthReason.ROLE_NOT_FOUND
     assert bench.table.is_untouched
     bench.do(set_up)
     assert bench.table.mode is Mode.ON
     assert bench.table.users["jobs"].number == 2
     assert bench.table.roles["r"].permissions == (READ_A,)
-    assert bench.change(set_up) is Refusal.NOT_EMPTY
+    assert bench.change(set_up) is AuthReason.NOT_EMPTY
 
 
 # --- test_users_in_state:

@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 import pytest
 
-from kvorum.mvcc.apply import REAP_KEYS_MAX
+from kvorum.mvcc.apply import EXPIRE_KEYS_MAX
 from kvorum.mvcc.commands import (
     Command,
     CompareAndSet,
@@ -19,7 +19,7 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.leases import Leases
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.types import Outcome, Status, is_own, own_lease_id
+from kvorum.mvcc.types import Outcome, Status, implicit_lease_id, is_implicit
 
 KEEP = (100_000,) * 5
 
@@ -187,8 +187,8 @@ def test_a_lease_of_a_keys_own_goes_with_it(machine: StateMachine, at: At, last:
 
 
 def test_ids_of_the_stores_own_cannot_be_granted(machine: StateMachine, at: At) -> None:
-    assert is_own(own_lease_id(5))
-    assert (own_lease_id(255), own_lease_id(255, 10)) == ("ttl-ff", "ttl-ff-a")
+    assert is_implicit(implicit_lease_id(5))
+    assert (implicit_lease_id(255), implicit_lease_id(255, 10)) == ("ttl-ff", "ttl-ff-a")
     [outcome] = at(0, LeaseGrant("g", "ttl-1", 1_000))
     assert outcome.status is Status.CONFLICT
     assert outcome.message == 'lease ids that begin with "ttl-" are made by the store'
@@ -227,7 +227,7 @@ def test_revoking_a_very_large_lease_goes_on_with_the_batches_that_follow(
     [outcome, late] = at(1, LeaseRevoke("r", "l"), LeaseKeepAlive("k", "l"))
     assert (outcome.status, outcome.changed) == (Status.SUCCESS, 10_000)
     assert late.status is Status.LEASE_NOT_FOUND, "it is over, although it still has keys"
-    assert (machine.key_count, machine.lease_count) == (700 - REAP_KEYS_MAX, 0)
+    assert (machine.key_count, machine.lease_count) == (700 - EXPIRE_KEYS_MAX, 0)
     assert machine.due_ms(Stamp(1, *KEEP)) == 1
     at(1)
     assert (machine.key_count, machine.due_ms(Stamp(1, *KEEP))) == (0, 11_001 + 100_000_000 - 1_000)

@@ -21,7 +21,7 @@ from kvorum.mvcc.commands import (
     encode_command,
 )
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.store import KEY_BYTES, OWN_LEASE_BYTES
+from kvorum.mvcc.store import IMPLICIT_LEASE_BYTES, KEY_BYTES
 from kvorum.mvcc.types import Outcome, Status
 
 KEEP = (100_000,) * 5
@@ -161,12 +161,12 @@ BIG_TYPE = "a/" + "b" * 200
 
 WAYS = [
     (Put("w", b"k", b"1"), 0),
-    (Put("w", b"k", b"1", ttl_ms=9), OWN_LEASE_BYTES),
-    (Put("w", b"k", b"1", ttl_ms=9, content_type=BIG_TYPE), OWN_LEASE_BYTES + len(BIG_TYPE)),
+    (Put("w", b"k", b"1", ttl_ms=9), IMPLICIT_LEASE_BYTES),
+    (Put("w", b"k", b"1", ttl_ms=9, content_type=BIG_TYPE), IMPLICIT_LEASE_BYTES + len(BIG_TYPE)),
     (Put("w", b"k", b"1", content_type=BIG_TYPE), len(BIG_TYPE)),
     (Put("w", b"k", b"1", lease="granted"), 0),
     (Txn("w", (), (PutOp(b"k", b"1"),)), 0),
-    (Txn("w", (), (PutOp(b"k", b"1", ttl_ms=9),)), OWN_LEASE_BYTES),
+    (Txn("w", (), (PutOp(b"k", b"1", ttl_ms=9),)), IMPLICIT_LEASE_BYTES),
     (Txn("w", (), (PutOp(b"k", b"1", content_type=BIG_TYPE),)), len(BIG_TYPE)),
 ]
 

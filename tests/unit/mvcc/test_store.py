@@ -13,14 +13,14 @@ from kvorum.errors import Compacted, FutureRevision
 from kvorum.mvcc import store as levels
 from kvorum.mvcc import store as store_reads
 from kvorum.mvcc.history import EVENT_BYTES, SEGMENT_BYTES, SWEEP_EVENTS, History
-from kvorum.mvcc.store import KEY_BYTES, OWN_LEASE_BYTES, Store
+from kvorum.mvcc.store import IMPLICIT_LEASE_BYTES, KEY_BYTES, Store
 from kvorum.mvcc.types import (
     Event,
     Folder,
     KeyRange,
     Level,
     Record,
-    own_lease_id,
+    implicit_lease_id,
     prefix_range,
     single_key,
 )
@@ -70,7 +70,7 @@ def test_size_follows_overwrites_and_deletes() -> None:
     store.put(b"key", b"1")
     assert store.size_bytes == KEY_BYTES + 4
     store.put(b"key", b"1", "ttl-4", "a/b")
-    assert store.size_bytes == KEY_BYTES + OWN_LEASE_BYTES + 7
+    assert store.size_bytes == KEY_BYTES + IMPLICIT_LEASE_BYTES + 7
     store.put(b"key", b"1", "granted")
     assert store.size_bytes == KEY_BYTES + 4
     store.put(b"", b"")
@@ -112,7 +112,7 @@ def test_loading_gives_what_writing_gave() -> None:
 def test_what_is_loaded_counts_as_what_was_put() -> None:
     written, loaded = Store(), Store()
     written.put(b"a", b"1")
-    written.put(b"b", b"22", own_lease_id(2), "text/plain")
+    written.put(b"b", b"22", implicit_lease_id(2), "text/plain")
     written.put(b"c", b"3", "somebody's")
     loaded.load([b"a", b"b", b"c"], [record for _, record in written])
     assert (loaded.size_bytes, loaded._sum) == (written.size_bytes, written._sum)
@@ -565,7 +565,7 @@ def test_folders_may_be_longer_than_a_chunk() -> None:
 
 
 def test_one_answer_looks_at_so_many_keys(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(levels, "LOOKED_MAX", 100)
+    monkeypatch.setattr(levels, "EXAMINED_KEYS_MAX", 100)
     keys = [b"a%04d" % number for number in range(1000)] + [b"b/%d" % n for n in range(9)]
     store = store_of(keys)
     part: Level = store.level(b"", b"/", b"", limit=None, bytes_max=1)

@@ -5,7 +5,7 @@ import sys
 import pytest
 
 from kvorum.mvcc import auth
-from kvorum.mvcc.auth import Refusal, Secret
+from kvorum.mvcc.auth import AuthReason, Secret
 from kvorum.mvcc.commands import (
     AddToken,
     AddUser,
@@ -72,16 +72,16 @@ def test_a_token_that_ends_needs_an_empty_batch(bench: UsersBench) -> None:
 
 def test_a_name_is_one_tokens_of_a_user(bench: UsersBench) -> None:
     bench.do(AddToken("s", "ann", b"d", "ci"), AddToken("t", "bob", b"d", "ci"))
-    assert bench.change(AddToken("u", "ann", b"d", "ci")) is Refusal.TOKEN_EXISTS
-    assert bench.change(AddToken("s", "ann", b"d", "other")) is Refusal.TOKEN_EXISTS
-    assert bench.change(AddToken("v", "nobody", b"d", "ci")) is Refusal.AUTH_FAILED
+    assert bench.change(AddToken("u", "ann", b"d", "ci")) is AuthReason.TOKEN_EXISTS
+    assert bench.change(AddToken("s", "ann", b"d", "other")) is AuthReason.TOKEN_EXISTS
+    assert bench.change(AddToken("v", "nobody", b"d", "ci")) is AuthReason.AUTH_FAILED
 
 
 def test_no_login_is_made_with_a_password_that_was_changed_meanwhile(bench: UsersBench) -> None:
     generation = bench.table.users["ann"].generation
     login = AddToken("t", "ann", b"d", idle_ms=5000, generation=generation)
     bench.do(SetPassword("ann", "new"))
-    assert bench.change(login) is Refusal.AUTH_FAILED
+    assert bench.change(login) is AuthReason.AUTH_FAILED
     assert names(bench) == set()
 
 
@@ -97,7 +97,7 @@ def test_a_rotated_token_has_two_secrets_for_a_while(bench: UsersBench) -> None:
     bench.do(RotateToken("s", b"four"))
     assert secrets(bench) == [Secret(b"four")]
     bench.login("t", "ann")
-    assert bench.change(RotateToken("t", b"d")) is Refusal.TOKEN_NOT_FOUND
+    assert bench.change(RotateToken("t", b"d")) is AuthReason.TOKEN_NOT_FOUND
 
 
 def test_tokens_go_with_their_user_password_and_by_command(bench: UsersBench) -> None:
@@ -106,7 +106,7 @@ def test_tokens_go_with_their_user_password_and_by_command(bench: UsersBench) ->
         bench.login(f"b{number}", "bob")
     bench.do(RevokeTokens(("a1", "a1", "unknown")))
     assert len(names(bench)) == 7
-    assert bench.table.counters.narrowed_index == bench.machine.applied_index
+    assert bench.table.counters.revoked_index == bench.machine.applied_index
     bench.do(SetPassword("ann", "new"))
     assert names(bench) == {"b0", "b1", "b2", "b3"}
     bench.login("a", "ann")
@@ -117,7 +117,7 @@ def test_tokens_go_with_their_user_password_and_by_command(bench: UsersBench) ->
     assert names(bench) == {"b"}
     bench.do(RevokeAllTokens())
     assert names(bench) == set()
-    assert bench.change(RevokeAllTokens("ann")) is Refusal.USER_NOT_FOUND
+    assert bench.change(RevokeAllTokens("ann")) is AuthReason.USER_NOT_FOUND
 
 
 def test_all_tokens_are_revoked_at_once_however_many(bench: UsersBench) -> None:
@@ -156,7 +156,7 @@ def test_one_login_too_many_ends_the_one_unused_for_the_longest(
     monkeypatch.setattr(auth, "LOGINS_MAX", 2)
     monkeypatch.setattr(auth, "SERVICE_TOKENS_MAX", 1)
     bench.do(AddToken("s", "ann", b"d", "ci"))
-    assert bench.change(AddToken("s2", "ann", b"d", "cd")) is Refusal.FULL
+    assert bench.change(AddToken("s2", "ann", b"d", "cd")) is AuthReason.FULL
     bench.login("t1", "ann")
     bench.login("t2", "ann")
     bench.now_ms += 1
@@ -168,7 +168,7 @@ def test_one_login_too_many_ends_the_one_unused_for_the_longest(
 def test_a_great_many_that_end_go_bit_by_bit(
     bench: UsersBench, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(auth, "ENDED_MAX", 2)
+    monkeypatch.setattr(auth, "EXPIRE_TOKENS_MAX", 2)
     for number in range(5):
         bench.login(f"t{number}", "ann", 5000 - number)
     pass_ms(bench, 5000)

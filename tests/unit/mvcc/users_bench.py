@@ -1,6 +1,6 @@
 """A state machine whose users are changed, one entry of the log for each change."""
 
-from kvorum.mvcc.auth import Refusal, UsersTable
+from kvorum.mvcc.auth import AuthReason, UsersTable
 from kvorum.mvcc.commands import (
     Access,
     AddRole,
@@ -45,10 +45,10 @@ class UsersBench:
         encoded = [encode_command(command) for command in commands]
         return self.machine.apply(index + 1, encode_batch(encoded, stamp, checked_index))
 
-    def change(self, change: Change) -> Refusal | None:
+    def change(self, change: Change) -> AuthReason | None:
         [outcome] = self.apply(ChangeUsers(f"r{self.machine.applied_index}", change))
         if outcome.status is Status.USERS_REFUSED:
-            return Refusal(outcome.message)
+            return AuthReason(outcome.message)
         assert outcome.success
         return None
 

@@ -14,8 +14,8 @@ from kvorum.storage import fs as file_system
 from kvorum.storage import fs as linux
 from kvorum.storage.fs import (
     WINDOW_BYTES,
+    ChownFileSystem,
     OsFileSystem,
-    OwnersFileSystem,
     file_system_type,
     write_file,
 )
@@ -414,9 +414,9 @@ class Root:
         self._directory = directory
         self._owner = directory.stat().st_uid
         monkeypatch.setattr(os, "geteuid", lambda: 0)
-        monkeypatch.setattr(os, "fchown", self._give)
+        monkeypatch.setattr(os, "fchown", self._chown_to_owner)
 
-    def _give(self, descriptor: int, user: int, _group: int) -> None:
+    def _chown_to_owner(self, descriptor: int, user: int, _group: int) -> None:
         assert user == self._owner
         given = os.fstat(descriptor)
         self.given += [
@@ -430,7 +430,7 @@ def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Root:
 
 
 def test_what_is_new_belongs_to_the_owner(tmp_path: Path, root: Root) -> None:
-    fs = OwnersFileSystem()
+    fs = ChownFileSystem()
     fs.create(tmp_path / "file").close()
     lock = fs.lock(tmp_path / "lock")
     assert lock is not None
@@ -446,7 +446,7 @@ def test_what_a_link_leads_to_does_not(tmp_path: Path, root: Root) -> None:
         (tmp_path / f"to-{target}").symlink_to(tmp_path / target)
     (tmp_path / "there").touch()
     for target in ("there", "missing"):
-        OwnersFileSystem().create(tmp_path / f"to-{target}").close()
+        ChownFileSystem().create(tmp_path / f"to-{target}").close()
     assert not root.given
 
 
@@ -457,6 +457,6 @@ def test_a_file_system_without_owners_is_no_obstacle(
         raise PermissionError
 
     monkeypatch.setattr(os, "fchown", refuse)
-    OwnersFileSystem().create(tmp_path / "file").close()
+    ChownFileSystem().create(tmp_path / "file").close()
     assert (tmp_path / "file").exists()
     assert not root.given

@@ -12,12 +12,12 @@ from kvorum.node.ports import SnapshotSink
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import ORIGIN, Entry, EntryId, EntryKind, HardState, Index, NodeId, Term
 from kvorum.storage import snapshot_store
-from kvorum.storage import worker as unfinished
+from kvorum.storage import worker as worker_module
 from kvorum.storage.fs import OsFile, OsFileSystem, write_file
 from kvorum.storage.segment import RECORD_BYTES_MIN, RECORDS_OFFSET
 from kvorum.storage.snapshot_store import Snapshots, open_snapshots
 from kvorum.storage.wal import LogWriteError, UseLevel, Wal, any_level, create_log, open_log
-from kvorum.storage.worker import ThreadWorker, Unfinished
+from kvorum.storage.worker import SpaceReclaimer, ThreadWorker
 from tests.unit.storage.inline_worker import InlineWorker
 from tests.unit.storage.snaps import (
     CLUSTER,
@@ -80,13 +80,13 @@ async def workers() -> AsyncIterator[tuple[ThreadWorker, ThreadWorker]]:
 async def test_an_unfinished_snapshot_gives_its_room_to_the_log(
     tmp_path: Path, workers: tuple[ThreadWorker, ThreadWorker]
 ) -> None:
-    disk, files = SmallDisk(tmp_path), Unfinished()
+    disk, files = SmallDisk(tmp_path), SpaceReclaimer()
     (tmp_path / "wal").mkdir()
     create_log(disk, tmp_path / "wal", segment_bytes=SEGMENT)
     log, _ = open_log(
-        disk, tmp_path / "wal", workers[0], segment_bytes=SEGMENT, make_room=files.give_way
+        disk, tmp_path / "wal", workers[0], segment_bytes=SEGMENT, free_space=files.reclaim
     )
-    snapshots = open_snapshots(disk, tmp_path / "snapshots", workers[1], "c", unfinished=files)
+    snapshots = open_snapshots(disk, tmp_path / "snapshots", workers[1], "c", reclaimer=files)
     sink = snapshots.create(EntryId(Term(1), Index(1)), Membership((NodeId("a:1"),)))
     await sink.write(bytes(400 * KIB))
     stopped = asyncio.create_task(_write_until_refused(sink))
@@ -196,7 +196,7 @@ async def test_room_that_somebody_else_made_is_used(
     (tmp_path / "wal").mkdir()
     create_log(disk, tmp_path / "wal", segment_bytes=SEGMENT)
     log, _ = open_log(
-        disk, tmp_path / "wal", workers[0], segment_bytes=SEGMENT, make_room=filling.unlink
+        disk, tmp_path / "wal", workers[0], segment_bytes=SEGMENT, free_space=filling.unlink
     )
     filling.write_bytes(bytes(ROOM - 2 * SEGMENT))
     await _fill(log, range(1, 20))
@@ -212,8 +212,8 @@ def _opened(
     use_level: UseLevel = any_level,
 ) -> tuple[Wal, Snapshots]:
     """As a node does at its start."""
-    disk, files, wal = SmallDisk(path), Unfinished(), path / "wal"
-    snapshots = open_snapshots(disk, path / "snapshots", workers[1], CLUSTER, unfinished=files)
+    disk, files, wal = SmallDisk(path), SpaceReclaimer(), path / "wal"
+    snapshots = open_snapshots(disk, path / "snapshots", workers[1], CLUSTER, reclaimer=files)
     if not wal.exists():
         wal.mkdir()
         create_log(disk, wal, segment_bytes=segment_bytes)
@@ -224,7 +224,7 @@ def _opened(
         base=base,
         segment_bytes=segment_bytes,
         use_level=use_level,
-        make_room=files.give_way,
+        free_space=files.reclaim,
     )
     return log, snapshots
 
@@ -250,31 +250,31 @@ async def test_no_snapshot_is_read_to_its_end_while_the_log_waits(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """Neither by a leader before it sends one, nor by a follower that goes on receiving."""
-    monkeypatch.setattr(unfinished, "PATIENCE_S", 0.01)
+    monkeypatch.setattr(worker_module, "RECLAIM_TIMEOUT_S", 0.01)
     snapshot, content = THEIRS
     store = opened(fs := new_fs())
     kept = await taken(store, at(1))
     await store.receive(snapshot, 0, content[:1500])
-    files = Unfinished()
-    files.begin()
-    assert not files.give_way()
-    store = open_snapshots(fs, SNAPSHOTS, InlineWorker(), CLUSTER, unfinished=files)
+    files = SpaceReclaimer()
+    files.acquire()
+    assert not files.reclaim()
+    store = open_snapshots(fs, SNAPSHOTS, InlineWorker(), CLUSTER, reclaimer=files)
     with pytest.raises(OSError, match="needed for the log"):
         await store.check(kept)
     with pytest.raises(OSError, match="needed for the log"):
         await store.received(snapshot)
-    files.end()
+    files.release()
     await store.check(kept)
     assert await store.received(snapshot)
 
 
 def test_the_log_does_not_wait_for_ever(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(unfinished, "PATIENCE_S", 0.01)
-    files = Unfinished()
-    assert not files.give_way()
-    files.begin()
-    assert not files.give_way()
+    monkeypatch.setattr(worker_module, "RECLAIM_TIMEOUT_S", 0.01)
+    files = SpaceReclaimer()
+    assert not files.reclaim()
+    files.acquire()
+    assert not files.reclaim()
     with pytest.raises(OSError, match="needed for the log"):
         files.check()
-    files.end()
+    files.release()
     files.check()

@@ -15,7 +15,7 @@ from kvorum.storage.inspection import (
     FoundRecord,
     FoundSegment,
     Verdict,
-    judge,
+    predict_start,
     read_log,
     read_snapshots,
 )
@@ -48,7 +48,7 @@ def damage(fs: MemoryFileSystem) -> list[Damage]:
 
 
 def verdict(fs: MemoryFileSystem, cluster: str = "c1") -> Verdict:
-    return judge(fs, DATA, list(read_snapshots(fs, SNAPSHOTS)), of_cluster(cluster))
+    return predict_start(fs, DATA, list(read_snapshots(fs, SNAPSHOTS)), of_cluster(cluster))
 
 
 def of_cluster(name: str) -> Identity:
@@ -257,7 +257,7 @@ class TestOfARunningNode:
         for index in (30, 40):
             await taken(storage.snapshots, at(index))
         await storage.log.release(Index(30))
-        judged = judge(fs, DATA, found, of_cluster("c1"))
+        judged = predict_start(fs, DATA, found, of_cluster("c1"))
         assert judged.base == at(40)
         assert judged.recovered is not None
         await storage.close()

@@ -13,7 +13,7 @@ from kvorum.raft.snapshot import Snapshot
 from kvorum.raft.types import EntryKind, Index, NodeId
 from kvorum.storage import recover_cluster
 from kvorum.storage.datadir import DataDirectory, Storage, open_storage, restore_directory
-from kvorum.storage.inspection import judge, read_snapshots
+from kvorum.storage.inspection import predict_start, read_snapshots
 from kvorum.storage.layout import Identity, read_identity
 from kvorum.storage.recover_cluster import RescueReport, rescue
 from kvorum.storage.recovery import recover
@@ -167,7 +167,9 @@ async def test_an_interrupted_one_is_finished_under_its_first_name(seed: int) ->
     after = fs.after_crash(lambda: True)
     begun = b"c2" in after.read(DATA / "identity.json")
     found = list(read_snapshots(after, SNAPSHOTS))
-    assert judge(after, DATA, found, read_identity(after, DATA)).recovered, "a start finishes it"
+    assert predict_start(after, DATA, found, read_identity(after, DATA)).recovered, (
+        "a start finishes it"
+    )
     report = rescued(after, cluster_id="c2" if not begun else "c9", uid="u2" if not begun else "u9")
     assert report.cluster_id == "c2"
     check_new_cluster(await reopened(after))

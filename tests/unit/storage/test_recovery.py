@@ -362,7 +362,7 @@ def test_data_that_look_like_many_large_records_are_read_a_few_times() -> None:
     content = CountedContent(fs.read(FIRST))
     scan = SegmentScan(FIRST, content, 0)
     assert len(list(scan.batches(None))) == 3
-    scan.judge_end(is_last_copy=False)
+    scan.check_tail(is_last_copy=False)
     assert len(scan.warnings) == 1
     assert content.read_bytes < 20 * len(content)
 

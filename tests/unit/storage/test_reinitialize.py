@@ -25,10 +25,10 @@ async def former_member() -> MemoryFileSystem:
     return await with_entries(until=LAST, snapshots=(10, 20))
 
 
-def begin_anew(fs: MemoryFileSystem, member_id: str = NEW, uid: str = "u2") -> DataDirectory:
+def reinitialize(fs: MemoryFileSystem, member_id: str = NEW, uid: str = "u2") -> DataDirectory:
     data = directory(fs)
     try:
-        data.begin_anew(member_id, uid, segment_bytes=2048)
+        data.reinitialize(member_id, uid, segment_bytes=2048)
     finally:
         data.close()
     return data
@@ -58,17 +58,17 @@ async def check_all_there(fs: MemoryFileSystem, path: Path, member_id: str = OLD
 
 async def test_it_is_as_an_empty_one_and_the_former_is_kept() -> None:
     fs = await former_member()
-    begin_anew(fs)
+    reinitialize(fs)
     await check_new(fs)
     await check_all_there(fs, DATA / f"former-{OLD}")
 
 
 async def test_only_one_former_life_is_kept() -> None:
     fs = await former_member()
-    begin_anew(fs)
+    reinitialize(fs)
     storage = await opened(fs)
     await storage.close()
-    begin_anew(fs, NEWER, "u3")
+    reinitialize(fs, NEWER, "u3")
     await check_new(fs, NEWER, "u3")
     assert [name for name in fs.names(DATA) if name.startswith("former-")] == [f"former-{NEW}"]
     assert not fs.names(DATA / f"former-{OLD}" / "wal")
@@ -76,10 +76,10 @@ async def test_only_one_former_life_is_kept() -> None:
 
 async def test_what_somebody_else_put_there_stays() -> None:
     fs = await former_member()
-    begin_anew(fs)
+    reinitialize(fs)
     notes = DATA / f"former-{OLD}" / "notes.txt"
     fs.replace(notes, b"look into this")
-    begin_anew(fs, NEWER, "u3")
+    reinitialize(fs, NEWER, "u3")
     assert fs.read(notes) == b"look into this"
     await check_new(fs, NEWER, "u3")
 
@@ -99,7 +99,7 @@ async def test_a_crash_at_any_step_leaves_the_old_or_the_new(seed: int) -> None:
         fs.fault = cut_after(step)
         finished = True
         try:
-            begin_anew(fs)
+            reinitialize(fs)
         except PowerCut:
             finished = False
         after = fs.after_crash(keeping(seed))
@@ -108,7 +108,7 @@ async def test_a_crash_at_any_step_leaves_the_old_or_the_new(seed: int) -> None:
         else:
             assert not finished
             await check_all_there(after, DATA)
-            begin_anew(after)
+            reinitialize(after)
             await check_new(after)
         await check_all_there(after, DATA / f"former-{OLD}")
         if finished:
@@ -122,7 +122,7 @@ async def test_so_does_a_second_crash_while_the_first_is_mended(seed: int) -> No
         fs = await former_member()
         fs.fault = cut_after(20 + 4 * seed)
         with pytest.raises(PowerCut):
-            begin_anew(fs)
+            reinitialize(fs)
         once = fs.after_crash(keeping(seed))
         assert NEW.encode() in once.read(DATA / "identity.json")
         once.fault = cut_after(step)
@@ -143,18 +143,18 @@ async def test_so_does_a_second_crash_while_the_first_is_mended(seed: int) -> No
 async def test_an_earlier_life_goes_only_when_the_new_one_is_durable(seed: int) -> None:
     for step in range(200):
         fs = await former_member()
-        begin_anew(fs)
+        reinitialize(fs)
         fs.fault = cut_after(step)
         finished = True
         try:
-            begin_anew(fs, NEWER, "u3")
+            reinitialize(fs, NEWER, "u3")
         except PowerCut:
             finished = False
         after = fs.after_crash(keeping(seed))
         if NEWER.encode() not in after.read(DATA / "identity.json"):
             await check_all_there(after, DATA / f"former-{OLD}")
             await check_new(after)
-            begin_anew(after, NEWER, "u3")
+            reinitialize(after, NEWER, "u3")
         await check_new(after, NEWER, "u3")
         assert [n for n in after.names(DATA) if n.startswith("former-")] == [f"former-{NEW}"]
         if finished:
@@ -171,21 +171,21 @@ async def test_a_full_disk_is_told_and_can_be_tried_again() -> None:
 
     fs.fault = fault
     with pytest.raises(DataDirectoryError, match="No space left on device"):
-        begin_anew(fs)
+        reinitialize(fs)
     fs.fault = lambda _operation, _path: None
-    begin_anew(fs)
+    reinitialize(fs)
     await check_new(fs)
 
 
 async def test_former_data_are_not_mixed_with_those_of_another_copy() -> None:
     """Somebody put the old directory back after it had begun anew."""
     fs = await former_member()
-    begin_anew(fs)
+    reinitialize(fs)
     storage = await opened(fs)
     await storage.close()
     fs.replace(DATA / "identity.json", fs.read(DATA / f"former-{OLD}" / "identity.json"))
     with pytest.raises(DataDirectoryError, match="already holds data"):
-        begin_anew(fs)
+        reinitialize(fs)
     assert OLD in fs.read(DATA / "identity.json").decode()
 
 
@@ -193,7 +193,7 @@ async def test_one_that_is_half_anew_is_not_rescued() -> None:
     fs = await former_member()
     fs.fault = cut_after(19)
     with pytest.raises(PowerCut):
-        begin_anew(fs)
+        reinitialize(fs)
     after = fs.after_crash(lambda: True)
     with pytest.raises(DataDirectoryError, match=f"is in former-{OLD}"):
         rescue(after, DATA, cluster_id="c2", uid="u9")
@@ -213,8 +213,8 @@ def test_on_a_real_disk(tmp_path: Path) -> None:
         )
 
     data = opened_there()
-    data.begin_anew(NEW, "u2", segment_bytes=2048)
-    data.begin_anew(NEWER, "u3", segment_bytes=2048)
+    data.reinitialize(NEW, "u2", segment_bytes=2048)
+    data.reinitialize(NEWER, "u3", segment_bytes=2048)
     data.close()
     again = opened_there()
     assert again.identity == Identity(2, "Node-1", NEWER, "u3", "c1", ())

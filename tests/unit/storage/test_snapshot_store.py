@@ -15,7 +15,7 @@ from kvorum.storage.fs import SYNC_BYTES, OsFileSystem
 from kvorum.storage.segment import crc32c
 from kvorum.storage.snapshot_file import ForeignFile, snapshot_name
 from kvorum.storage.snapshot_store import Snapshots, open_snapshots
-from kvorum.storage.worker import Unfinished, Worker
+from kvorum.storage.worker import SpaceReclaimer, Worker
 from kvorum.testing.memory_fs import no_fault
 from tests.unit.storage.inline_worker import InlineWorker
 from tests.unit.storage.logs import flipped, overwritten
@@ -189,17 +189,15 @@ async def test_a_failure_fails_that_snapshot_only(number: int, operation: str) -
 
 
 async def test_one_that_cannot_be_removed_holds_up_no_later_one() -> None:
-    unfinished = Unfinished()
-    store = open_snapshots(
-        fs := new_fs(), SNAPSHOTS, InlineWorker(), CLUSTER, unfinished=unfinished
-    )
+    unfinished = SpaceReclaimer()
+    store = open_snapshots(fs := new_fs(), SNAPSHOTS, InlineWorker(), CLUSTER, reclaimer=unfinished)
     sink = store.create(at(1), MEMBERSHIP)
     await sink.write(b"block")
     fs.fault = fails_with(errno.EIO, "remove")
     with pytest.raises(OSError, match="EIO"):
         await sink.abort()
     fs.fault = no_fault
-    assert unfinished.give_way()
+    assert unfinished.reclaim()
     assert store.newest is None
     snapshot = await taken(store, at(2))
     assert store.newest == snapshot

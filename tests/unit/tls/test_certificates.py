@@ -65,10 +65,10 @@ async def test_a_new_pair_is_in_force_for_connections_from_then_on(tmp_path: Pat
     authority = Authority(tmp_path)
     found = certificates(authority.node(days=10))
     context = found.context(0)
-    await found.look()
+    await found.reload()
     assert found.context(0) is context
     authority.node(days=90)
-    await found.look()
+    await found.reload()
     assert found.context(0) is not context
     assert 89 < found.left_s / DAY_S <= 90
     assert 90 <= found.lifetime_s / DAY_S < 91
@@ -78,7 +78,7 @@ def test_a_certificate_ends_with_the_authority_that_signed_it(tmp_path: Path) ->
     """Not with another one beside it, nor with an older certificate of the same."""
     own, other = Authority(tmp_path, "own"), Authority(tmp_path, "other")
     authorities = tmp_path / "authorities.crt"
-    named = files(own.node(days=365), authorities)._replace(proves=True)
+    named = files(own.node(days=365), authorities)._replace(mutual=True)
 
     def days_left() -> tuple[int, int]:
         found = Certificates(named, [("h2",)])
@@ -94,13 +94,13 @@ def test_a_certificate_ends_with_the_authority_that_signed_it(tmp_path: Path) ->
 
 async def test_a_node_calls_others_with_its_new_certificate(tmp_path: Path) -> None:
     authority = Authority(tmp_path)
-    named = files(authority.node(), authority.ca)._replace(proves=True)
+    named = files(authority.node(), authority.ca)._replace(mutual=True)
     found = Certificates(named, [("h2",)])
     before = found.client_context
-    await found.look()
+    await found.reload()
     assert found.client_context is before
     authority.node()
-    await found.look()
+    await found.reload()
     assert found.client_context is not before
 
 
@@ -113,13 +113,13 @@ async def test_a_pair_that_does_not_fit_leaves_the_old_one_in_force(
     context = found.context(0)
     shutil.copy(other.certificate, pair.certificate)
     with caplog.at_level(logging.WARNING):
-        await found.look()
-        await found.look()
+        await found.reload()
+        await found.reload()
     assert found.context(0) is context
     assert found.failures == 2
     assert [record.getMessage().count("does not match") for record in caplog.records] == [1]
     shutil.copy(other.key, pair.key)
-    await found.look()
+    await found.reload()
     assert found.context(0) is not context
 
 
@@ -143,7 +143,7 @@ async def test_whatever_a_library_says_of_a_new_pair_the_node_goes_on(
 
     monkeypatch.setattr("kvorum.tls.certificates._read_certificates", fail)
     shutil.copy(other.certificate, pair.certificate)
-    await found.look()
+    await found.reload()
     assert found.context(0) is context
     assert found.failures == 1
     assert f"cannot be used: {error}" in refusal(files(pair))
@@ -155,7 +155,7 @@ async def test_a_certificate_that_has_ended_only_warns(
     authority = Authority(tmp_path)
     with caplog.at_level(logging.WARNING):
         found = certificates(authority.node(days=0))
-        await found.look()
+        await found.reload()
     assert found.left_s < 0
     assert [record.getMessage().count("will be rejected") for record in caplog.records] == [1]
 
@@ -167,7 +167,7 @@ async def test_a_certificate_for_another_use_warns_and_replaces_none(
     pair, users, servers = authority.node(), authority.user("ann"), authority.server("server")
     cases = (
         (files(users), "is not valid for server use"),
-        (files(servers, authority.ca)._replace(proves=True), "is not valid for client use"),
+        (files(servers, authority.ca)._replace(mutual=True), "is not valid for client use"),
         (files(servers), ""),
     )
     for named, told in cases:
@@ -178,7 +178,7 @@ async def test_a_certificate_for_another_use_warns_and_replaces_none(
     context = found.context(0)
     for new, old in zip(users, pair, strict=True):
         shutil.copy(new, old)
-    await found.look()
+    await found.reload()
     assert found.context(0) is context
     assert found.failures == 1
 
@@ -190,10 +190,10 @@ async def test_a_valid_certificate_is_not_replaced_by_one_that_is_not(
     found = certificates(authority.node())
     context = found.context(0)
     authority.node(days=0)
-    await found.look()
+    await found.reload()
     monkeypatch.setattr("kvorum.cli.certs._BACKDATED", -timedelta(days=1))
     authority.node(days=2)
-    await found.look()
+    await found.reload()
     assert found.context(0) is context
     assert found.failures == 2
     told = [record.getMessage() for record in caplog.records]
@@ -210,7 +210,7 @@ async def test_an_old_authority_beside_a_new_certificate_does_not_matter(tmp_pat
     context = found.context(0)
     authority.node()
     pair.certificate.write_bytes(pair.certificate.read_bytes() + ended)
-    await found.look()
+    await found.reload()
     assert found.context(0) is not context
 
 
@@ -219,7 +219,7 @@ async def test_the_least_bad_of_ended_certificates_is_the_new_one(tmp_path: Path
     found = certificates(authority.node(days=0))
     context = found.context(0)
     authority.node(days=0)
-    await found.look()
+    await found.reload()
     assert found.context(0) is not context
 
 
@@ -231,7 +231,7 @@ async def test_a_nodes_own_certificate_has_to_be_for_its_address(
 
     def of(host: str) -> Files:
         pair = PairFiles(tmp_path / "tls.crt", tmp_path / "tls.key")
-        return files(pair, authority.ca)._replace(proves=True, host=host)
+        return files(pair, authority.ca)._replace(mutual=True, host=host)
 
     authority.node(hosts=["*.kv.example", "::1"])
     found = Certificates(of("node1.kv.example"), [("h2",)])
@@ -239,7 +239,7 @@ async def test_a_nodes_own_certificate_has_to_be_for_its_address(
     assert caplog.messages == []
     context = found.context(0)
     authority.node(hosts=["node2.kv.example"])
-    await found.look()
+    await found.reload()
     assert (found.context(0) is context, found.failures) == (True, 1)
     told = "is not valid for node1.kv.example, the host of SELF_ADDRESS"
     assert told in caplog.messages[0]
@@ -250,7 +250,7 @@ async def test_a_nodes_own_certificate_has_to_be_for_its_address(
     assert "it names node2.kv.example" in caplog.messages[0]
     context = misnamed.context(0)
     authority.node(hosts=["node3.kv.example"])
-    await misnamed.look()
+    await misnamed.reload()
     assert misnamed.context(0) is not context, "neither is better"
 
 
@@ -261,22 +261,22 @@ async def test_a_nodes_own_certificate_has_to_be_by_an_authority_of_the_nodes(
     old, new = Authority(tmp_path, "old"), Authority(tmp_path, "new")
     authorities = tmp_path / "ca.crt"
     authorities.write_bytes(old.ca.read_bytes())
-    named = files(old.node(), authorities)._replace(proves=True)
+    named = files(old.node(), authorities)._replace(mutual=True)
     found = Certificates(named, [("h2",)])
     assert caplog.messages == []
     context = found.context(0)
     new.node()
-    await found.look()
+    await found.reload()
     assert (found.context(0) is context, found.failures) == (True, 1)
     told = f"is not signed by a CA in TLS_CLIENT_CA_FILE {authorities}"
     assert told in caplog.messages[0]
 
     caplog.clear()
     authorities.write_bytes(old.ca.read_bytes() + new.ca.read_bytes())
-    await found.look()
+    await found.reload()
     assert found.context(0) is not context
     authorities.write_bytes(new.ca.read_bytes())
-    await found.look()
+    await found.reload()
     assert (found.failures, caplog.messages) == (1, [])
 
 
@@ -285,7 +285,7 @@ def test_nodes_trust_certificates_of_ordinary_recipes(
 ) -> None:
     check_strictly(monkeypatch)
     authority = Authority(tmp_path)
-    Certificates(files(authority.ordinary(), authority.ca)._replace(proves=True), [("h2",)])
+    Certificates(files(authority.ordinary(), authority.ca)._replace(mutual=True), [("h2",)])
     assert caplog.messages == []
 
 
@@ -295,7 +295,7 @@ def test_an_authority_between_belongs_into_the_certificates_file(
     root = Authority(tmp_path, "root")
     between = root.below("between")
     pair = between.node()
-    named = files(pair, root.ca)._replace(proves=True)
+    named = files(pair, root.ca)._replace(mutual=True)
     Certificates(named, [("h2",)])
     assert ["is not signed by a CA" in told for told in caplog.messages] == [True]
     pair.certificate.write_bytes(pair.certificate.read_bytes() + between.ca.read_bytes())
@@ -310,9 +310,9 @@ def test_an_intermediate_ca_alone_is_trusted_but_not_its_sibling(
     """The start-up check is a handshake between the server and the client context."""
     root = Authority(tmp_path, "root")
     intermediate, sibling = root.below("intermediate"), root.below("sibling")
-    Certificates(files(intermediate.node(), intermediate.ca)._replace(proves=True), [("h2",)])
+    Certificates(files(intermediate.node(), intermediate.ca)._replace(mutual=True), [("h2",)])
     assert caplog.messages == []
-    Certificates(files(sibling.node(), intermediate.ca)._replace(proves=True), [("h2",)])
+    Certificates(files(sibling.node(), intermediate.ca)._replace(mutual=True), [("h2",)])
     assert len(caplog.messages) == 1
 
 
@@ -321,11 +321,11 @@ async def test_nodes_may_have_other_authorities_than_their_certificates(
 ) -> None:
     """Then it matters what the others have, which this node does not know."""
     own, others = Authority(tmp_path, "own"), Authority(tmp_path, "others")
-    found = Certificates(files(own.node(), others.ca)._replace(proves=True), [("h2",)])
+    found = Certificates(files(own.node(), others.ca)._replace(mutual=True), [("h2",)])
     assert ["is not signed by a CA" in told for told in caplog.messages] == [True]
     context = found.context(0)
     own.node()
-    await found.look()
+    await found.reload()
     assert (found.context(0) is context, found.failures) == (False, 0)
 
 
@@ -335,9 +335,9 @@ async def test_an_authority_is_removed_though_the_own_certificate_is_by_it(
     old, new = Authority(tmp_path, "old"), Authority(tmp_path, "new")
     authorities = tmp_path / "ca.crt"
     authorities.write_bytes(old.ca.read_bytes() + new.ca.read_bytes())
-    found = Certificates(files(old.node(), authorities)._replace(proves=True), [("h2",)])
+    found = Certificates(files(old.node(), authorities)._replace(mutual=True), [("h2",)])
     context = found.context(0)
     authorities.write_bytes(new.ca.read_bytes())
-    await found.look()
+    await found.reload()
     assert (found.context(0) is context, found.failures) == (False, 0)
     assert ["is not signed by a CA" in told for told in caplog.messages] == [True]

@@ -99,7 +99,7 @@ async def listening(
     counted: list[bool] = []
     loop = asyncio.get_running_loop()
     refusal = None if takes_plain else REFUSAL
-    rules = Rules(lambda: certificates.context(0), refusal, counted.append, are_users=True)
+    rules = Rules(lambda: certificates.context(0), refusal, counted.append, close_on_expiry=True)
     gate = Gate(rules, Handshakes(loop.call_later, perf_counter), free, date=date)
     server = await loop.create_server(lambda: gate.before(lambda: Echo(made)), "127.0.0.1", 0)
     try:

@@ -9,7 +9,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.errors import Conflict, TooLarge, UserChangeRefused
-from kvorum.mvcc.auth import FIXED_ROLES, ROOT, Refusal, Role, Token, Tokens, User, UsersTable
+from kvorum.mvcc.auth import FIXED_ROLES, ROOT, AuthReason, Role, Token, Tokens, User, UsersTable
 from kvorum.mvcc.commands import (
     AddRole,
     AddToken,
@@ -431,7 +431,7 @@ class Users:
             await self._see(name, None)
         user = self._parts.machine.users.users.get(name)
         if user is None:
-            raise refused(Refusal.USER_NOT_FOUND)
+            raise refused(AuthReason.USER_NOT_FOUND)
         return user_view(user)
 
     async def roles(self) -> tuple[RoleView, ...]:
@@ -450,7 +450,7 @@ class Users:
         if fixed is not None:
             return fixed
         if role is None:
-            raise refused(Refusal.ROLE_NOT_FOUND)
+            raise refused(AuthReason.ROLE_NOT_FOUND)
         return role_view(role)
 
     async def tokens(self, user: str = "") -> tuple[TokenView, ...]:
@@ -488,7 +488,7 @@ def _tokens_of(table: UsersTable, user: str) -> tuple[Token, ...]:
         return tuple(table.tokens.by_id.values())
     owner = table.users.get(user)
     if owner is None:
-        raise refused(Refusal.USER_NOT_FOUND)
+        raise refused(AuthReason.USER_NOT_FOUND)
     return tuple(table.tokens.of_user(owner.number))
 
 
@@ -529,7 +529,7 @@ def new_secret() -> tuple[str, bytes, bytes]:
     return secrets.token_hex(ID_BYTES), secret, digest_of(secret)
 
 
-def refused(refusal: Refusal) -> UserChangeRefused:
+def refused(refusal: AuthReason) -> UserChangeRefused:
     return UserChangeRefused(refusal.value)
 
 

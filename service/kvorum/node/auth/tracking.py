@@ -261,7 +261,7 @@ class Narrowing:
         if counters is former:
             return
         self._seen = counters
-        if counters.narrowed_index != former.narrowed_index:
+        if counters.revoked_index != former.revoked_index:
             if counters.mode:  # else no write is refused for it
                 self._begin_pause()
             is_of_tokens = counters.allows_as(former)

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping
 from msgspec import Struct
 
 from kvorum.errors import Unauthenticated, UserChangeRefused
-from kvorum.mvcc.auth import Refusal as Reason
+from kvorum.mvcc.auth import AuthReason as Reason
 from kvorum.rest.http.problems import KINDS
 from kvorum.rest.openapi.building_blocks import (
     CHALLENGE,

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from typing import Final
 
 from kvorum.errors import UserChangeRefused
-from kvorum.mvcc.auth import ROOT, Refusal
+from kvorum.mvcc.auth import ROOT, AuthReason
 from kvorum.mvcc.commands import Change, DeleteRole, DeleteUser, RevokeRole
 
 _ROOT_STAYS: Final = "while users count, the user root has to stay, and to keep the role root"
@@ -18,14 +18,14 @@ _FIXED: Final = "roles whose names begin with kvorum: come with it, and cannot b
 @contextmanager
 def explained(change: Change) -> Iterator[None]:
     """Around the attempt to make it."""
-    with _in_place_of(Refusal.INVALID, _ROOT_STAYS if _takes_root(change) else _FIXED):
+    with _in_place_of(AuthReason.INVALID, _ROOT_STAYS if _takes_root(change) else _FIXED):
         yield
 
 
 @contextmanager
 def without_user() -> Iterator[None]:
     """Around the attempt to make a token for somebody who signs in with nothing here."""
-    with _in_place_of(Refusal.AUTH_FAILED, Refusal.USER_NOT_FOUND.value):
+    with _in_place_of(AuthReason.AUTH_FAILED, AuthReason.USER_NOT_FOUND.value):
         yield
 
 
@@ -39,7 +39,7 @@ def _takes_root(change: Change) -> bool:
 
 
 @contextmanager
-def _in_place_of(refusal: Refusal, words: str) -> Iterator[None]:
+def _in_place_of(refusal: AuthReason, words: str) -> Iterator[None]:
     try:
         yield
     except UserChangeRefused as error:
