@@ -1,4 +1,4 @@
-"""Answers as text: revisions relative to the case's first one, without what each server has."""
+"""Formats responses as text, with relative revisions and without server-specific values."""
 
 import json
 from collections.abc import Iterable, Iterator
@@ -25,14 +25,14 @@ MASKED = {
         "raftAppliedIndex",
     ),
 }
-"""Shown as ``~`` if they are there: each server and each moment has its own."""
+"""Fields that depend on the server or the time. They are shown as ``~`` if they are set."""
 UNSHOWN = {
     *("storageVersion", "dbSizeQuota", "downgradeInfo", "hash_revision"),
     *("dbSize", "dbSizeInUse", "compact_revision"),
 }
-"""Fields that older servers do not know, or that may be 0."""
+"""Fields that are omitted, because older servers lack them or they may be 0."""
 RELATIVE = {"rev"}
-NO_ANSWER = "no answer in time"
+NO_RESPONSE = "no answer in time"
 _GIVEN_UP = (
     grpc.StatusCode.CANCELLED,
     grpc.StatusCode.DEADLINE_EXCEEDED,
@@ -42,7 +42,7 @@ _SHORT_BYTES_MAX = 100
 
 
 def shown(message: Message, base: int) -> str:
-    """One line."""
+    """Format a message as one line, with revisions relative to ``base``."""
     return " ".join(_parts(message, base, is_nested=False)) or "an empty message"
 
 
@@ -80,8 +80,8 @@ def _field(name: str, value: Any, base: int, *, is_nested: bool) -> Iterator[str
 
 def _list(name: str, values: Any, base: int) -> str:
     if name == "responses":
-        told = (part for value in values for part in _field("", value, base, is_nested=True))
-        return "; ".join(_counted(told))
+        seen = (part for value in values for part in _field("", value, base, is_nested=True))
+        return "; ".join(_counted(seen))
     if name in ("kvs", "prev_kvs"):
         pairs = ", ".join(pair(value, base) for value in values)
         return f"[{pairs}]" if name == "kvs" else f"prev [{pairs}]"
@@ -97,17 +97,17 @@ def _list(name: str, values: Any, base: int) -> str:
 
 
 def _counted(texts: Iterable[str]) -> Iterator[str]:
-    """``3 × x`` for three in a row."""
+    """Collapse consecutive equal texts, such as three ``x`` into ``3 × x``."""
     for text, same in groupby(texts):
         count = sum(1 for _ in same)
         yield f"{count} × {text}" if count > 1 else text
 
 
 def _header(header: pb.ResponseHeader, base: int, *, is_nested: bool) -> str:
-    """Answers of their own tell who gave them, those within a transaction do not."""
+    """Format a header's revision. Top-level headers must have IDs, and nested ones must not."""
     ids = (header.cluster_id, header.member_id, header.raft_term)
-    told = "" if any(ids) != is_nested and (is_nested or all(ids)) else " with wrong ids"
-    return (relative(header.revision, base) if header.revision else "r=0") + told
+    seen = "" if any(ids) != is_nested and (is_nested or all(ids)) else " with wrong ids"
+    return (relative(header.revision, base) if header.revision else "r=0") + seen
 
 
 def relative(revision: int, base: int) -> str:
@@ -115,7 +115,7 @@ def relative(revision: int, base: int) -> str:
 
 
 def pair(kv: pb.KeyValue, base: int) -> str:
-    """``key=value c(reated) m(odified) v(ersion) l(ease)``."""
+    """Format a key-value pair with its create revision, mod revision, version and lease."""
     created = f" c{kv.create_revision - base:+}" if kv.create_revision else ""
     lease = f" l{kv.lease}" if kv.lease else ""
     version = f" v{kv.version}" if kv.version else ""
@@ -130,18 +130,18 @@ def text_of(data: bytes) -> str:
 
 
 def error_text(error: grpc.RpcError) -> str:
-    """The text counts too, but for those that gRPC itself makes: every library has its own."""
+    """Format an error's status, with its message only if that is one of etcd's own strings."""
     code, details = error.code(), error.details() or ""
     if details.startswith(("etcdserver: ", "election: ")):
         return f"{code.name}: {details}"
-    return NO_ANSWER if code in _GIVEN_UP else str(code.name)
+    return NO_RESPONSE if code in _GIVEN_UP else str(code.name)
 
 
 # --- JSON ------------------------------------------------------------------------------
 
 
 def json_text(body: bytes, base: int) -> str:
-    """Every line a JSON text; revisions relative, the header only named."""
+    """Normalize a body of JSON lines: make revisions relative, and mask the header."""
     lines = body.decode().strip().splitlines()
     if not lines or lines[0][0] not in "{[":
         return " ".join(lines)
@@ -152,11 +152,11 @@ def _masked(value: Any, base: int, name: str = "") -> Any:
     if name == "header":
         return "~"
     if isinstance(value, dict):
-        # 3.5 tells the error twice, later ones do not.
-        told = {k: v for k, v in value.items() if (k, v) != ("error", value.get("message"))}
-        if "grantedTTL" in value:  # so TTL is what is left, all of it if a leader has just changed
-            told["TTL"] = "~"
-        return {k: _masked(v, base, k) for k, v in told.items()}
+        # etcd 3.5 repeats the message in "error"; later versions do not.
+        seen = {k: v for k, v in value.items() if (k, v) != ("error", value.get("message"))}
+        if "grantedTTL" in value:  # TTL is the remaining time, which varies
+            seen["TTL"] = "~"
+        return {k: _masked(v, base, k) for k, v in seen.items()}
     if isinstance(value, list):
         return [_masked(each, base) for each in value]
     if name.endswith("_revision"):

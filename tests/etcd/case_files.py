@@ -1,4 +1,4 @@
-"""Reads and writes the files in ``cases/``: requests, and etcd's answers under them."""
+"""Reads and writes the files in ``cases/``, which have requests and etcd's responses."""
 
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -7,24 +7,24 @@ from typing import NamedTuple
 DIRECTORY = Path(__file__).parent / "cases"
 _INDENT = "  "
 NEWER = "newer"
-"""The file whose answers etcd gives since 3.6; the one that runs here is older."""
+"""The file with responses of etcd 3.6, which is newer than the etcd that the tests run."""
 THEIRS = "theirs"
-"""The file of what etcd alone does: kvorum differs on purpose, and docs/etcd.md says so."""
+"""The file with behaviour from which kvorum differs on purpose (see docs/etcd.md)."""
 
 
-class Answered(NamedTuple):
-    """One line of requests, and a line for each answer that tells something."""
+class Exchange(NamedTuple):
+    """One line of requests, and one line for each response that is worth showing."""
 
     line: str
-    answers: tuple[str, ...]
+    responses: tuple[str, ...]
 
 
 class Case(NamedTuple):
-    """``title`` is its comment, on one line; ``place`` names its file."""
+    """A test case. ``place`` is its file's name, and ``title`` is its comment line."""
 
     place: str
     title: str
-    lines: tuple[Answered, ...]
+    lines: tuple[Exchange, ...]
 
     @property
     def name(self) -> str:
@@ -38,15 +38,15 @@ def read(path: Path) -> Sequence[Case]:
 
 def _case(place: str, lines: Sequence[str]) -> Case:
     title, *rest = lines
-    assert title.startswith("# "), f"{place}: a case begins with what it shows, not {title!r}"
-    answered: list[Answered] = []
+    assert title.startswith("# "), f"{place}: a case must start with a title, not {title!r}"
+    exchanges: list[Exchange] = []
     for line in rest:
         if line.startswith(_INDENT):
-            last = answered.pop()
-            answered.append(Answered(last.line, (*last.answers, line.removeprefix(_INDENT))))
+            last = exchanges.pop()
+            exchanges.append(Exchange(last.line, (*last.responses, line.removeprefix(_INDENT))))
         else:
-            answered.append(Answered(line, ()))
-    return Case(place, title.removeprefix("# "), tuple(answered))
+            exchanges.append(Exchange(line, ()))
+    return Case(place, title.removeprefix("# "), tuple(exchanges))
 
 
 def text_of(cases: Sequence[Case]) -> str:
@@ -55,9 +55,9 @@ def text_of(cases: Sequence[Case]) -> str:
 
 def _lines(case: Case) -> Iterator[str]:
     yield f"# {case.title}"
-    for line, answers in case.lines:
+    for line, responses in case.lines:
         yield line
-        yield from (f"{_INDENT}{answer}" for answer in answers)
+        yield from (f"{_INDENT}{response}" for response in responses)
 
 
 def all_cases() -> Sequence[Case]:

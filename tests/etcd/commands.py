@@ -1,4 +1,4 @@
-"""What people type: ``etcdctl`` against a server of a case."""
+"""Runs the ``etcdctl`` command lines of a case."""
 
 import os
 import re
@@ -7,11 +7,11 @@ from collections.abc import Iterator
 
 _REVISION = re.compile(r"\br([+-]\d+)")
 _OWN = re.compile(r"localhost:\d+|\b[0-9a-f]{15,16}\b|\d+(\.\d+)?(ms|s|µs)\b|\d+ [kMG]?B\b")
-"""Addresses, ids, times and sizes: each server has its own."""
+"""Addresses, IDs, durations and sizes, which differ between servers."""
 
 
 def run_command(line: str, address: str, base: int) -> Iterator[str]:
-    """What it prints, and its exit code unless that is 0; ``r+1`` in ``line`` is a revision."""
+    """Yield a command's output, and its exit code if nonzero. ``r+1`` in ``line`` is a revision."""
     line = _REVISION.sub(lambda match: str(base + int(match[1])), line)
     environ = {**os.environ, "ETCDCTL_API": "3", "ETCDCTL_ENDPOINTS": address}
     done = subprocess.run(
@@ -24,5 +24,5 @@ def run_command(line: str, address: str, base: int) -> Iterator[str]:
 
 
 def _errors(text: str) -> Iterator[str]:
-    """Not the log lines before them."""
+    """Yield the lines of stderr, without etcdctl's JSON log lines."""
     yield from (line for line in text.splitlines() if not line.startswith("{"))

@@ -1,4 +1,4 @@
-"""Runs cases against one server and counts how it did."""
+"""Runs cases against one server, and compares its responses with the recorded ones."""
 
 import difflib
 from collections import Counter
@@ -6,44 +6,44 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from tests.etcd.case_files import Case, text_of
-from tests.etcd.conversation import Conversation, NotBuilt, Server
+from tests.etcd.conversation import Conversation, Server, Unimplemented
 
 
 class Difference(Exception):
-    """The message shows what was expected and what came."""
+    """A response differs from the recorded one. The message is a diff."""
 
 
 class Result(NamedTuple):
-    """``not_built``: by method, how many cases ended there."""
+    """The totals of a run. ``unimplemented`` counts the aborted cases by missing method."""
 
     agreed: int
     differences: Sequence[str]
-    not_built: Counter[str]
+    unimplemented: Counter[str]
 
 
-def answered(server: Server, case: Case, *, is_recording: bool = False) -> Case:
-    """The case with this server's answers. Raises ``NotBuilt``."""
+def run_case(server: Server, case: Case, *, is_recording: bool = False) -> Case:
+    """Run a case, and return it with this server's responses. Raises ``Unimplemented``."""
     conversation = Conversation(server, server.clean(), is_recording=is_recording)
     return case._replace(lines=tuple(conversation.run(case.lines)))
 
 
 def check(server: Server, case: Case) -> None:
-    """Raises ``Difference``, ``NotBuilt``."""
-    told = answered(server, case)
-    if told != case:
-        expected, actual = (text_of([each]).splitlines() for each in (case, told))
+    """Run a case, and raise ``Difference`` if a response differs. Raises ``Unimplemented`` too."""
+    seen = run_case(server, case)
+    if seen != case:
+        expected, actual = (text_of([each]).splitlines() for each in (case, seen))
         raise Difference("\n".join(difflib.ndiff(expected, actual)))
 
 
 def compare(server: Server, cases: Sequence[Case]) -> Result:
-    """All of them, whatever becomes of each."""
+    """Run all cases, continuing after failures."""
     differences: list[str] = []
-    not_built: Counter[str] = Counter()
+    unimplemented: Counter[str] = Counter()
     for case in cases:
         try:
             check(server, case)
-        except NotBuilt as method:
-            not_built[str(method)] += 1
+        except Unimplemented as method:
+            unimplemented[str(method)] += 1
         except Difference as difference:
             differences.append(f"{case.name}\n{difference}")
-    return Result(len(cases) - len(differences) - not_built.total(), differences, not_built)
+    return Result(len(cases) - len(differences) - unimplemented.total(), differences, unimplemented)

@@ -1,4 +1,4 @@
-"""One case against one server: sends its requests, and shows the answers."""
+"""Sends the requests of one case to a server, and formats the responses."""
 
 import base64
 import hashlib
@@ -15,34 +15,34 @@ import httpx
 from kvorum.etcd.api import METHODS
 from kvorum.etcd.pb import etcd_pb2 as pb
 from tests.etcd.answers import error_text, json_text, shown
-from tests.etcd.case_files import Answered
+from tests.etcd.case_files import Exchange
 from tests.etcd.commands import run_command
 from tests.etcd.requests import Request, Scope, parse, split
 from tests.etcd.watching import LAST_KEY, LAST_WATCH, Watches
 from tests.support.plain_http import NO_TLS
 
-PATIENCE_S = 10.0
+TIMEOUT_S = 10.0
 _RECORDING_S = 4.0
 _ENDLESS = 1 << 30
 _EVERYTHING: Mapping[str, Any] = {"key": b"\0", "range_end": b"\0"}
 _QUIET = (pb.PutResponse, pb.DeleteRangeResponse)
-"""What is not shown if it tells of no former pair."""
+"""Responses that are shown only if the request has ``prev_kv``."""
 _UNLIMITED = (("grpc.max_receive_message_length", -1), ("grpc.max_send_message_length", -1))
 
 
-class NotBuilt(Exception):
-    """The server answers a method by UNIMPLEMENTED; the message is its name."""
+class Unimplemented(Exception):
+    """The server returned UNIMPLEMENTED. The message is the method's name."""
 
 
 class Server:
-    """Where one is reached; ``address`` is ``host:port``."""
+    """A gRPC connection to the server at ``address`` (``host:port``)."""
 
     def __init__(self, address: str) -> None:
         self.address = address
         self.channel = grpc.insecure_channel(address, options=_UNLIMITED)
 
-    def call(self, name: str, message: Any, within_s: float = PATIENCE_S) -> Any:
-        """The answer of a unary method. Raises ``grpc.RpcError``, ``NotBuilt``."""
+    def call(self, name: str, message: Any, within_s: float = TIMEOUT_S) -> Any:
+        """Call a unary method. Raises ``grpc.RpcError`` or ``Unimplemented``."""
         method = METHODS[name]
         ask = self.channel.unary_unary(
             method.path, method.request.SerializeToString, method.response.FromString
@@ -52,8 +52,8 @@ class Server:
         except grpc.RpcError as error:
             raise _known(error, name) from error
 
-    def answers(self, name: str, message: Any, within_s: float) -> Iterator[Any]:
-        """Those of a method with a stream, to one request."""
+    def responses(self, name: str, message: Any, within_s: float) -> Iterator[Any]:
+        """Send one request to a streaming method, and yield the responses."""
         method = METHODS[name]
         ask = self.channel.stream_stream(
             method.path, method.request.SerializeToString, method.response.FromString
@@ -64,12 +64,12 @@ class Server:
             raise _known(error, name) from error
 
     def clean(self) -> int:
-        """Nothing is left of former cases; the store's revision."""
-        with suppress(NotBuilt):  # then there are none
+        """Delete all leases and keys, and return the store's revision."""
+        with suppress(Unimplemented):  # then there are no leases
             self._revoke_leases()
         self.call("DeleteRange", pb.DeleteRangeRequest(**_EVERYTHING))
-        answer = self.call("Range", pb.RangeRequest(**_EVERYTHING, count_only=True))
-        revision: int = answer.header.revision
+        response = self.call("Range", pb.RangeRequest(**_EVERYTHING, count_only=True))
+        revision: int = response.header.revision
         return revision
 
     def _revoke_leases(self) -> None:
@@ -81,29 +81,34 @@ class Server:
 
 
 def _known(error: grpc.RpcError, name: str) -> Exception:
-    return NotBuilt(name) if error.code() is grpc.StatusCode.UNIMPLEMENTED else error
+    return Unimplemented(name) if error.code() is grpc.StatusCode.UNIMPLEMENTED else error
 
 
 class Conversation:
-    """Answers the lines of one case."""
+    """Runs the lines of one case."""
 
     def __init__(self, server: Server, base: int, *, is_recording: bool = False) -> None:
-        """``is_recording``: nobody knows how much there will be to watch."""
+        """Start a case.
+
+        With ``is_recording``, the number of watch events is not known in advance.
+        """
         self._server = server
         self._base = base
         self._watch_lines_min = _ENDLESS if is_recording else 0
         self._names: dict[str, str] = {}
         self._watches: Watches | None = None
 
-    def run(self, case: Sequence[Answered]) -> list[Answered]:
-        """The same lines with this server's answers; what was watched stands behind the last."""
+    def run(self, case: Sequence[Exchange]) -> list[Exchange]:
+        """Return the lines with this server's responses. Watch events follow the last line."""
         try:
-            told = [Answered(line, tuple(self._line(line, answers))) for line, answers in case]
+            seen = [Exchange(line, tuple(self._line(line, responses))) for line, responses in case]
             if self._watches is not None:
-                expected = sum(answer.startswith("#") for _, answers in case for answer in answers)
+                expected = sum(
+                    response.startswith("#") for _, responses in case for response in responses
+                )
                 watched = self._watched(self._watches, max(expected, self._watch_lines_min))
-                told[-1] = Answered(told[-1].line, (*told[-1].answers, *watched))
-            return told
+                seen[-1] = Exchange(seen[-1].line, (*seen[-1].responses, *watched))
+            return seen
         finally:
             if self._watches is not None:
                 self._watches.close()
@@ -119,25 +124,25 @@ class Conversation:
             yield self._http(line)
             return
         for text in split(line, ";"):
-            answer = self._answer(text)
-            if answer:
-                yield answer
+            response = self._respond(text)
+            if response:
+                yield response
 
     def _command(self, line: str) -> Sequence[str]:
-        told = tuple(run_command(line, self._server.address, self._base))
-        missing = re.search(r"unknown method \S+/(\w+)", " ".join(told))
+        seen = tuple(run_command(line, self._server.address, self._base))
+        missing = re.search(r"unknown method \S+/(\w+)", " ".join(seen))
         if missing:
-            raise NotBuilt(missing[1])
-        return told
+            raise Unimplemented(missing[1])
+        return seen
 
     def _soon(self, text: str, expected: Sequence[str]) -> str:
-        """Asked until the answer is as expected: the server has something to do before."""
-        deadline_s = time.monotonic() + PATIENCE_S
-        while (answer := self._answer(text)) not in expected and time.monotonic() < deadline_s:
+        """Repeat a request until it gets the expected response or times out."""
+        deadline_s = time.monotonic() + TIMEOUT_S
+        while (response := self._respond(text)) not in expected and time.monotonic() < deadline_s:
             threading.Event().wait(0.05)
-        return answer
+        return response
 
-    def _answer(self, text: str) -> str:
+    def _respond(self, text: str) -> str:
         if text == "ask for progress":
             self._watching().ask_for_progress()
             return ""
@@ -160,32 +165,32 @@ class Conversation:
                 return self._snapshot()
             if name in ("LeaseKeepAlive", "Observe"):
                 return self._streamed(name, request)
-            answer = self._server.call(name, request.message, request.within_s)
+            response = self._server.call(name, request.message, request.within_s)
         except grpc.RpcError as error:
             return error_text(error)
         if isinstance(request.message, pb.LeaseGrantRequest) and not request.message.ID:
-            self._names["LEASE"] = str(answer.ID)
-        is_quiet = isinstance(answer, _QUIET) and "prev_kv" not in text
-        return "" if is_quiet or _is_as_asked(request.message, answer) else self._shown(answer)
+            self._names["LEASE"] = str(response.ID)
+        is_quiet = isinstance(response, _QUIET) and "prev_kv" not in text
+        return "" if is_quiet or _is_as_asked(request.message, response) else self._shown(response)
 
-    def _shown(self, answer: Any) -> str:
-        text = shown(answer, self._base)
+    def _shown(self, response: Any) -> str:
+        text = shown(response, self._base)
         lease = self._names.get("LEASE")
         return text.replace(lease, "$LEASE") if lease else text
 
     def _streamed(self, name: str, request: Request) -> str:
-        answers: list[str] = []
+        responses: list[str] = []
         try:
-            for answer in self._server.answers(name, request.message, request.within_s):
-                answers.append(shown(answer, self._base))  # noqa: PERF401 - some before an error
+            for response in self._server.responses(name, request.message, request.within_s):
+                responses.append(shown(response, self._base))  # noqa: PERF401 - keep partial results
         except grpc.RpcError as error:
-            if not answers:  # otherwise it is the end that the client has set
+            if not responses:  # otherwise it is the client's own deadline
                 return error_text(error)
-        return "; ".join(answers)
+        return "; ".join(responses)
 
     def _snapshot(self) -> str:
-        """Parts that add up; the last one is the hash of the others."""
-        parts = list(self._server.answers("Snapshot", pb.EmptyRequest(), PATIENCE_S))
+        """Download a snapshot, and describe whether its hash, size and byte counts are right."""
+        parts = list(self._server.responses("Snapshot", pb.EmptyRequest(), TIMEOUT_S))
         content = b"".join(part.blob for part in parts[:-1])
         is_whole = hashlib.sha256(content).digest() == parts[-1].blob
         left = [part.remaining_bytes for part in parts]
@@ -204,32 +209,32 @@ class Conversation:
         create = pb.WatchCreateRequest(key=LAST_KEY, watch_id=LAST_WATCH)
         watches.create(pb.WatchRequest(create_request=create))
         self._server.call("Put", pb.PutRequest(key=LAST_KEY))
-        watches.finish(expected, within_s=_RECORDING_S if expected == _ENDLESS else PATIENCE_S)
+        watches.finish(expected, within_s=_RECORDING_S if expected == _ENDLESS else TIMEOUT_S)
         if watches.error() == grpc.StatusCode.UNIMPLEMENTED.name:
-            raise NotBuilt("Watch")
+            raise Unimplemented("Watch")
         return watches.lines()
 
     # --- HTTP --------------------------------------------------------------------------
 
     def _http(self, line: str) -> str:
-        """``POST /path JSON``; in it ``<a>`` stands for a in Base64, ``"r+1"`` for a revision."""
+        """Send ``METHOD /path JSON``, expanding ``<a>`` to Base64 and ``"r+1"`` to a revision."""
         method, path, *body = line.split(" ", 2)
         content = re.sub(r"<(\w+)>", lambda m: _base64(m[1]), "".join(body))
         content = re.sub(r'"r([+-]\d+)"', lambda m: f'"{self._base + int(m[1])}"', content)
         url = f"http://{self._server.address}{path}"
-        answer = httpx.request(
-            method, url, content=content or None, timeout=PATIENCE_S, verify=NO_TLS
+        response = httpx.request(
+            method, url, content=content or None, timeout=TIMEOUT_S, verify=NO_TLS
         )
-        if answer.status_code == httpx.codes.NOT_IMPLEMENTED:
-            raise NotBuilt(path)
-        return f"{answer.status_code} {json_text(answer.content, self._base)}"
+        if response.status_code == httpx.codes.NOT_IMPLEMENTED:
+            raise Unimplemented(path)
+        return f"{response.status_code} {json_text(response.content, self._base)}"
 
 
-def _is_as_asked(request: Any, answer: Any) -> bool:
-    """A lease that has the id and the time that were wanted."""
-    return isinstance(answer, pb.LeaseGrantResponse) and (request.ID, request.TTL) == (
-        answer.ID,
-        answer.TTL,
+def _is_as_asked(request: Any, response: Any) -> bool:
+    """Return whether a lease was granted with the requested ID and TTL."""
+    return isinstance(response, pb.LeaseGrantResponse) and (request.ID, request.TTL) == (
+        response.ID,
+        response.TTL,
     )
 
 

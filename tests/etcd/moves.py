@@ -1,4 +1,4 @@
-"""Keys move from a server with etcd's API to a kvorum cluster, and back, while they change."""
+"""Migrates keys from an etcd server to a kvorum cluster and back, while they are changing."""
 
 import asyncio
 import signal
@@ -33,19 +33,19 @@ INTERRUPTED = 130
 
 
 class EtcdKeys:
-    """Those with the prefix, over the JSON gateway."""
+    """Reads and writes the keys under ``PREFIX`` through the JSON gateway."""
 
     def __init__(self, address: str) -> None:
         self._url = f"http://{address}/v3/"
 
     def ask(self, path: str, **fields: object) -> Mapping[str, object]:
-        answer = httpx.post(self._url + path, json=fields, timeout=30, verify=NO_TLS)
-        answer.raise_for_status()
-        found: Mapping[str, object] = answer.json()
+        response = httpx.post(self._url + path, json=fields, timeout=30, verify=NO_TLS)
+        response.raise_for_status()
+        found: Mapping[str, object] = response.json()
         return found
 
     def change(self, changes: Mapping[str, bytes | None], *, lease: int = 0) -> None:
-        """At one revision."""
+        """Apply puts and deletions (None) in one transaction."""
         operations: list[object] = []
         for name, value in changes.items():
             key = _base64(f"{PREFIX}{name}".encode())
@@ -73,7 +73,7 @@ def _base64(raw: bytes) -> str:
 
 @contextmanager
 def node(directory: Path) -> Iterator[str]:
-    """The REST address of a cluster of its own."""
+    """Start a single-node cluster, and yield its REST address."""
     directory.mkdir()
     ours = NodeProcess(directory)
     try:
@@ -96,14 +96,14 @@ def there_and_back(etcd_address: str, endpoint: str) -> None:
     etcd.change({"json": b'{"a":1.0}', "text": b"hello", "empty": b""})
     there = ("import", "--from-etcd", etcd_address, "--only", PREFIX)
     with run.started(*there) as process:
-        eventually("all is copied", lambda: ours() == etcd.all())
+        eventually("all keys are copied", lambda: ours() == etcd.all())
         etcd.change({"0001": None, "0002": b"2", "json": b"[1]"})
         etcd.ask("lease/grant", TTL=TTL_S, ID=4711)
         etcd.change({"leased": b"1"}, lease=4711)
-        eventually("the key with a lease is there", lambda: "leased" in ours())
-        eventually("it ends with its lease", lambda: "leased" not in ours())
+        eventually("the leased key is copied", lambda: "leased" in ours())
+        eventually("the leased key expires", lambda: "leased" not in ours())
         etcd.change({"last": b"1"})
-        eventually("changes have followed", lambda: ours() == etcd.all())
+        eventually("the changes are copied", lambda: ours() == etcd.all())
         process.send_signal(signal.SIGINT)
         code, out, _ = ended(process)
         assert code == INTERRUPTED
@@ -119,17 +119,17 @@ def _back(etcd: EtcdKeys, run: CommandLine, etcd_address: str) -> None:
     assert "--replace" in run("import", "--from-etcd", etcd_address, "--once", code=1).err
     back = ("export", "--to-etcd", etcd_address, "--prefix", PREFIX)
     assert "--replace" in run(*back, "--once", code=1).err
-    assert "0003" in etcd.all(), "refused, and yet something was changed"
+    assert "0003" in etcd.all(), "the rejected export changed the target"
     with run.started(*back, "--replace") as process:
-        eventually("all is back", lambda: etcd.all().get("new") == b"[1, 2]")
+        eventually("all keys are copied back", lambda: etcd.all().get("new") == b"[1, 2]")
         run("put", f"{PREFIX}newer", "1")
-        eventually("changes have followed", lambda: etcd.all().get("newer") == b"1")
+        eventually("the changes are copied", lambda: etcd.all().get("newer") == b"1")
         process.terminate()
         assert ended(process)[0] == 128 + signal.SIGTERM
 
 
 def refusals(etcd_address: str) -> None:
-    """What a move has to know from other failures."""
+    """Check that the etcd client raises the specific errors that a migration handles."""
     etcd = EtcdKeys(etcd_address)
     for number in range(4):
         etcd.change({"refusals": b"%d" % number})

@@ -1,9 +1,9 @@
-"""Requests for keys that chance makes: etcd and kvorum have to answer all of them alike.
+"""Differential testing: etcd and kvorum must give the same responses to random requests.
 
-They are about a few keys and leases, so that they meet each other. A conversation is made from its
-seed and number alone. It ends where kvorum refuses a transaction that puts a key and deletes it:
-etcd does not notice all of these, and some end its process. At the end all that changed is watched,
-and by watches that chance makes, too.
+The requests use only a few keys and leases, so that they interact. A sequence is determined by its
+seed and number. It stops when kvorum rejects a transaction that both puts and deletes a key,
+because etcd misses some of those and crashes on others. Afterwards, the servers' events are
+compared, through a watch on all keys and through random watches.
 """
 
 import time
@@ -17,11 +17,11 @@ from google.protobuf.message import Message
 
 from kvorum.etcd.pb import etcd_pb2 as pb
 from tests.etcd.answers import error_text, shown
-from tests.etcd.conversation import PATIENCE_S, Server
+from tests.etcd.conversation import TIMEOUT_S, Server
 from tests.etcd.watching import Watches
 
 REQUESTS = 8
-"""Of a conversation, which begins with an empty store."""
+"""The number of requests in a sequence, which starts with an empty store."""
 _KEYS = (b"a", b"b", b"b\0", b"c", b"d")
 _ENDS = (b"", b"", b"", b"b", b"c", b"d", b"z", b"\0")
 _VALUES = (b"1", b"1.0", b"2", b"x", b"")
@@ -29,9 +29,9 @@ _LEASE, _OTHER_LEASE, _NO_LEASE = 77, -5, 4711
 _TTLS = (-1, 0, 2, 60, 9_000_000_000, 9_000_000_001)
 _WATCHES = 4
 _NOPUT, _NODELETE = pb.WatchCreateRequest.NOPUT, pb.WatchCreateRequest.NODELETE
-_PATIENCE_S = 5.0
+_WATCH_TIMEOUT_S = 5.0
 _UNKNOWN = 9
-"""A relation, or something to compare, that does not exist."""
+"""An invalid enum value for a comparison's operator or target."""
 _DEPTH_MAX = 3
 _IMPOSSIBLE = (
     "INVALID_ARGUMENT: etcdserver: key not found",
@@ -45,14 +45,14 @@ _T = TypeVar("_T")
 
 
 class _Dice:
-    """``base`` is the revision at which the conversation began."""
+    """Generates random requests. ``base`` is the revision at which the sequence started."""
 
     def __init__(self, seed: str, base: int) -> None:
         self._random = Random(seed)
         self._base = base
 
     def request(self) -> tuple[str, Message]:
-        """With the name of its method."""
+        """Return a method name and a request for it."""
         make: Callable[[], tuple[str, Message]] = self._random.choice(
             (
                 lambda: ("Put", self._put()),
@@ -120,7 +120,7 @@ class _Dice:
         return request
 
     def _key(self) -> bytes:
-        """Seldom none."""
+        """Return a key, which is occasionally empty or a zero byte."""
         return self._one(*_KEYS) if self._is(0.98) else self._one(b"", b"\0")
 
     def _put(self) -> pb.PutRequest:
@@ -176,13 +176,13 @@ class Party(NamedTuple):
     server: Server
     base: int
 
-    def answer(self, seed: str) -> str:
+    def response(self, seed: str) -> str:
         name, request = _Dice(seed, self.base).request()
         try:
-            answer = self.server.call(name, request)
-            if isinstance(answer, pb.LeaseTimeToLiveResponse):
-                answer.keys.sort()  # etcd tells them in no order
-            return shown(answer, self.base)
+            response = self.server.call(name, request)
+            if isinstance(response, pb.LeaseTimeToLiveResponse):
+                response.keys.sort()  # etcd returns them unordered
+            return shown(response, self.base)
         except grpc.RpcError as error:
             return error_text(error)
 
@@ -190,10 +190,10 @@ class Party(NamedTuple):
         self.server.call("LeaseGrant", pb.LeaseGrantRequest(ID=_LEASE, TTL=600))
 
     def changes(self, expected: int | None = None) -> Sequence[str]:
-        """All since the beginning, with what was there before.
+        """Return all events since the start, with previous values.
 
-        kvorum tells progress when all was told; etcd does so earlier, so it is known how many to
-        wait for.
+        kvorum sends progress only after all events, but etcd can send it earlier. For etcd, pass
+        the ``expected`` number of events.
         """
         everything = pb.RangeRequest(key=b"\0", range_end=b"\0", count_only=True)
         if self.server.call("Range", everything).header.revision == self.base:
@@ -207,13 +207,13 @@ class Party(NamedTuple):
             if expected is None:
                 watches.ask_for_progress()
             else:
-                watches.await_lines(expected, within_s=PATIENCE_S)
+                watches.await_lines(expected, within_s=TIMEOUT_S)
             return [line for line in watches.lines() if "progress" not in line]
         finally:
             watches.close()
 
     def watched(self, seed: str) -> Watches:
-        """By some of chance, while one key after the other is put and deleted."""
+        """Open random watches, then put every key and delete a range."""
         dice = _Dice(f"{seed}.watches", self.base)
         watches = Watches(self.server.channel, self.base)
         for _ in range(_WATCHES):
@@ -225,7 +225,7 @@ class Party(NamedTuple):
 
 
 def differences(etcd: Server, kvorum: Server, seed: int, conversations: int) -> Iterator[str]:
-    """The first one of each conversation, with the request."""
+    """Yield the first difference in each sequence, with the request that caused it."""
     for number in range(conversations):
         parties = Party(kvorum, kvorum.clean()), Party(etcd, etcd.clean())
         for party in parties:
@@ -238,12 +238,12 @@ def _difference(ours: Party, theirs: Party, seed: str) -> Iterator[str]:
     for step in range(REQUESTS):
         place = f"{seed}.{step}"
         name, request = _Dice(place, ours.base).request()
-        answer = ours.answer(place)
-        if _DUPLICATE in answer:
+        response = ours.response(place)
+        if _DUPLICATE in response:
             return
-        expected = theirs.answer(place)
-        if answer != expected and not (_is_refusal(answer) and _is_refusal(expected)):
-            yield f"{place}: {name}\n{request}etcd:   {expected}\nkvorum: {answer}"
+        expected = theirs.response(place)
+        if response != expected and not (_is_refusal(response) and _is_refusal(expected)):
+            yield f"{place}: {name}\n{request}etcd:   {expected}\nkvorum: {response}"
             return
         is_compacted = is_compacted or name == "Compact"
     if not is_compacted:
@@ -254,21 +254,21 @@ def _difference(ours: Party, theirs: Party, seed: str) -> Iterator[str]:
         yield from _watched_otherwise(ours, theirs, seed)
 
 
-def _is_refusal(answer: str) -> bool:
-    """Of a transaction with something impossible; releases of etcd look in different orders."""
-    return answer.startswith(_IMPOSSIBLE)
+def _is_refusal(response: str) -> bool:
+    """Return whether this is an operation error, which etcd versions check in different orders."""
+    return response.startswith(_IMPOSSIBLE)
 
 
 def _watched_otherwise(ours: Party, theirs: Party, seed: str) -> Iterator[str]:
-    """Nobody knows how much there is to be told, so both get some time to tell the same."""
+    """Yield a difference if random watches do not report the same events within a timeout."""
     with closing(ours.watched(seed)) as our_watches, closing(theirs.watched(seed)) as their_watches:
-        until_s = time.monotonic() + _PATIENCE_S
+        until_s = time.monotonic() + _WATCH_TIMEOUT_S
         while True:
-            told, expected = our_watches.lines(), their_watches.lines()
-            if told == expected:
+            seen, expected = our_watches.lines(), their_watches.lines()
+            if seen == expected:
                 return
             if time.monotonic() >= until_s:
                 break
             our_watches.await_lines(len(expected), within_s=0.05)
-            their_watches.await_lines(len(told), within_s=0.05)
-    yield "\n".join((f"{seed}, watched, etcd:", *expected, "kvorum:", *told))
+            their_watches.await_lines(len(seen), within_s=0.05)
+    yield "\n".join((f"{seed}, watched, etcd:", *expected, "kvorum:", *seen))

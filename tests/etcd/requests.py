@@ -1,4 +1,4 @@
-"""Reads the requests of a case: see README.md for what they look like."""
+"""Parses the requests of a case. README.md describes the syntax."""
 
 import json
 import re
@@ -17,19 +17,19 @@ _REVISION = re.compile(r"r([+-]\d+)?")
 _COMPARISON = re.compile(r"(\w+)\((.+)\) (\S+) (\S+)")
 _RELATIONS = {"=": "EQUAL", ">": "GREATER", "<": "LESS", "!=": "NOT_EQUAL"}
 _TARGETS = {"create": "create_revision", "mod": "mod_revision"}
-"""Where a comparison's operand is not called like its target."""
+"""The comparison targets whose operand field has a different name."""
 _OPEN, _CLOSED, _QUOTES = "([{<", ")]}>", "\"'"
 
 
 class Scope(NamedTuple):
-    """What a request may refer to: the revision ``r``, and ``$NAME`` for what was answered."""
+    """The values that a request can refer to: the revision ``r``, and ``$NAME`` variables."""
 
     base: int = 0
     names: Mapping[str, str] = {}
 
 
 class Request(NamedTuple):
-    """``within_s``: how long the client waits for the answer."""
+    """A parsed request. ``within_s`` is its timeout."""
 
     method: Method
     message: Message
@@ -37,7 +37,7 @@ class Request(NamedTuple):
 
 
 def split(text: str, separator: str) -> list[str]:
-    """At every separator that is in no brackets or quotes."""
+    """Split ``text`` at each separator that is outside brackets and quotes."""
     parts, depth, quote = [""], 0, ""
     for position, letter in enumerate(text):
         if quote:
@@ -60,7 +60,7 @@ def _is_relation(text: str, position: int) -> bool:
 
 
 def parse(text: str, scope: Scope) -> Request:
-    """One request of a unary method, or the first one of a stream."""
+    """Parse a unary request, or the first request of a stream."""
     within_s = 10.0
     if text.startswith("briefly "):
         within_s, text = 0.5, text.removeprefix("briefly ")
@@ -85,7 +85,7 @@ def to_bytes(text: str) -> bytes:
 
 
 def to_range(text: str) -> Mapping[str, Any]:
-    """``a``, ``[a, b)`` or ``[a, ∞)``."""
+    """Parse ``a``, ``[a, b)`` or ``[a, ∞)`` into ``key`` and ``range_end``."""
     if not text.startswith("["):
         return {"key": to_bytes(text)}
     key, end = text[1:-1].split(", ")
@@ -118,7 +118,7 @@ _KEY_VERBS = {"put": _put, "get": _get, "delete": _delete, "watch": _watch}
 
 
 def _txn(text: str, scope: Scope) -> pb.TxnRequest:
-    """``txn(if …, … then …, … else …, …)``; each of the three parts may be missing."""
+    """Parse ``txn(if …, … then …, … else …, …)``. Each of the three parts is optional."""
     parts: dict[str, str] = {}
     part = ""
     for word in split(text.removeprefix("txn(").removesuffix(")"), " "):
@@ -135,7 +135,7 @@ def _txn(text: str, scope: Scope) -> pb.TxnRequest:
 
 
 def _listed(text: str) -> Iterator[str]:
-    """``129 × put k#=1`` stands for 129 of them, ``#`` for the number of each."""
+    """Split a list, expanding ``129 × put k#=1`` to 129 items with ``#`` as the counter."""
     for each in split(text, ","):
         count, times, repeated = each.partition(" × ")
         if times:
@@ -159,9 +159,9 @@ def _operation(text: str, scope: Scope) -> pb.RequestOp:
 
 
 def _compare(text: str, scope: Scope) -> pb.Compare:
-    """``mod(a) = r+1``, ``value([a, b)) > x``; a relation may be a number."""
+    """Parse ``mod(a) = r+1`` or ``value([a, b)) > x``. The operator can also be a number."""
     match = _COMPARISON.fullmatch(text)
-    assert match, f"{text!r} is no comparison"
+    assert match, f"{text!r} is not a comparison"
     target, keys, relation, operand = match.groups()
     compare = pb.Compare(**to_range(keys))
     compare.target = pb.Compare.CompareTarget.Value(target.upper())
@@ -175,7 +175,7 @@ def _compare(text: str, scope: Scope) -> pb.Compare:
 
 
 def _filled(message: Any, words: Sequence[str], scope: Scope) -> Any:
-    """``name`` sets a flag, ``name=value`` any other field; lists and messages are JSON."""
+    """Set fields: ``name`` sets a flag, ``name=value`` any other. Lists and messages are JSON."""
     for word in words:
         name, equals, value = word.partition("=")
         _set(message, name, value if equals else "true", scope)

@@ -1,4 +1,4 @@
-"""Real servers with one member each, on free ports, gone at the end."""
+"""Starts single-member etcd and kvorum servers on free ports."""
 
 import subprocess
 from collections.abc import Iterator
@@ -15,7 +15,7 @@ from tests.support.wait import eventually
 
 @contextmanager
 def etcd(program: Path, directory: Path) -> Iterator[str]:
-    """The address of its clients."""
+    """Run etcd, and yield its client address."""
     address, peers = f"localhost:{free_port()}", f"http://localhost:{free_port()}"
     options = {
         "name": "one",
@@ -47,7 +47,7 @@ def _is_healthy(address: str) -> bool:
 
 @contextmanager
 def kvorum(directory: Path) -> Iterator[str]:
-    """The address of its clients."""
+    """Run a kvorum node, and yield the address of its etcd API."""
     node = NodeProcess(directory)
     address = f"localhost:{free_port()}"
     try:

@@ -1,4 +1,4 @@
-"""kvorum answers etcd's clients as etcd does: all cases but the slow ones."""
+"""kvorum gives etcd's recorded responses in all cases, except the slow ones."""
 
 import json
 from collections.abc import Iterator
@@ -33,8 +33,8 @@ def test_case(server: Server, case: Case) -> None:
 
 
 @pytest.mark.parametrize("left", ["59", "60"])
-def test_what_is_left_of_a_lease_is_no_difference(left: str) -> None:
-    """None of it has passed for who asks at the moment when a new leader's clock begins."""
+def test_remaining_ttl_is_masked(left: str) -> None:
+    """The remaining TTL can equal the granted one, right after a new leader restarts the clock."""
     body = json.dumps({"TTL": left, "grantedTTL": "60"}).encode()
     assert json_text(body, 0) == '{"TTL": "~", "grantedTTL": "60"}'
 

@@ -1,4 +1,4 @@
-"""The move against kvorum's own etcd API; ``make etcd`` has it against etcd itself."""
+"""Migrations against kvorum's own etcd API. ``make etcd`` runs them against etcd."""
 
 import signal
 from base64 import b64decode, b64encode
@@ -17,7 +17,7 @@ def test_keys_move_there_and_back(tmp_path: Path) -> None:
         moves.refusals(address)
 
 
-def test_it_goes_on_when_etcd_is_there_again(tmp_path: Path) -> None:
+def test_import_resumes_after_etcd_restarts(tmp_path: Path) -> None:
     address = f"localhost:{free_port()}"
     etcd, old = moves.EtcdKeys(address), NodeProcess(tmp_path)
     with moves.node(tmp_path / "moved") as endpoint:
@@ -38,7 +38,8 @@ def test_it_goes_on_when_etcd_is_there_again(tmp_path: Path) -> None:
                 etcd.change({"a": None, "b": b"2"})
                 left = ["move/b"]
                 eventually(
-                    "it has gone on", lambda: run("ls", "move/", "--keys-only").lines == left
+                    "the import has resumed",
+                    lambda: run("ls", "move/", "--keys-only").lines == left,
                 )
         finally:
             old.close()
@@ -68,7 +69,7 @@ def _text(raw: bytes) -> str:
 
 
 def test_keys_that_are_not_utf8_are_left_out(tmp_path: Path) -> None:
-    """Neither taken for those whose names show them, nor deleted at the target."""
+    """They are not confused with their escaped spellings, nor deleted from the target."""
     address = f"localhost:{free_port()}"
     old, source = NodeProcess(tmp_path), moves.EtcdKeys(address)
     (tmp_path / "new").mkdir()
@@ -96,7 +97,7 @@ def test_keys_that_are_not_utf8_are_left_out(tmp_path: Path) -> None:
                 source.ask("kv/deleterange", key=_text(b"move/\x93"))
                 put_raw(source, b"4", b"move/last")
                 eventually(
-                    "changes have followed", lambda: raw_keys(target).get(b"move/last") == b"4"
+                    "the changes are copied", lambda: raw_keys(target).get(b"move/last") == b"4"
                 )
                 process.send_signal(signal.SIGINT)
                 assert f"except for {len(NAMELESS)} keys" in ended(process)[1]

@@ -1,4 +1,4 @@
-"""The watches of a case, all on one stream, as the Go client does it."""
+"""The watches of a case. They share one stream, as in the Go client."""
 
 import queue
 import threading
@@ -11,11 +11,11 @@ from kvorum.etcd.pb import etcd_pb2 as pb
 from tests.etcd.answers import error_text, pair, relative
 
 LAST_KEY, LAST_WATCH = b"~last", 999
-"""Whatever a case watched was told before a change that comes after it all."""
+"""A sentinel that is written and watched last, to show that earlier events have arrived."""
 
 
 class Watches:
-    """Collects what the server sends; all of it is shown at the end of the case."""
+    """Collects the server's watch responses, which are shown at the end of the case."""
 
     def __init__(self, channel: grpc.Channel, base: int) -> None:
         self._base = base
@@ -43,7 +43,7 @@ class Watches:
                 self._news.notify_all()
 
     def create(self, request: pb.WatchRequest) -> None:
-        """Done when the server has answered."""
+        """Create a watch, and wait for the server's response."""
         before = self._count_created()
         self._requests.put(request)
         self._await(lambda: self._count_created() > before, within_s=10)
@@ -52,13 +52,13 @@ class Watches:
         return sum(response.created for response in self._responses)
 
     def cancel(self, watch_id: int) -> None:
-        """The same."""
+        """Cancel a watch, and wait for the server's response."""
         request = pb.WatchCancelRequest(watch_id=watch_id)
         self._requests.put(pb.WatchRequest(cancel_request=request))
         self._await(lambda: any(response.canceled for response in self._responses), within_s=10)
 
     def ask_for_progress(self) -> None:
-        """Until it is told: a server whose watches lag behind says nothing."""
+        """Request progress until it arrives. A server does not respond while its watches lag."""
         request = pb.WatchRequest(progress_request=pb.WatchProgressRequest())
         for _ in range(100):
             self._requests.put(request)
@@ -70,11 +70,11 @@ class Watches:
             return bool(self._news.wait_for(lambda: self._error or condition(), within_s))
 
     def await_lines(self, count: int, *, within_s: float) -> None:
-        """Until so many can be shown."""
+        """Wait until there are at least ``count`` lines to show."""
         self._await(lambda: len(self.lines()) >= count, within_s=within_s)
 
     def finish(self, lines: int, *, within_s: float) -> None:
-        """Until that many lines can be shown, and the last change of all was seen."""
+        """Wait until there are at least ``lines`` lines, and the sentinel's event has arrived."""
         self._await(lambda: len(self.lines()) >= lines and self._saw_last(), within_s=within_s)
 
     def _saw_last(self) -> bool:
@@ -84,16 +84,16 @@ class Watches:
         return self._error
 
     def lines(self) -> Sequence[str]:
-        """By watch; ``created`` alone says nothing."""
-        told = [r for r in self._responses if r.watch_id != LAST_WATCH]
-        told.sort(key=lambda response: response.watch_id)
-        return [line for response in told for line in self._lines(response)]
+        """Format the responses, grouped by watch. Plain ``created`` responses are omitted."""
+        seen = [r for r in self._responses if r.watch_id != LAST_WATCH]
+        seen.sort(key=lambda response: response.watch_id)
+        return [line for response in seen for line in self._lines(response)]
 
     def _lines(self, response: pb.WatchResponse) -> Iterator[str]:
         name = f"#{response.watch_id}"
         yield from (f"{name} {self._event(event)}" for event in response.events)
         if any(event.kv.mod_revision > response.header.revision for event in response.events):
-            yield f"{name} tells of a revision above the header's"
+            yield f"{name} has an event newer than its header"
         if response.fragment:
             yield f"{name} goes on in another part"
         if response.canceled:

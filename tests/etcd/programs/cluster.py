@@ -95,7 +95,7 @@ class EtcdCluster(PodCluster):
         return int(info.json()["store"]["compactedRevision"])
 
     def leader(self) -> int:
-        return eventually("all know the same leader", self._leader) - 1
+        return eventually("all nodes agree on the leader", self._leader) - 1
 
     def _leader(self) -> int | None:
         """Return the leader's number plus one, or None if the nodes disagree."""

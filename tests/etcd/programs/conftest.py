@@ -7,7 +7,7 @@ from tests.etcd.programs.cluster import EtcdCluster
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[EtcdCluster]:
-    """Shared by the tests of a program, which use keys of their own and leave all nodes running."""
+    """Start a cluster for a module's tests, which must use their own keys and leave it running."""
     with EtcdCluster(tmp_path_factory.mktemp("cluster")) as cluster:
         cluster.start_founders()
         yield cluster

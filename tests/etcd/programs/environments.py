@@ -1,4 +1,4 @@
-"""What the programs need, installed once by name below ``.cache/``."""
+"""Installs the dependencies of the client programs once, under ``.cache/``."""
 
 import os
 import subprocess
@@ -10,11 +10,11 @@ from tools.ensure_programs import ROOT, ensure_packages
 
 CACHE = ROOT / ".cache" / "programs"
 GO_LIBRARIES = Path("/usr/share/gocode")
-"""Where Debian's packages have them."""
+"""The GOPATH of Debian's Go packages."""
 
 
 def python_with(*packages: str, python: str = sys.executable) -> Path:
-    """Of an environment that has them; it is called after the first."""
+    """Return the interpreter of a virtual environment with ``packages``, named after the first."""
 
     def install(directory: Path) -> None:
         uv = str(Path(sys.executable).with_name("uv"))
@@ -34,7 +34,7 @@ def node_modules_with(*packages: str) -> Path:
 
 
 def go_program(source: Path) -> Path:
-    """Built from the one file, which may use etcd's client library as Debian has it."""
+    """Build a single-file Go program against Debian's etcd client library."""
     library = GO_LIBRARIES / "src/go.etcd.io/etcd/clientv3"
     ensure_packages({"go": "golang-go", str(library): "golang-etcd-server-dev"})
     program = CACHE / "go" / source.stem

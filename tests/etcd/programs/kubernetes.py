@@ -1,4 +1,4 @@
-"""Kubernetes' API server and its controllers, which keep everything in kvorum."""
+"""Runs kube-apiserver and kube-controller-manager with kvorum as their storage."""
 
 import json
 import subprocess
@@ -18,12 +18,12 @@ CONTROLLERS = "deployment-controller,replicaset-controller,namespace-controller"
 
 
 class Kubernetes:
-    """``api`` asks as an administrator."""
+    """A running control plane. ``api`` is an HTTP client with administrator access."""
 
     def __init__(
         self, directory: Path, endpoints: Sequence[str], *options: str, scheme: str = "http"
     ) -> None:
-        """``options``: more of the API server's."""
+        """Start both programs. ``options`` are extra flags for the API server."""
         self._directory = directory
         self._running: list[subprocess.Popen[bytes]] = []
         port = free_port()
@@ -41,7 +41,7 @@ class Kubernetes:
             "kube-apiserver",
             f"--etcd-servers={','.join(f'{scheme}://{endpoint}' for endpoint in endpoints)}",
             "--bind-address=127.0.0.1",
-            "--advertise-address=192.0.2.1",  # not a loopback one; nobody asks it
+            "--advertise-address=192.0.2.1",  # must not be loopback; never contacted
             "--endpoint-reconciler-type=none",
             f"--secure-port={port}",
             f"--tls-cert-file={files.certificate}",

@@ -1,4 +1,4 @@
-"""PostgreSQL instances, each led by a Patroni that finds the others through kvorum."""
+"""PostgreSQL instances that are managed by Patroni, with kvorum as its configuration store."""
 
 import json
 import os
@@ -18,27 +18,27 @@ from tools.ensure_programs import ensure_packages
 PATRONI = ("patroni[etcd3]==4.1.5", "psycopg2-binary==2.9.13")
 API_PORT = 8008
 TTL_S = 20
-"""The shortest that Patroni takes."""
+"""The shortest TTL that Patroni accepts."""
 
 
 def patroni_program() -> Path:
-    """Debian's Python runs it: the user ``postgres`` may not reach root's."""
+    """Install Patroni for Debian's Python, because the ``postgres`` user may not reach root's."""
     return python_with(*PATRONI, python="/usr/bin/python3").with_name("patroni")
 
 
 def postgres_programs() -> Path:
-    """Of the newest release of Debian's packages, which are installed if there is none."""
+    """Return the newest PostgreSQL's ``bin`` directory, installing Debian's package if needed."""
     ensure_packages({"pg_createcluster": "postgresql"})
     found = Path("/usr/lib/postgresql").glob("*/bin")
     return max(found, key=lambda path: int(path.parent.name))
 
 
 class Instances:
-    """Named ``pg0``, ``pg1`` …, each at an address of its own. They run as ``postgres``."""
+    """The instances ``pg0``, ``pg1``, ..., each on its own address, running as ``postgres``."""
 
     def __init__(self, directory: Path, hosts: Sequence[str], endpoints: Sequence[str]) -> None:
         self.sign_in: Mapping[str, str] = {}
-        """What Patroni needs for that, if the nodes of kvorum are closed."""
+        """Patroni's credentials, if authentication is enabled."""
         self._directory = directory
         self._hosts = {f"pg{number}": host for number, host in enumerate(hosts)}
         self._endpoints = endpoints
@@ -85,13 +85,13 @@ class Instances:
         return self._directory / name
 
     def _sockets(self, name: str) -> Path:
-        """Not with the data, which the others copy."""
+        """Return the socket directory. It is outside the data directory, which replicas copy."""
         return self._directory / f"{name}-sockets"
 
     def log(self, name: str) -> str:
         return (self._directory / f"{name}.log").read_text(errors="replace")
 
-    # --- their life --------------------------------------------------------------------
+    # --- lifecycle ---------------------------------------------------------------------
 
     def start(self, name: str) -> None:
         path = self._directory / f"{name}.yml"
@@ -112,7 +112,7 @@ class Instances:
             )
 
     def kill(self, name: str) -> None:
-        """Both at once, as if its machine was gone."""
+        """Stop both Patroni and PostgreSQL abruptly, as if their machine had failed."""
         patroni = self._running.pop(name)
         patroni.kill()
         patroni.wait()
@@ -124,19 +124,19 @@ class Instances:
         for name in list(self._running):
             self.kill(name)
 
-    # --- what they say -----------------------------------------------------------------
+    # --- status ------------------------------------------------------------------------
 
     def status(self, name: str) -> dict[str, Any]:
-        """Of PostgreSQL itself; nothing while it cannot be asked."""
+        """Return PostgreSQL's status from Patroni, or nothing if Patroni is unreachable."""
         try:
-            answer = httpx.get(f"http://{self._hosts[name]}:{API_PORT}/patroni", timeout=10)
+            response = httpx.get(f"http://{self._hosts[name]}:{API_PORT}/patroni", timeout=10)
         except httpx.TransportError:
             return {}
-        status: dict[str, Any] = answer.json()
+        status: dict[str, Any] = response.json()
         return status
 
     def primaries(self) -> list[str]:
-        """Which take writes."""
+        """Return the instances that accept writes."""
         return [name for name in self.names if self._takes_writes(name)]
 
     def _takes_writes(self, name: str) -> bool:
@@ -144,7 +144,7 @@ class Instances:
         return status.get("state") == "running" and status.get("role") == "primary"
 
     def settled(self) -> str | None:
-        """The primary's name once all others that run follow it."""
+        """Return the primary's name if all other running instances replicate from it."""
         states = {name: self.status(name) for name in self._running}
         followers = [
             name
@@ -157,8 +157,8 @@ class Instances:
 
     def switch_over(self, leader: str, candidate: str) -> None:
         url = f"http://{self._hosts[leader]}:{API_PORT}/switchover"
-        answer = httpx.post(url, json={"leader": leader, "candidate": candidate}, timeout=60)
-        assert answer.status_code == 200, answer.text
+        response = httpx.post(url, json={"leader": leader, "candidate": candidate}, timeout=60)
+        assert response.status_code == 200, response.text
 
     def sql(self, name: str, statement: str) -> str:
         psql = [

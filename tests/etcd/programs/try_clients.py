@@ -1,4 +1,4 @@
-"""Client libraries: each has a program that uses it, and that fails unless all is as it should."""
+"""Tests etcd client libraries, each with a program in ``clients/`` that checks its own results."""
 
 import os
 import subprocess
@@ -23,7 +23,7 @@ PYTHON = {
 def run(
     cluster: EtcdCluster, command: Sequence[str | Path], environ: dict[str, str], **others: Action
 ) -> None:
-    """Its first node ends and starts when it asks for that; ``others`` do more."""
+    """Run a client program, and kill or start node 0 when it asks. ``others`` override actions."""
     actions: dict[str, Action] = {"kill": cluster.kill, "start": cluster.resume, **others}
     process = subprocess.Popen(
         [*command, *cluster.etcd_addresses],
@@ -41,7 +41,7 @@ def run(
                 actions.pop(line.strip())(0)
                 process.stdin.write("done\n")
             assert process.wait() == 0
-            assert not actions, "it ended too early"
+            assert not actions, "the program exited early"
         finally:
             process.kill()
 
@@ -86,7 +86,7 @@ def test_go(cluster: EtcdCluster) -> None:
 
 
 def test_go_with_a_password(cluster: EtcdCluster) -> None:
-    """It signs in again when its login has ended."""
+    """The Go client authenticates again after its token has been revoked."""
 
     def start(number: int) -> None:
         cluster.resume(number)

@@ -1,4 +1,4 @@
-"""``etcdctl`` as people and scripts use it, while nodes end and come back."""
+"""Tests typical uses of ``etcdctl`` while nodes are killed and restarted."""
 
 import json
 import signal
@@ -14,7 +14,7 @@ from tests.support.wait import eventually
 
 
 class Etcdctl:
-    """``start`` leaves it running in the background until the test ends."""
+    """Runs ``etcdctl`` against the cluster."""
 
     def __init__(self, endpoints: str, directory: Path) -> None:
         self._command = [str(etcd_program("etcdctl")), f"--endpoints={endpoints}"]
@@ -22,7 +22,7 @@ class Etcdctl:
         self._running: list[subprocess.Popen[bytes]] = []
 
     def __call__(self, *words: str) -> list[str]:
-        """The lines that it prints."""
+        """Run a command, and return the lines of its output."""
         done = subprocess.run(
             [*self._command, *words], capture_output=True, text=True, timeout=60, check=False
         )
@@ -30,7 +30,7 @@ class Etcdctl:
         return done.stdout.splitlines()
 
     def start(self, *words: str) -> tuple[subprocess.Popen[bytes], Callable[[], list[str]]]:
-        """The process, and what it has printed."""
+        """Start a command that runs until the test ends. Return it and a reader for its output."""
         path = self._directory / f"etcdctl-{len(self._running)}.txt"
         with path.open("wb") as printed:
             process = subprocess.Popen([*self._command, *words], stdout=printed)
@@ -78,7 +78,7 @@ def test_a_watch_misses_nothing_while_each_node_restarts(
         put(f"without {number}")
         cluster.resume(number)
         put(f"after {number}")
-    eventually("all is told", lambda: len(printed()) >= len(expected))
+    eventually("all events have arrived", lambda: len(printed()) >= len(expected))
     assert printed() == expected
 
 
@@ -93,17 +93,17 @@ def test_a_watch_misses_nothing_while_each_node_restarts(
 def test_one_holds_it_at_a_time(
     cluster: EtcdCluster, etcdctl: Etcdctl, words: tuple[str, ...], how: signal.Signals
 ) -> None:
-    """Who is killed lets go when the lease ends."""
+    """A holder that is killed releases the lock when its lease expires."""
     name = next(word for word in words[1:] if not word.startswith("-"))
     first, first_printed = etcdctl.start(*words)
-    eventually("the first has it", first_printed)
+    eventually("the first client holds it", first_printed)
     _, second_printed = etcdctl.start(*words)
     eventually("the second waits", lambda: len(_keys(etcdctl, f"{name}/")) == 2)
     cluster.restart(cluster.leader())
     assert second_printed() == []
     assert first.poll() is None
     first.send_signal(how)
-    eventually("the second has it", second_printed)
+    eventually("the second client holds it", second_printed)
 
 
 def _keys(etcdctl: Etcdctl, prefix: str) -> list[str]:
@@ -118,7 +118,7 @@ def test_a_lease_lasts_as_long_as_it_is_renewed(cluster: EtcdCluster, etcdctl: E
     leader = cluster.leader()
     cluster.kill(leader)
     before = len(renewed())
-    eventually("it is renewed for longer than it lasts", lambda: len(renewed()) > before + 4)
+    eventually("the lease outlives its TTL", lambda: len(renewed()) > before + 4)
     cluster.resume(leader)
     assert etcdctl("get", "a") == ["a", "1"]
     renewing.kill()

@@ -1,4 +1,4 @@
-"""Kubernetes keeps its objects in kvorum, and its controllers work on them while nodes end."""
+"""Tests a Kubernetes control plane that stores its objects in kvorum, while nodes are killed."""
 
 import json
 import threading
@@ -30,10 +30,10 @@ def kubernetes(
         running.close()
 
 
-def test_it_signs_in_with_a_certificate(
+def test_certificate_authentication(
     cluster: EtcdCluster, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
-    """As docs/etcd.md says; it may also compact the history. Runs before the others do."""
+    """The setup in docs/etcd.md works, including compaction. This test must run first."""
     directory = tmp_path_factory.mktemp("closed")
     files = cluster.authority.user("kube")
     with cluster.closed():
@@ -75,8 +75,8 @@ def config_map(number: int) -> dict[str, Any]:
 
 
 def test_objects_outlast_every_node(cluster: EtcdCluster, kubernetes: Kubernetes) -> None:
-    """A watch tells of each once and in order, and pages of a list make a whole."""
-    api, told = kubernetes.api, []
+    """A watch reports each object once and in order, and a paginated list is complete."""
+    api, seen = kubernetes.api, []
     start = api.get(f"{SHOP}/configmaps").json()["metadata"]["resourceVersion"]
 
     def look() -> None:
@@ -84,8 +84,8 @@ def test_objects_outlast_every_node(cluster: EtcdCluster, kubernetes: Kubernetes
         with api.stream("GET", f"{SHOP}/configmaps", params=options) as lines:
             for line in lines.iter_lines():
                 event = json.loads(line)
-                told.append((event["type"], event["object"]["metadata"]["name"]))
-                if len(told) == COUNT:
+                seen.append((event["type"], event["object"]["metadata"]["name"]))
+                if len(seen) == COUNT:
                     return
 
     watching = threading.Thread(target=look)
@@ -100,19 +100,19 @@ def test_objects_outlast_every_node(cluster: EtcdCluster, kubernetes: Kubernetes
         assert created.status_code == 201, created.text
     watching.join(60)
     names = [f"c{number:03}" for number in range(COUNT)]
-    assert told == [("ADDED", name) for name in names]
+    assert seen == [("ADDED", name) for name in names]
 
     listed, page = [], {"limit": "70"}
     while True:
-        answer = api.get(f"{SHOP}/configmaps", params=page).json()
-        listed += [each["metadata"]["name"] for each in answer["items"]]
-        if not answer["metadata"].get("continue"):
+        response = api.get(f"{SHOP}/configmaps", params=page).json()
+        listed += [each["metadata"]["name"] for each in response["items"]]
+        if not response["metadata"].get("continue"):
             break
-        page["continue"] = answer["metadata"]["continue"]
+        page["continue"] = response["metadata"]["continue"]
     assert listed == names
 
 
-def test_of_two_writers_one_is_told_of_the_other(kubernetes: Kubernetes) -> None:
+def test_concurrent_updates_conflict(kubernetes: Kubernetes) -> None:
     api, path = kubernetes.api, f"{SHOP}/secrets"
     read = api.post(path, json={"metadata": {"name": "s"}, "stringData": {"a": "1"}}).json()
     first = api.put(f"{path}/s", json={**read, "stringData": {"a": "2"}})
@@ -121,10 +121,10 @@ def test_of_two_writers_one_is_told_of_the_other(kubernetes: Kubernetes) -> None
     assert api.get(f"{path}/s").json()["data"] == first.json()["data"]
 
 
-def test_controllers_go_on_without_any_one_node(
+def test_controllers_survive_the_loss_of_any_node(
     cluster: EtcdCluster, kubernetes: Kubernetes
 ) -> None:
-    """They make a deployment's pods, and at last take the whole namespace away."""
+    """The controllers create a deployment's pods, and finally delete its namespace."""
     api, labels = kubernetes.api, {"app": "web"}
     pod = {"containers": [{"name": "web", "image": "web:1"}]}
     spec = {
@@ -140,13 +140,13 @@ def test_controllers_go_on_without_any_one_node(
         found = api.get(f"{SHOP}/pods", params={"labelSelector": "app=web"}).json()
         return len(found["items"]) == count
 
-    eventually("its pods are there", partial(has_pods, 3))
+    eventually("the pods exist", partial(has_pods, 3))
     for number in NODES:
         cluster.kill(number)
         patch = json.dumps({"spec": {"replicas": 5 + number}})
         merge = {"Content-Type": "application/merge-patch+json"}
         assert api.patch(f"{deployments}/web", content=patch, headers=merge).is_success
-        eventually("it has grown", partial(has_pods, 5 + number))
+        eventually("the deployment has scaled up", partial(has_pods, 5 + number))
         cluster.resume(number)
     assert api.delete(SHOP).is_success
-    eventually("nothing is left", lambda: api.get(SHOP).status_code == 404, within_s=120)
+    eventually("the namespace is deleted", lambda: api.get(SHOP).status_code == 404, within_s=120)

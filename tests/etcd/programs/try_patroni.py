@@ -1,4 +1,4 @@
-"""Patroni leads three PostgreSQL instances by what kvorum tells it."""
+"""Tests Patroni with three PostgreSQL instances, and kvorum as its configuration store."""
 
 import tempfile
 import threading
@@ -27,7 +27,7 @@ def instances(cluster: EtcdCluster) -> Iterator[Instances]:
 
 @contextmanager
 def never_two_primaries(instances: Instances) -> Iterator[None]:
-    """Who takes writes before and after another did so took them at the same time."""
+    """Fail if two instances are both primary in two consecutive polls, which proves an overlap."""
     end, found = threading.Event(), []
 
     def look() -> None:
@@ -53,7 +53,7 @@ def settled(instances: Instances) -> str:
 
 
 @pytest.mark.timeout(600)
-def test_one_leads_whoever_ends(cluster: EtcdCluster, instances: Instances) -> None:
+def test_one_primary_through_failures(cluster: EtcdCluster, instances: Instances) -> None:
     for name in instances.names:
         instances.start(name)
     first = settled(instances)
@@ -76,12 +76,14 @@ def test_one_leads_whoever_ends(cluster: EtcdCluster, instances: Instances) -> N
         instances.start(second)
         assert settled(instances) == third
         rows = "by the second\nby the third"
-        eventually("it has all", lambda: instances.sql(second, "SELECT * FROM told") == rows)
+        eventually(
+            "all rows are replicated", lambda: instances.sql(second, "SELECT * FROM told") == rows
+        )
 
         leader = cluster.leader()
         cluster.kill(leader)
         cluster.kill((leader + 1) % len(NODES))
-        eventually("nobody leads without a majority", lambda: not instances.primaries())
+        eventually("there is no primary without a quorum", lambda: not instances.primaries())
         cluster.resume(leader, (leader + 1) % len(NODES))
         assert instances.sql(settled(instances), "SELECT count(*) FROM told") == "2"
 

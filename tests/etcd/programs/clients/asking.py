@@ -1,15 +1,15 @@
-"""How a client program has the test do something to the node that it is connected to."""
+"""Lets a client program ask the test to kill or start the node that it is connected to."""
 
 import os
 import sys
 
 
 def ask_to(what: str) -> None:
-    """``kill`` or ``start``; returns when it is done."""
+    """Request ``kill`` or ``start``, and wait until the test has done it."""
     print(what, flush=True)
     assert sys.stdin.readline(), "the test has ended"
 
 
 def user() -> tuple[str | None, str | None]:
-    """Name and password to sign in with; None: the nodes are open to everybody."""
+    """Return the user name and password, or None for both if authentication is disabled."""
     return os.environ.get("ETCD_USER"), os.environ.get("ETCD_PASSWORD")

@@ -1,4 +1,4 @@
-"""PyPI's aetcd, by gRPC on asyncio."""
+"""Exercises the PyPI package aetcd, an asyncio gRPC client."""
 
 import asyncio
 import sys
@@ -30,7 +30,7 @@ async def store(client: Any) -> None:
 
 
 async def sessions(client: Any, other: Any) -> None:
-    """A watch, a lease and a lock, while the node ends and comes back."""
+    """Use a watch, a lease and a lock while the node is killed and restarted."""
     watch = await client.watch(b"watched")
     await client.put(b"watched", b"before")
     event = await anext(aiter(watch))

@@ -1,4 +1,4 @@
-// etcd's own client library, by gRPC to all nodes at once. It learns of the others by itself.
+// Exercises etcd's Go client, which starts with one endpoint and discovers the other nodes.
 package main
 
 import (
@@ -70,7 +70,7 @@ func store(ctx context.Context, client *clientv3.Client) {
 	check(found.Count == 2 && string(found.Kvs[1].Value) == "2", "found", found)
 }
 
-// Everything here lasts while a node ends and comes back.
+// A watch, a lease, a lock and an election all survive a node being killed and restarted.
 func sessions(ctx context.Context, client *clientv3.Client, other *clientv3.Client) {
 	watch := client.Watch(ctx, "watched/", clientv3.WithPrefix())
 	lease, err := client.Grant(ctx, 5)

@@ -1,4 +1,4 @@
-// npm's etcd3, by gRPC to all nodes at once.
+// Exercises the npm package etcd3, a gRPC client that connects to all nodes.
 "use strict";
 
 const assert = require("node:assert/strict");

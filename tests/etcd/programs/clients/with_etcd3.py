@@ -1,4 +1,4 @@
-"""PyPI's etcd3, by gRPC."""
+"""Exercises the PyPI package etcd3, a gRPC client."""
 
 import os
 import queue
@@ -36,21 +36,21 @@ def store(client: Any) -> None:
     assert (value, about.key, about.version) == (b"1", b"a", 1)
     compare = [client.transactions.value("a") == "1"]
     success = [client.transactions.put("b", "2"), client.transactions.get("b")]
-    succeeded, answers = client.transaction(compare=compare, success=success, failure=[])
+    succeeded, responses = client.transaction(compare=compare, success=success, failure=[])
     assert succeeded
-    assert answers[1][0][0] == b"2"
+    assert responses[1][0][0] == b"2"
     assert not client.replace("a", "other", "3")
     found = client.get_range("a", "c", sort_order="descend")
     assert [value for value, _ in found] == [b"2", b"1"]
 
 
 def sessions(client: Any, other: Any) -> None:
-    """A watch, a lease and a lock, while the node ends and comes back."""
-    told: queue.SimpleQueue[Any] = queue.SimpleQueue()
-    client.add_watch_callback("watched", told.put)
+    """Use a watch, a lease and a lock while the node is killed and restarted."""
+    seen: queue.SimpleQueue[Any] = queue.SimpleQueue()
+    client.add_watch_callback("watched", seen.put)
     client.put("watched", "before")
-    answer = told.get(timeout=WAIT_S)
-    assert [event.value for event in answer.events] == [b"before"]
+    response = seen.get(timeout=WAIT_S)
+    assert [event.value for event in response.events] == [b"before"]
     lease = client.lease(WAIT_S)
     client.put("leased", "", lease=lease)
     lock = client.lock("one", ttl=WAIT_S)
@@ -58,12 +58,12 @@ def sessions(client: Any, other: Any) -> None:
     assert not other.lock("one", ttl=WAIT_S).acquire(timeout=1)
 
     ask_to("kill")
-    assert isinstance(told.get(timeout=WAIT_S), Exception)
+    assert isinstance(seen.get(timeout=WAIT_S), Exception)
     other.put("watched", "missed")
     ask_to("start")
-    eventually("it is connected again", lambda: is_answered(client.status))
-    client.add_watch_callback("watched", told.put, start_revision=answer.header.revision + 1)
-    assert [event.value for event in told.get(timeout=WAIT_S).events] == [b"missed"]
+    eventually("it is connected again", lambda: succeeds(client.status))
+    client.add_watch_callback("watched", seen.put, start_revision=response.header.revision + 1)
+    assert [event.value for event in seen.get(timeout=WAIT_S).events] == [b"missed"]
     assert lock.is_acquired()
     assert list(lease.keys) == [b"leased"]
     lease.refresh()
@@ -73,7 +73,7 @@ def sessions(client: Any, other: Any) -> None:
     assert other.lock("one", ttl=WAIT_S).acquire()
 
 
-def is_answered(call: Callable[[], object]) -> bool:
+def succeeds(call: Callable[[], object]) -> bool:
     try:
         call()
     except etcd3.exceptions.ConnectionFailedError:

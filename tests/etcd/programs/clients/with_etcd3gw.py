@@ -1,4 +1,4 @@
-"""PyPI's etcd3gw, by HTTP and JSON."""
+"""Exercises the PyPI package etcd3gw, a client for the JSON gateway."""
 
 import sys
 from typing import Any
@@ -33,7 +33,7 @@ def store(client: Any) -> None:
 
 
 def sessions(client: Any, other: Any) -> None:
-    """A watch, a lease and a lock, while the node ends and comes back."""
+    """Use a watch, a lease and a lock while the node is killed and restarted."""
     events, cancel = client.watch("watched")
     client.put("watched", "before")
     event = next(events)
