@@ -41,7 +41,7 @@ from kvorum.app.signals import Terminal
 from kvorum.app.web import WebServer, allow_descriptors, bind
 from kvorum.compiling import is_compiled
 from kvorum.errors import StartError
-from kvorum.etcd.gateway import EtcdAliasRegistry
+from kvorum.etcd.metrics import EtcdAliasRegistry
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.audit import Audit
 from kvorum.node.ports import HostSample, Origin, origin_of

@@ -1,1 +1,6 @@
-"""The front end for programs that speak etcd's API, version 3."""
+"""The etcd v3 API, served over gRPC and through a JSON gateway.
+
+``server`` assembles the services: ``kv``, ``watch``, ``lease``, ``concurrency``, ``auth``,
+``cluster`` and ``maintenance``. ``api`` has the helpers for writing a handler, and ``errors`` has
+etcd's error strings. ``remote`` is an etcd client, which the CLI uses for migrations.
+"""

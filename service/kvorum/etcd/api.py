@@ -1,13 +1,14 @@
-"""Handlers that get and give messages instead of bytes.
+"""The building blocks of etcd's services: handlers, the method table, headers and callers.
 
-``health.py`` and ``cluster.py`` are small examples. There are three kinds of methods:
+Three adapters turn a function on protobuf messages into a gRPC handler:
 
-* :func:`unary` for all that the node's service answers by one future or waiter: a plain function,
-  which answers at once or hands a :class:`Reply` to the service;
-* :func:`steps` for what takes several waits: a coroutine, which costs a task;
-* :func:`stream` for streams.
+- :func:`unary` takes a plain function, which responds immediately or passes a :class:`Reply` to the
+  node. It needs no task, so the frequent methods use it.
+- :func:`async_unary` takes a coroutine, for unary methods that wait more than once.
+- :func:`stream` takes a coroutine for a streaming method.
 
-All of them may raise the errors of :mod:`kvorum.errors` and ``CallFailed``.
+Handlers may raise ``CallFailed`` and the errors of :mod:`kvorum.errors`. See ``cluster.py`` for
+examples.
 """
 
 import logging
@@ -41,7 +42,7 @@ from kvorum.node.authenticator import Guard
 from kvorum.node.service import KvService
 from kvorum.node.status import MemberView
 
-# --- methods
+# --- Handlers -------------------------------------------------------------------------------------
 
 _log = logging.getLogger("kvorum.etcd")
 
@@ -54,7 +55,7 @@ def service(
     unary: Mapping[str, UnaryHandler] | None = None,
     stream: Mapping[str, StreamHandler] | None = None,
 ) -> Handlers:
-    """Methods by their bare names; ``name`` is the service's with its package."""
+    """Key the handlers of a service by full path. ``name`` includes the protobuf package."""
     return Handlers(
         unary={f"/{name}/{method}": handler for method, handler in (unary or {}).items()},
         stream={f"/{name}/{method}": handler for method, handler in (stream or {}).items()},
@@ -62,7 +63,7 @@ def service(
 
 
 class CallWaiter(ABC, Generic[_Result]):
-    """Waits for a result on behalf of a call: a waiter of the node's service."""
+    """A waiter for the node's service that completes a unary call with the result."""
 
     __slots__ = ("_call", "_is_done")
 
@@ -71,7 +72,7 @@ class CallWaiter(ABC, Generic[_Result]):
         self._is_done = False
 
     def done(self) -> bool:
-        """A client that gave up changes nothing: its request is under way."""
+        """Return whether a result was set. A cancelled call still waits: its request continues."""
         return self._is_done
 
     @abstractmethod
@@ -83,7 +84,7 @@ class CallWaiter(ABC, Generic[_Result]):
         self._call.fail(failed.status, failed.text)
 
     def wait_for(self, future: "Future[_Result]") -> None:
-        """Where the service gives a future."""
+        """Take the result from ``future`` when it is done."""
         future.add_done_callback(self._on_done)
 
     def _on_done(self, future: "Future[_Result]") -> None:
@@ -91,12 +92,15 @@ class CallWaiter(ABC, Generic[_Result]):
         if error is None:
             self.set_result(future.result())
         else:
-            assert isinstance(error, Exception), "nobody cancels what a call waits for"
+            assert isinstance(error, Exception), "the future of a call is never cancelled"
             self.set_exception(error)
 
 
 class Reply(CallWaiter[_Result]):
-    """Answers a call with the bytes that ``form`` makes of a result; None: somebody else does."""
+    """A waiter that responds with ``encode(result)``.
+
+    ``encode`` returns None if it has arranged for the call to be completed elsewhere.
+    """
 
     __slots__ = ("_encode",)
 
@@ -108,7 +112,7 @@ class Reply(CallWaiter[_Result]):
         self._is_done = True
         try:
             response = self._encode(result)
-        except Exception as error:  # noqa: BLE001 - every one becomes an answer
+        except Exception as error:  # noqa: BLE001 - reported to the client
             self.set_exception(error)
         else:
             if response is not None:
@@ -118,7 +122,7 @@ class Reply(CallWaiter[_Result]):
 def unary(
     request_type: type[_Request], handle: Callable[[UnaryCall, _Request], None]
 ) -> UnaryHandler:
-    """``handle`` answers the call at once or later."""
+    """Adapt ``handle``, which must complete the call now or later, to a unary handler."""
 
     def handler(call: UnaryCall, data: bytes) -> None:
         try:
@@ -132,7 +136,7 @@ def unary(
 def async_unary(
     request_type: type[_Request], handle: Callable[[_Request], Coroutine[Any, Any, Message]]
 ) -> StreamHandler:
-    """One request and one answer: on the wire a unary call is a stream like any other."""
+    """Adapt a coroutine that returns one response. On the wire, it is a one-message stream."""
 
     async def run(messages: "Messages[_Request]") -> None:
         request = await messages.receive()
@@ -144,7 +148,7 @@ def async_unary(
 
 
 class Messages(Generic[_Request]):
-    """A stream's two directions."""
+    """A streaming call that receives and sends protobuf messages."""
 
     __slots__ = ("_request_type", "call")
 
@@ -153,12 +157,12 @@ class Messages(Generic[_Request]):
         self._request_type = request_type
 
     async def receive(self) -> _Request | None:
-        """None once the client has sent its last one."""
+        """Return the next request, or None after the client's last one."""
         data = await self.call.receive()
         return None if data is None else _parsed(self._request_type, data)
 
     async def send(self, message: Message) -> None:
-        """Waits while the client does not read."""
+        """Send a response, waiting while the client is not reading."""
         await self.call.send(message.SerializeToString())
 
 
@@ -166,7 +170,7 @@ def stream(
     request_type: type[_Request],
     run: Callable[[Messages[_Request]], Coroutine[Any, Any, None]],
 ) -> StreamHandler:
-    """``converse`` lasts as long as the call."""
+    """Adapt ``run`` to a stream handler. The call ends when ``run`` returns."""
 
     async def handler(call: StreamCall) -> None:
         try:
@@ -182,28 +186,27 @@ def _parsed(request_type: type[_Request], data: bytes) -> _Request:
         return request_type.FromString(data)
     except DecodeError as error:
         name = request_type.DESCRIPTOR.name
-        raise CallFailed(Status.INTERNAL, f"the request is no {name}: {error}") from error
+        raise CallFailed(Status.INTERNAL, f"cannot decode {name}: {error}") from error
 
 
 def failure(error: Exception) -> CallFailed:
-    """What the caller is told of any error; one that nobody expected is logged."""
+    """Convert any exception to a gRPC error. An unexpected one is logged and becomes INTERNAL."""
     if isinstance(error, CallFailed):
         return error
     if isinstance(error, KvorumError):
         return failure_of(error)
     _log.error("a call failed unexpectedly", exc_info=error)
-    return CallFailed(Status.INTERNAL, "unexpected error; it is in the node's log")
+    return CallFailed(Status.INTERNAL, "unexpected error; see the node's log")
 
 
-# --- api:
-# All methods of etcd's API by their names, with the messages that they take and give.
+# --- Method table ---------------------------------------------------------------------------------
 
 STREAMS = frozenset({"Watch", "LeaseKeepAlive", "Snapshot", "Observe"})
-"""Methods with more than one message on a side; all others are unary."""
+"""The streaming methods. All others are unary."""
 
 
 class Method(NamedTuple):
-    """``path`` as it is called."""
+    """A method's gRPC path and its message types."""
 
     path: str
     request: type[Message]
@@ -226,7 +229,7 @@ _MESSAGE_STEMS = {"Compact": "Compaction", "Observe": "Leader"}
 
 
 def _method(service: str, name: str) -> Method:
-    """A method's messages are called after it; those that are not there are empty."""
+    """Look up a method's messages by its name. Messages without own fields share a generic type."""
     stem = _MESSAGE_STEMS.get(name, name)
     if service.endswith(".Auth") and not name.startswith("Auth"):
         stem = f"Auth{name}"
@@ -240,24 +243,23 @@ METHODS: Mapping[str, Method] = MappingProxyType(
 )
 
 
-# --- header:
-# The header of every answer, and the numbers by which etcd's clients know clusters and members.
+# --- Response headers and member IDs --------------------------------------------------------------
 
 _ID_BYTES = 8
 
 
 def member_number(member: str) -> int:
-    """For a member's id in the log: the same on every node, and never 0, which means nobody."""
+    """Derive etcd's numeric ID from a member ID. It is never 0, which means no member."""
     return int.from_bytes(sha256(member.encode()).digest()[:_ID_BYTES]) or 1
 
 
 def cluster_number(cluster_id: str) -> int:
-    """A cluster's id is 16 hexadecimal digits."""
+    """Convert a cluster ID of 16 hexadecimal digits to etcd's nonzero numeric ID."""
     return int(cluster_id, 16) or 1
 
 
 def find_member(node: KvService, number: int) -> MemberView:
-    """Raises ``CallFailed``."""
+    """Return the member with this etcd ID, or raise etcd's "member not found" error."""
     for member in node.members().members:
         if member_number(member.member) == number:
             return member
@@ -265,13 +267,13 @@ def find_member(node: KvService, number: int) -> MemberView:
 
 
 def member_named(node: KvService, number: int) -> str:
-    """Its id in the log; the number, as etcd's clients show it, if there is no such member."""
+    """Return the member ID for an etcd ID, or the number in hexadecimal if it is unknown."""
     members = (view.member for view in node.members().members)
     return next((one for one in members if member_number(one) == number), f"{number:x}")
 
 
 class Headers:
-    """Makes headers for one node; ``member`` is its id in the log."""
+    """Builds the ``ResponseHeader`` messages of one node. ``member`` is the node's member ID."""
 
     def __init__(self, service: KvService, *, cluster_id: str, member: str) -> None:
         self._service = service
@@ -279,43 +281,48 @@ class Headers:
         self.member = member_number(member)
 
     def at(self, revision: int) -> pb.ResponseHeader:
-        """For a write: the revision that it made."""
+        """Return a header with the given revision, such as the one that a write created."""
         header = pb.ResponseHeader()
         self.fill(header, revision)
         return header
 
     def fill(self, header: pb.ResponseHeader, revision: int) -> None:
-        """:meth:`at` for a header that there is."""
+        """Fill in an existing header, which is faster than creating one."""
         header.cluster_id = self.cluster
         header.member_id = self.member
         header.revision = revision
         header.raft_term = self._service.term
 
     def now(self) -> pb.ResponseHeader:
-        """For a read: the store's present revision, whichever was read."""
+        """Return a header with the store's current revision."""
         return self.at(self._service.revision)
 
 
-# --- callers:
-# Whose service of the node a call gets: that of whoever made it.
+# --- Authentication -------------------------------------------------------------------------------
 
 _TOKEN: Final = "token"
 _AUTHORIZATION: Final = "authorization"
 
 
 class Callers:
+    """Authenticates calls, and returns a service that is limited to the caller's permissions."""
+
     def __init__(self, guard: Guard) -> None:
         self._guard = guard
 
     def cached_service(self, call: Call) -> KvService | None:
-        """If that takes no time; else ask :meth:`service_for`."""
+        """Return the caller's service if that needs no waiting.
+
+        If None, use :meth:`service_for`.
+        """
         guard = self._guard
         return guard.open if guard.ignores_callers else guard.known(caller_of(call))
 
     async def service_for(self, call: Call, *, is_patient: bool = False) -> KvService:
-        """Ask anew for each message of a stream. Raises ``CallFailed``, ``Overloaded``.
+        """Authenticate a call and return its service. On a stream, call it for each message.
 
-        Whoever ``is_patient`` is served later, not refused, if their user sends too many requests.
+        Raises ``CallFailed`` or ``Overloaded``. With ``is_patient``, a user who exceeds the rate
+        limit is delayed instead of rejected.
         """
         caller = caller_of(call)
         try:
@@ -326,28 +333,29 @@ class Callers:
 
 def _authentication_error(caller: Caller) -> EtcdError:
     if caller.authorization:
-        return EtcdError.INVALID_TOKEN  # clients sign in again, and repeat the call
+        return EtcdError.INVALID_TOKEN  # clients authenticate again and retry
     return EtcdError.USER_EMPTY if caller.certificate is None else EtcdError.PERMISSION_DENIED
 
 
 def caller_of(call: Call) -> Caller:
-    """Clients that speak gRPC send ``token``, those of the gateway ``Authorization``.
+    """Extract the credentials and the client address from a call.
 
-    By TLS some send the token twice; what came several times is joined by commas.
+    gRPC clients send a ``token`` header and gateway clients ``Authorization``. Some clients send
+    the token twice over TLS, and repeated headers arrive joined by commas.
     """
     metadata = call.metadata
     token = metadata.get(_TOKEN, "").partition(",")[0] or metadata.get(_AUTHORIZATION, "")
     return Caller(token.encode("latin-1", "replace"), call.certificate, host_of(call.peer))
 
 
-# --- quick_answers:
-# Answers to the calls that are most frequent.
-#
-# To make a message costs several times as much as to fill one, so each kind is made once.
+# --- Cached responses -----------------------------------------------------------------------------
 
 
 class CachedResponses:
-    """Of one node, encoded."""
+    """Encodes the most frequent responses by refilling one message of each kind.
+
+    Creating a protobuf message costs several times as much as filling one.
+    """
 
     def __init__(self, headers: Headers) -> None:
         self._headers = headers
@@ -361,18 +369,18 @@ class CachedResponses:
         self._txn_put_header = self._txn.responses.add().response_put.header
 
     def found(self, revision: int, key: bytes, record: Record) -> bytes:
-        """To a range of one key."""
+        """Encode the response to a ``Range`` request that found its single key."""
         self._headers.fill(self._found_header, revision)
         fill_pair(self._pair, key, record)
         return self._found.SerializeToString()
 
     def put(self, revision: int) -> bytes:
-        """To a put that does not ask what was there before."""
+        """Encode the response to a ``Put`` request without ``prev_kv``."""
         self._headers.fill(self._put_header, revision)
         return self._put.SerializeToString()
 
     def put_by_txn(self, revision: int) -> bytes:
-        """To a transaction that has put one key."""
+        """Encode the response to a successful transaction that consists of one put."""
         self._headers.fill(self._txn_header, revision)
         self._txn_put_header.revision = revision
         return self._txn.SerializeToString()

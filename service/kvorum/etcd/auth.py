@@ -1,4 +1,7 @@
-"""``etcdserverpb.Auth``: signing in, and whether that is needed."""
+"""The ``etcdserverpb.Auth`` service: users, roles, login, and enabling authentication.
+
+Users and roles are shared with the REST API.
+"""
 
 from collections.abc import Callable
 from functools import partial
@@ -43,9 +46,6 @@ from kvorum.node.service import KvService
 from kvorum.node.types import Asked
 from kvorum.security import NAME_CHARACTERS_MAX
 
-# --- users:
-# The part of ``etcdserverpb.Auth`` that is about users, who are those of all front ends.
-
 
 def change_handler(
     node: KvService,
@@ -53,12 +53,12 @@ def change_handler(
     request_type: type[Message],
     to_change: Callable[[Any], Change],
 ) -> StreamHandler:
-    """A method that makes one change, which ``form`` finds in its request; only ``root`` may."""
+    """Return a root-only handler that converts its request with ``to_change`` and applies it."""
 
     async def handle(request: Message) -> pb.HeaderResponse:
         try:
             change = to_change(request)
-        except CallFailed:  # only who may make a change is told what is wrong with it
+        except CallFailed:  # only root is told what is wrong with the request
             node.check_role(ROOT, Asked("changeUsers"))
             raise
         node.check_role(ROOT, Asked(change=change))
@@ -69,7 +69,7 @@ def change_handler(
 
 
 class Users:
-    """On behalf of ``node``. Without a password a user cannot sign in here."""
+    """The user methods for one caller. A user without a password cannot call ``Authenticate``."""
 
     def __init__(self, node: KvService, headers: Headers) -> None:
         self._node = node
@@ -107,7 +107,7 @@ class Users:
         return pb.HeaderResponse(header=self._headers.now())
 
     async def _set_password(self, request: pb.AuthUserChangePasswordRequest) -> pb.HeaderResponse:
-        """An empty one takes it away, but not from ``root`` while users count or are optional."""
+        """Set a password, or remove it if empty. Root's can be removed only while auth is off."""
         self._node.check_role(ROOT, Asked(change=SetPassword(request.name, "")))
         users = self._node.users
         if request.password:
@@ -127,11 +127,8 @@ class Users:
         return pb.AuthUserListResponse(header=self._headers.now(), users=names)
 
 
-# --- auth
-
-
 class Auth:
-    """On behalf of ``node``."""
+    """The ``AuthEnable``, ``AuthDisable`` and ``AuthStatus`` methods for one caller."""
 
     def __init__(self, node: KvService, headers: Headers) -> None:
         self._node = node
@@ -156,7 +153,10 @@ class Auth:
         return pb.HeaderResponse(header=self._headers.now())
 
     async def _check_root(self) -> None:
-        """Or nobody could change users any more. The log refuses it if there is no such user."""
+        """Require root to have a password or a token, so that users can still be managed.
+
+        A missing root user or role is rejected later, when the change is applied.
+        """
         users = self._node.users
         root = next((user for user in await users.users() if user.name == ROOT), None)
         if root is None or ROOT not in root.roles or root.has_password:
@@ -175,7 +175,7 @@ class Auth:
 
 
 class Logins:
-    """For strangers: this is where they get a token."""
+    """The ``Authenticate`` method, which issues tokens to unauthenticated clients."""
 
     def __init__(self, guard: Guard, headers: Headers) -> None:
         self._guard = guard
@@ -188,17 +188,22 @@ class Logins:
         )
 
     async def _authenticate(self, messages: Messages[pb.AuthenticateRequest]) -> None:
-        """Go's client signs in before it opens its watches anew, and ends them at etcd's words."""
+        """Log in, and report transient errors as UNAVAILABLE without etcd's strings.
+
+        The Go client logs in before it reopens its watches, and those strings would end the
+        watches.
+        """
         try:
             await self._login(messages)
         except (NoLeader, OutcomeUnknown, PasswordsWait, Stopped) as error:
             await raise_unavailable(error)
 
     async def _login(self, messages: Messages[pb.AuthenticateRequest]) -> None:
-        """Clients find out by the refusal that they need no token.
+        """Check the password and respond with a token.
 
-        While users are optional, one whose login fails is told so, too, and noted: most clients end
-        at any other refusal.
+        The error "authentication is not enabled" tells clients to continue without a token. While
+        authentication is optional, a failed login is recorded and gets that error too, because most
+        clients treat any other as fatal.
         """
         request = await messages.receive()
         if request is None:
@@ -220,15 +225,15 @@ class Logins:
         await messages.send(pb.AuthenticateResponse(header=self._headers.now(), token=token.text))
 
 
-# --- roles:
-# The part of ``etcdserverpb.Auth`` that is about roles and what they allow.
-
 _ALL: Final = pb.Permission(permType=pb.Permission.READWRITE, range_end=b"\0")
-"""What the role ``root`` allows, which has no permissions of its own."""
+"""The permission that is shown for the ``root`` role, which has none stored."""
 
 
 class Roles:
-    """On behalf of ``node``. The fixed roles can be granted and looked at, but are not listed."""
+    """The role methods for one caller.
+
+    Built-in roles can be granted and read, but are not listed.
+    """
 
     def __init__(self, node: KvService, headers: Headers) -> None:
         self._node = node
@@ -262,7 +267,7 @@ class Roles:
 
 
 def _granted(request: pb.AuthRoleGrantPermissionRequest) -> GrantPermission:
-    """Raises ``CallFailed``."""
+    """Convert a grant request to a change. Raise ``CallFailed`` if its permission is invalid."""
     if not request.HasField("perm") or request.perm.permType not in pb.Permission.Type.values():
         raise EtcdError.NO_PERMISSION_GIVEN.error()
     key, end = request.perm.key, request.perm.range_end
@@ -277,7 +282,7 @@ def _revoked(request: pb.AuthRoleRevokePermissionRequest) -> RevokePermission:
 
 
 def _permission_to_pb(permission: Permission) -> pb.Permission:
-    """All keys as etcd's clients ask for them."""
+    r"""Convert a permission to protobuf. As in etcd, ``\0`` to ``\0`` means all keys."""
     keys = permission.keys
     return pb.Permission(
         permType=pb.Permission.Type.ValueType(permission.access),

@@ -1,4 +1,4 @@
-"""``etcdserverpb.Cluster``: who the members are, and changing that."""
+"""The ``etcdserverpb.Cluster`` service: list, add, promote and remove members."""
 
 import asyncio
 import logging
@@ -30,32 +30,29 @@ from kvorum.node.types import Asked
 from kvorum.raft.membership import AddLearner, Promote, Remove
 from kvorum.raft.types import NodeId
 
-# --- promotions:
-# Members that etcd's clients added as voters, and that have yet to catch up.
-
 _log = logging.getLogger("kvorum.etcd")
 
 INTERVAL_S = 1.0
 POLLS_MAX: Final = 60
-"""So often a new member is looked for that may have been added, or not."""
+"""How many polls to wait for a member to appear, since adding it may have an unknown outcome."""
 
 
 class Promotions:
-    """Asks the leader to promote them until it does.
+    """Promotes members that were added as voters, once they have caught up as learners.
 
-    They are remembered by this node alone: if it ends before, they stay learners until somebody
-    promotes them.
+    Pending promotions are kept only in this node's memory. If it stops first, the members remain
+    learners until an operator promotes them.
     """
 
     def __init__(self, node: KvService, *, interval_s: float = INTERVAL_S) -> None:
         self._node = node
         self._interval_s = interval_s
         self._adding: set[Task[MembersView]] = set()
-        self._wanted: dict[str, int] = {}  # addresses, and how often to look for a member there
+        self._wanted: dict[str, int] = {}  # address -> remaining polls for it to appear
         self._wake = asyncio.Event()
 
     async def add(self, node: KvService, address: str) -> MembersView:
-        """A learner that is to vote, on behalf of ``node``'s caller, who may leave meanwhile."""
+        """Add a learner through the caller's service, and promote it even if the caller leaves."""
         adding = asyncio.ensure_future(self._add(node, address))
         self._adding.add(adding)
         adding.add_done_callback(self._added)
@@ -72,22 +69,22 @@ class Promotions:
 
     def _added(self, adding: "Task[MembersView]") -> None:
         self._adding.discard(adding)
-        _ = adding.cancelled() or adding.exception()  # the caller is told, if it is still there
+        _ = adding.cancelled() or adding.exception()  # retrieve it, in case the caller left
 
     def want(self, address: str) -> None:
-        """Promote the learner there; it may not have come yet."""
+        """Schedule the promotion of the learner at ``address``, which may not be a member yet."""
         self._wanted[address] = POLLS_MAX
         self._wake.set()
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Retry the pending promotions until cancelled."""
         while True:
             await self._wake.wait()
             members = {member.address: member for member in self._node.members().members}
             for address, polls in tuple(self._wanted.items()):
                 member = members.get(address)
                 if member is not None and member.role == "learner":
-                    self._wanted[address] = 0  # once it is gone it does not come back
+                    self._wanted[address] = 0  # if it disappears now, it was removed
                     await self._promote(address, NodeId(member.member))
                 elif member is None and polls:
                     self._wanted[address] = polls - 1
@@ -95,23 +92,22 @@ class Promotions:
                     del self._wanted[address]  # it was promoted, or removed
             if not self._wanted:
                 self._wake.clear()
-            await asyncio.sleep(self._interval_s)  # a poll: only the leader knows how far they are
+            await asyncio.sleep(self._interval_s)  # only the leader knows their progress
 
     async def _promote(self, address: str, member: NodeId) -> None:
         try:
             await self._node.change_members(Promote(member))
         except KvorumError as error:
-            _log.debug("a new member cannot vote yet", extra={"peer": member, "why": str(error)})
+            _log.debug(
+                "cannot promote the new member yet", extra={"peer": member, "why": str(error)}
+            )
         else:
             self._wanted.pop(address, None)
-            _log.info("a new member votes from now on", extra={"peer": member})
-
-
-# --- cluster
+            _log.info("promoted the new member to voter", extra={"peer": member})
 
 
 class Cluster:
-    """Answers here have no revision."""
+    """The ``Cluster`` service for one caller. As in etcd, its response headers have revision 0."""
 
     def __init__(
         self,
@@ -120,7 +116,7 @@ class Cluster:
         promotions: Promotions,
         etcd_address_of: Callable[[str], str],
     ) -> None:
-        """``etcd_address_of``: where a member serves this API; "" if nobody knows."""
+        """Create the service. ``etcd_address_of`` returns a member's etcd address, or ""."""
         self._node = node
         self._headers = headers
         self._promotions = promotions
@@ -151,7 +147,7 @@ class Cluster:
         return response.SerializeToString()
 
     async def _add(self, request: pb.MemberAddRequest) -> pb.MemberAddResponse:
-        """A voter begins as a learner, too: before it has caught up it would only be in the way."""
+        """Add a member. A voter starts as a learner, so that it cannot stall the quorum."""
         self._node.check_role(OPERATOR, Asked("memberAddLearner", ",".join(request.peerURLs)))
         address = _address_in(request.peerURLs)
         await self._node.catch_up()
@@ -190,7 +186,7 @@ class Cluster:
         return pb.MemberPromoteResponse(header=self._headers.at(0), members=members)
 
     async def _update(self, request: pb.MemberUpdateRequest) -> pb.MemberUpdateResponse:
-        """A member keeps its address for life: only the one that it has is taken."""
+        """Accept the member's current peer URL, and reject any other: addresses cannot change."""
         self._node.check_role(OPERATOR, self._asked("memberUpdate", request.ID))
         await self._node.catch_up()
         member, address = find_member(self._node, request.ID), _address_in(request.peerURLs)
@@ -206,7 +202,7 @@ class Cluster:
         return Asked(operation, member_named(self._node, member))
 
     def _to_pb(self, members: Iterable[MemberView], *, is_tls: bool = False) -> list[pb.Member]:
-        """With URLs for a client that came by TLS, or not: where both are served it goes on so."""
+        """Convert members to protobuf. Client URLs use ``https`` if the caller connected by TLS."""
         return [self._member(member, "https" if is_tls else "http") for member in members]
 
     def _member(self, view: MemberView, scheme: str) -> pb.Member:
@@ -221,7 +217,7 @@ class Cluster:
 
 
 def _address_in(urls: Iterable[str]) -> str:
-    """Of the one URL that a member has; raises ``CallFailed``."""
+    """Return the ``host:port`` of the single peer URL. Raise ``CallFailed`` if it is invalid."""
     try:
         [url] = map(urlsplit, urls)
         if url.scheme not in ("http", "https") or url.path or url.query or url.fragment:

@@ -1,7 +1,9 @@
-"""What locks and elections of etcd's clients have in common: a queue of keys below a name.
+"""The ``v3lockpb.Lock`` and ``v3electionpb.Election`` services.
 
-A claim is the key ``NAME/LEASE``, bound to that lease. The oldest key below a name holds; clients
-that build locks by themselves, as Go's do, stand in the same queue.
+Both use the key layout of etcd's ``concurrency`` package. A candidate for a lock or an election is
+the key ``NAME/LEASE``, attached to that lease, and the key with the lowest create revision holds
+the lock or leads. Clients that implement locks on keys themselves, as the Go client does, therefore
+share the same queue.
 """
 
 import asyncio
@@ -17,51 +19,51 @@ from kvorum.etcd.lease import LeaseIndex
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed, Handlers, Status, StreamCall, StreamHandler
 from kvorum.mvcc.commands import Access, Compare, DeleteOp, Field, PutOp, Relation
-from kvorum.mvcc.types import KeyRange, Outcome, Record, prefix_range, single_key
+from kvorum.mvcc.types import KeyRange, Outcome, prefix_range, single_key
 from kvorum.mvcc.types import Status as WriteStatus
 from kvorum.node.lock_queue import ClaimQueue, ClaimQueues, Item, until_gone
 from kvorum.node.locks import LeaderWatch, Renewal, insist_on_withdrawal, revoke
 from kvorum.node.service import KvService
 
-# --- candidates
-
 _TTL_MS: Final = 60_000
-"""Of a lease that is made for a claim without one."""
+"""The TTL of the lease that is granted for a request without one."""
 _POLL_S: Final = 60.0
-"""Whoever waits looks at the queue so often, also if nothing happens."""
+"""A waiter rereads the queue at this interval, even if it sees no change."""
 _HELD_MAX: Final = 10_000
 
 
 class Candidate(NamedTuple):
-    """``create_revision`` tells it from later ones of the same key."""
+    """A key in the queue. ``create_revision`` distinguishes it from later keys of that name."""
 
     key: bytes
     lease: int
     create_revision: int
     revision: int
-    """At which it was asked for; later than its creation if the lease had it already."""
+    """The revision of this request's write. Later than ``create_revision`` if the key existed."""
 
 
 class Held(NamedTuple):
-    """``revision``: of the store when it was the claim's turn."""
+    """A candidate that is first in its queue, and the store revision at which that was seen."""
 
     candidate: Candidate
     revision: int
 
 
 class Candidates:
+    """The queue operations of locks and elections, performed for one caller."""
+
     def __init__(self, node: KvService, leases: LeaseIndex, queues: ClaimQueues) -> None:
-        """For one caller; ``queues`` are those of the node."""
+        """Bind to the caller's service ``node``. ``queues`` is shared by all callers."""
         self._node = node
         self._leases = leases
         self._queues = queues
-        self._held: dict[bytes, int] = {}  # claims that were answered, and when they were made
+        self._held: dict[bytes, int] = {}  # granted keys and their mod revisions
 
     async def hold(self, name: bytes, lease: int, value: bytes) -> Held:
-        """Claim, and wait until no older key is left; if that fails, the claim goes.
+        """Join the queue and wait until no older key remains. On failure, leave the queue.
 
-        Without a lease it gets a new one, whose time begins when the claim holds.
-        Raises ``CallFailed`` if the claim goes first.
+        If ``lease`` is 0, a new lease is granted and kept alive during the wait, so its full TTL
+        starts when the lock is acquired. Raises ``CallFailed`` if the key is deleted while waiting.
         """
         prefix = prefix_range(name + b"/")
         self._node.checked((Access.READ, prefix), (Access.WRITE, prefix))
@@ -87,10 +89,10 @@ class Candidates:
                             await renewal.hand_over()
                         self._remember(candidate)
                         return Held(candidate, queue.revision)
-                    has_waited, revision = True, queue.revision  # others follow the queue, too
+                    has_waited, revision = True, queue.revision  # the queue changes at any await
                     pause_s = _POLL_S if renewal is None else await renewal.go_on()
                     await until_gone(self._node, predecessor, revision, pause_s)
-        except BaseException:  # a client that gave up has cancelled this
+        except BaseException:  # includes cancellation by the client
             if lease:
                 enqueuing.add_done_callback(partial(self._withdraw, has_waited=has_waited))
             else:
@@ -98,7 +100,10 @@ class Candidates:
             raise
 
     async def _already_held(self, key: bytes, lease: int, value: bytes) -> Held | None:
-        """If it is as this node made and answered it: then nobody is about to withdraw it."""
+        """Return the lock if this node granted it and its key has not changed since.
+
+        In that case no abandoned request can be about to delete the key.
+        """
         made = self._held.get(key)
         if made is None:
             return None
@@ -126,7 +131,10 @@ class Candidates:
         return number
 
     async def _enqueue(self, prefix: KeyRange, key: bytes, lease: int, value: bytes) -> Candidate:
-        """A write in any case: whoever gave up an earlier request cannot withdraw it then."""
+        """Write the candidate's key, even if it exists.
+
+        The new mod revision prevents an earlier, abandoned request from deleting the key.
+        """
         if not await self._queues.has_room(self._node, prefix, key):
             raise EtcdError.TOO_MANY_REQUESTS.error()
         put = await self._put(key, lease, value)
@@ -137,7 +145,10 @@ class Candidates:
         return Candidate(key, lease, record.create_revision, outcome.revision)
 
     async def put_if(self, key: bytes, create_revision: int, lease: int, value: bytes) -> Outcome:
-        """OTHERWISE if the key was not created then; without a lease it gets a new one."""
+        """Put the key if it has this create revision, with a new lease if ``lease`` is 0.
+
+        The outcome's status is OTHERWISE if the revision does not match.
+        """
         number = lease or await self._new_lease()
         compare = Compare(key, Field.CREATE_REVISION, Relation.EQUAL, create_revision)
         put = await self._put(key, number, value)
@@ -147,7 +158,7 @@ class Candidates:
         return outcome
 
     async def delete_if(self, key: bytes, create_revision: int) -> Outcome:
-        """The same for a deletion; who may write the key learns no more than whether it is so."""
+        """Delete the key if it has this create revision. This needs only write permission."""
         compare = Compare(key, Field.CREATE_REVISION, Relation.EQUAL, create_revision)
         node = self._node.checked((Access.WRITE, single_key(key)))
         return check(await node.write(node.new_request_id(), (compare,), (DeleteOp(key),)))
@@ -158,10 +169,10 @@ class Candidates:
         return PutOp(key, value, self._leases.id_of(lease), 0, content_type_of(value))
 
     def _withdraw(self, enqueuing: "Future[Candidate]", *, has_waited: bool) -> None:
-        """Without waiting.
+        """Delete an abandoned candidate's key in the background.
 
-        A claim that was there before stays if its client may hold the lock. So does one that was
-        asked for again meanwhile.
+        A key that existed before the request stays if its client may hold the lock. A key that
+        another request has written since stays too.
         """
         if enqueuing.cancelled() or enqueuing.exception() is not None:
             return
@@ -169,43 +180,38 @@ class Candidates:
         if has_waited or candidate.revision == candidate.create_revision:
             insist_on_withdrawal(self._node, candidate.key, candidate.revision)
 
-    # --- who leads -------------------------------------------------------------------------
+    # --- observing the leader --------------------------------------------------------------
 
     async def first(self, name: bytes) -> Item | None:
-        """The oldest claim."""
+        """Return the oldest key in the queue, which is the leader, or None if it is empty."""
         return (await self._queues.look(self._node, prefix_range(name + b"/"))).first()
 
     async def observe(self, name: bytes) -> LeaderWatch[Item | None]:
-        """The oldest claim, and each change of that; the caller closes it."""
+        """Watch the leader of an election. The caller must close the watch."""
         await self._node.catch_up()
         return LeaderWatch(
-            *await self._queues.follow(self._node, prefix_range(name + b"/")), _itself
+            *await self._queues.follow(self._node, prefix_range(name + b"/")), lambda first: first
         )
 
 
 def _predecessor(queue: ClaimQueue, candidate: Candidate) -> bytes | None:
-    """The next older key; None if the claim holds. Raises ``CallFailed`` if it has gone."""
+    """Return the key ahead of the candidate, or None if it is first. Raise if it was deleted."""
     place = queue.place(candidate.key)
     if place is None or place.record.create_revision != candidate.create_revision:
         raise EtcdError.LEASE_NOT_FOUND.error()
     return place.before
 
 
-def _itself(first: Item | None) -> Item | None:
-    return first
-
-
 def queues_of(own: KvService) -> ClaimQueues:
-    """Clients that build locks by themselves name their claims as they like."""
-    return ClaimQueues(own.watch, _any)
+    """Create the node's queues.
 
-
-def _any(_key: bytes, _record: Record) -> bool:
-    return True
+    Every key under a name counts, since clients can choose their own.
+    """
+    return ClaimQueues(own.watch, lambda _key, _record: True)
 
 
 def with_unknown_status(handlers: Handlers) -> Handlers:
-    """Errors of locks and elections have this status, unless another node may do better."""
+    """Report errors with status UNKNOWN, as etcd does. UNAVAILABLE stays, so clients fail over."""
     return handlers._replace(
         stream={path: _with_unknown_status(one) for path, one in handlers.stream.items()}
     )
@@ -223,11 +229,9 @@ def _with_unknown_status(handler: StreamHandler) -> StreamHandler:
     return handle
 
 
-# --- lock:
-# ``v3lockpb.Lock``: one client at a time.
-
-
 class Locks:
+    """The ``v3lockpb.Lock`` service for one caller."""
+
     def __init__(self, node: KvService, headers: Headers, candidates: Candidates) -> None:
         self._node = node
         self._headers = headers
@@ -243,7 +247,7 @@ class Locks:
         )
 
     async def _lock(self, request: pb.LockRequest) -> pb.LockResponse:
-        """Answered once the lock is held; a client that gives up leaves the queue."""
+        """Wait until the lock is acquired. If the client cancels, its key leaves the queue."""
         candidate, revision = await self._candidates.hold(request.name, request.lease, b"")
         return pb.LockResponse(header=self._headers.at(revision), key=candidate.key)
 
@@ -254,15 +258,14 @@ class Locks:
         return pb.HeaderResponse(header=self._headers.at(outcome.revision))
 
 
-# --- election:
-# ``v3electionpb.Election``: whoever leads has a value that all others can see.
-
 _NO_LEADER: Final = "election: no leader"
 _NOT_LEADER: Final = "election: not leader"
 _NO_KEY: Final = '"leader" field must be provided'
 
 
 class Elections:
+    """The ``v3electionpb.Election`` service for one caller."""
+
     def __init__(self, headers: Headers, candidates: Candidates) -> None:
         self._headers = headers
         self._candidates = candidates
@@ -280,7 +283,7 @@ class Elections:
         )
 
     async def _campaign(self, request: pb.CampaignRequest) -> pb.CampaignResponse:
-        """Answered once elected; a client that gives up leaves the queue."""
+        """Wait until the caller is elected. If the client cancels, its key leaves the queue."""
         name = request.name
         candidate, _ = await self._candidates.hold(name, request.lease, request.value)
         key = pb.LeaderKey(
@@ -296,7 +299,7 @@ class Elections:
         return pb.HeaderResponse(header=self._headers.at(outcome.revision))
 
     async def _resign(self, request: pb.ResignRequest) -> pb.HeaderResponse:
-        """Whoever does not lead has nothing to give up, which is no error."""
+        """Give up leadership. It is not an error if the caller is not the leader."""
         leader = _key_of(request)
         outcome = await self._candidates.delete_if(leader.key, leader.rev)
         return pb.HeaderResponse(header=self._headers.at(outcome.revision))
@@ -308,7 +311,7 @@ class Elections:
         return self._leader_response(leader)
 
     async def _observe(self, messages: Messages[pb.LeaderRequest]) -> None:
-        """The present leader, then each new one and each new value."""
+        """Stream the current leader, and then every change of the leader or its value."""
         request = await messages.receive()
         if request is None:
             return

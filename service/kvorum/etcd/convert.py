@@ -1,4 +1,11 @@
-"""Keys with their values, as etcd's clients see them and as the store keeps them."""
+"""Conversions between etcd's and the store's lease IDs, key-value pairs and key ranges.
+
+The CLI imports this module, so it must not import the node.
+
+etcd identifies a lease by a 64-bit number and the store by a string. A lease granted through this
+API is stored under its number in hexadecimal. The number of a lease granted through REST is a hash
+of its ID, which :class:`kvorum.etcd.lease.LeaseIndex` maps back.
+"""
 
 import re
 from bisect import bisect_right
@@ -14,12 +21,7 @@ from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.mvcc.json_compare import check_nesting
 from kvorum.mvcc.types import KeyRange, Record, single_key
 
-# --- lease_numbers:
-# Leases: etcd's clients know them by 64-bit numbers, the store by text.
-#
-# A lease that was granted here has the id that :func:`lease_id`
-# gives. Those of other front ends are
-# shown under numbers derived from their ids; :mod:`kvorum.etcd.lease` leads back to them.
+# --- Lease IDs ------------------------------------------------------------------------------------
 
 _BITS: Final = 64
 _ALL: Final = (1 << _BITS) - 1
@@ -27,12 +29,12 @@ _ETCD_LEASE_ID: Final = re.compile(r"[0-9a-f]{16}")
 
 
 def lease_id(number: int) -> str:
-    """The id in the store: the number's 64 bits in hexadecimal. "" for 0, which is no lease."""
+    """Return the store's ID for an etcd lease number, or "" for 0, which means no lease."""
     return f"{number & _ALL:016x}" if number else ""
 
 
 def lease_number(lease: str) -> int:
-    """What clients are told; 0 for no lease, and for no other."""
+    """Return the etcd number for a store lease ID. The result is 0 only for "" (no lease)."""
     if not lease:
         return 0
     if _ETCD_LEASE_ID.fullmatch(lease):
@@ -41,11 +43,11 @@ def lease_number(lease: str) -> int:
     return int.from_bytes(sha256(lease.encode()).digest()[:8]) >> 1 or 1
 
 
-# --- pairs
+# --- Key-value pairs ------------------------------------------------------------------------------
 
 BYTES_TYPE: Final = "application/octet-stream"
 JSON_BYTES_MAX: Final = 64 << 10
-"""Longer values are not looked into: that would take as long as to store them."""
+"""Longer values are treated as bytes, because parsing them would cost as much as storing them."""
 _JSON_FIRST_BYTES: Final = frozenset(b'{["-0123456789tfn')
 
 _PAIR_OVERHEAD_BYTES: Final = 32
@@ -61,7 +63,7 @@ def pair(key: bytes, record: Record) -> pb.KeyValue:
 
 
 def size_of_pairs(items: Iterable[tuple[bytes, Record]], *, keys_only: bool = False) -> int:
-    """Estimate the encoded size in bytes."""
+    """Estimate the encoded size of key-value pairs in bytes."""
     if keys_only:
         return sum(len(key) + _PAIR_OVERHEAD_BYTES for key, _ in items)
     return sum(len(key) + len(record.value) + _PAIR_OVERHEAD_BYTES for key, record in items)
@@ -78,7 +80,7 @@ def pair_without_value(key: bytes, record: Record) -> pb.KeyValue:
 
 
 def fill_pair(found: pb.KeyValue, key: bytes, record: Record) -> None:
-    """:func:`pair` for a message that there is: that costs less than to give it all at once."""
+    """Fill an existing ``KeyValue`` message, which is faster than passing constructor arguments."""
     found.key = key
     found.create_revision = record.create_revision
     found.mod_revision = record.mod_revision
@@ -88,9 +90,10 @@ def fill_pair(found: pb.KeyValue, key: bytes, record: Record) -> None:
 
 
 def content_type_of(value: bytes) -> str:
-    """Other front ends see JSON as what it is; "" says so. Anything else is bytes to them.
+    """Return the content type under which REST clients see a value: "" for JSON, else bytes.
 
-    JSON is what they would have stored: strict, in UTF-8, without white space around it.
+    A value counts as JSON only if REST would have stored it this way: strict JSON in UTF-8, without
+    surrounding whitespace.
     """
     if not value or value[0] not in _JSON_FIRST_BYTES or len(value) > JSON_BYTES_MAX:
         return BYTES_TYPE
@@ -100,21 +103,21 @@ def content_type_of(value: bytes) -> str:
         if len(bytes(_decode(value))) != len(value):
             return BYTES_TYPE
         check_nesting(value)
-    except (ValueError, RecursionError):  # msgspec's errors and those of UTF-8 are ValueErrors
+    except (ValueError, RecursionError):  # includes msgspec and UTF-8 decoding errors
         return BYTES_TYPE
     return ""
 
 
-# --- key_ranges:
-# Ranges of keys, as etcd's clients name them, and several of them together.
+# --- Key ranges -----------------------------------------------------------------------------------
 
 _TO_END: Final = b"\0"
 
 
 def key_range(key: bytes, range_end: bytes) -> KeyRange:
-    r"""No ``range_end``: the key alone; ``\0``: every key from ``key`` on.
+    r"""Convert etcd's ``key`` and ``range_end`` to a key range.
 
-    A range that ends before it begins has no keys.
+    An empty ``range_end`` selects the single key, and ``\0`` selects all keys from ``key`` on. A
+    range that ends before it starts is empty.
     """
     if not range_end:
         return single_key(key)
@@ -122,7 +125,7 @@ def key_range(key: bytes, range_end: bytes) -> KeyRange:
 
 
 def union(ranges: Iterable[KeyRange]) -> list[KeyRange]:
-    """The same keys as ranges in order, each with a gap behind it."""
+    """Merge ranges into a sorted list of ranges that neither overlap nor touch."""
     joined: list[KeyRange] = []
     for keys in sorted(ranges, key=_start_of):
         if keys.end is not None and keys.end <= keys.start:
@@ -136,13 +139,16 @@ def union(ranges: Iterable[KeyRange]) -> list[KeyRange]:
 
 
 def has_key(ranges: Sequence[KeyRange], key: bytes) -> bool:
-    """Whether one of a :func:`union` has it."""
+    """Return whether ``key`` is in one of ``ranges``, which must come from :func:`union`."""
     number = bisect_right(ranges, key, key=_start_of) - 1
     return number >= 0 and key in ranges[number]
 
 
 def split(keys: KeyRange, ranges: Sequence[KeyRange]) -> Iterable[tuple[KeyRange, bool]]:
-    """The parts of ``keys`` that lie in a :func:`union` (True) and those beside it, in order."""
+    """Split ``keys`` at the borders of ``ranges``, which must come from :func:`union`.
+
+    Yield the parts in order, each with whether it lies inside ``ranges``.
+    """
     start, end = keys.start, keys.end
     first = max(0, bisect_right(ranges, start, key=_start_of) - 1)
     for inside in ranges[first:]:

@@ -1,7 +1,7 @@
-"""What clients are told when a call fails: a status and etcd's own words for it.
+"""etcd's gRPC errors, and the mapping from kvorum's errors to them.
 
-Programs find out by the exact text what happened. The words for "no leader" promise that
-nothing was applied; what may yet happen is a request that timed out.
+Clients identify an error by its exact text, so etcd's strings must not change. "no leader"
+guarantees that a write was not applied; "request timed out" means that its outcome is unknown.
 """
 
 import asyncio
@@ -38,7 +38,7 @@ _PREFIX = "etcdserver: "
 
 
 class EtcdError(Enum):
-    """A status, and the text behind the prefix that all texts have."""
+    """A gRPC status and an error string, without the ``etcdserver:`` prefix."""
 
     KEY_EMPTY = Status.INVALID_ARGUMENT, "key is not provided"
     KEY_NOT_FOUND = Status.INVALID_ARGUMENT, "key not found"
@@ -50,7 +50,7 @@ class EtcdError(Enum):
     TOO_LARGE = Status.INVALID_ARGUMENT, "request is too large"
     TOO_MUCH_NESTED = (
         Status.INVALID_ARGUMENT,
-        "request is too large: at most 4096 operations and comparisons, nested ones too",
+        "request is too large: at most 4096 operations and comparisons, including nested ones",
     )
     TOO_MUCH_WRITTEN = (
         Status.INVALID_ARGUMENT,
@@ -75,11 +75,11 @@ class EtcdError(Enum):
     TOO_MANY_REQUESTS = Status.RESOURCE_EXHAUSTED, "too many requests"
     RESPONSE_TOO_LARGE = (
         Status.RESOURCE_EXHAUSTED,
-        "the answer to the transaction would be larger than 64 MiB: read less at a time",
+        "the transaction's response would be larger than 64 MiB: read less at a time",
     )
     APPLIED_RESPONSE_TOO_LARGE = (
         Status.RESOURCE_EXHAUSTED,
-        "the transaction was applied, but its answer would be larger than 64 MiB",
+        "the transaction was applied, but its response would be larger than 64 MiB",
     )
     LEASE_EXISTS = Status.FAILED_PRECONDITION, "lease already exists"
     PEER_URL_EXISTS = Status.FAILED_PRECONDITION, "Peer URLs already exists"
@@ -96,16 +96,16 @@ class EtcdError(Enum):
     BAD_TRANSFEREE = Status.FAILED_PRECONDITION, "bad leader transferee"
     ROOT_WITHOUT_PASSWORD = (
         Status.FAILED_PRECONDITION,
-        "the user root has no password, so nobody could disable authentication: set one first",
+        "user root has no password, so authentication could not be disabled again: set one first",
     )
     AUTH_NOT_ENABLED = Status.FAILED_PRECONDITION, "authentication is not enabled"
     CORRUPT_ALARM_UNSUPPORTED = (
         Status.FAILED_PRECONDITION,
-        "nodes find damaged data by themselves, and stop serving: nobody can raise this alarm",
+        "the CORRUPT alarm cannot be raised manually: a node that detects corruption stops serving",
     )
     DOWNGRADE_UNSUPPORTED = (
         Status.FAILED_PRECONDITION,
-        "data is never made older: restore a backup that the older release has written",
+        "downgrading data is not supported: restore a backup written by the older release",
     )
     COMPACTED = Status.OUT_OF_RANGE, "mvcc: required revision has been compacted"
     FUTURE_REVISION = Status.OUT_OF_RANGE, "mvcc: required revision is a future revision"
@@ -124,7 +124,7 @@ class EtcdError(Enum):
         return _PREFIX + self.value[1]
 
     def error(self) -> CallFailed:
-        """To be raised."""
+        """Return this error as an exception to raise."""
         return CallFailed(self.status, self.text)
 
 
@@ -146,9 +146,9 @@ _BY_EXCEPTION: Mapping[type[KvorumError], EtcdError] = MappingProxyType(
 )
 
 _OWN_LIMITS: Final = (TooLarge, UserLimited)
-"""Limits that etcd does not have: its words come first, then which limit it is."""
+"""Limits that etcd does not have. Their message is appended to etcd's closest error string."""
 _OWN_LIMIT_MESSAGES = frozenset((TOO_MANY_COMPARED_MESSAGE, LEASES_FULL_MESSAGE))
-"""The same of writes that were refused as they were applied."""
+"""The messages of such limits that are enforced when a write is applied."""
 
 _BY_WRITE_STATUS: Mapping[WriteStatus, EtcdError] = MappingProxyType(
     {
@@ -175,11 +175,11 @@ _USER_ERRORS: Mapping[str, EtcdError] = MappingProxyType(
         )
     }
 )
-"""The texts of changes of users are etcd's already; most of them have the same status."""
+"""The store already uses etcd's strings for user errors. Only these need a status of their own."""
 
 
 def failure_of(error: KvorumError) -> CallFailed:
-    """What the caller is told of an error of the node's service."""
+    """Convert an error from the node to the gRPC error that etcd would return."""
     for base in type(error).__mro__:
         kind = _BY_EXCEPTION.get(base)
         if kind is not None:
@@ -197,36 +197,39 @@ def failure_of(error: KvorumError) -> CallFailed:
 
 
 _RECONNECT_DELAY_S: Final = 0.5
-"""Older clients for Go open an ended stream anew at once, again and again."""
+"""Older Go clients reopen a failed stream in a tight loop unless the error is delayed."""
 
 
 def unavailable(error: KvorumError) -> CallFailed:
-    """Clients go on at another node. Not by etcd's words, some of which end Go's watches."""
+    """Return an UNAVAILABLE error, which makes clients retry on another node.
+
+    It keeps kvorum's message, because some of etcd's strings make the Go client end its watches.
+    """
     return CallFailed(Status.UNAVAILABLE, f"{_PREFIX}{error}")
 
 
 async def raise_unavailable(error: KvorumError) -> NoReturn:
-    """The same after a moment, for who opens streams."""
+    """Raise :func:`unavailable` after a short delay, which paces clients that reopen streams."""
     await asyncio.sleep(_RECONNECT_DELAY_S)
     raise unavailable(error) from error
 
 
 def go_status_name(status: Status) -> str:
-    """As Go spells it."""
+    """Return the name of a status as grpc-go spells it, such as ``DeadlineExceeded``."""
     if status is Status.CANCELLED:
         return "Canceled"
     return "OK" if status is Status.OK else status.name.title().replace("_", "")
 
 
 def go_error_string(failure: CallFailed) -> str:
-    """As Go's clients look for it where an answer has no status of its own."""
+    """Format an error as grpc-go does. Go clients match this in a watch's ``cancel_reason``."""
     return f"rpc error: code = {go_status_name(failure.status)} desc = {failure.text}"
 
 
 def check(outcome: Outcome) -> Outcome:
-    """The outcome of a write that did what it was asked to; raises ``CallFailed`` for others.
+    """Return the outcome of a write, or raise ``CallFailed`` if the store rejected the write.
 
-    A transaction that took its other branch did, too.
+    A transaction that ran its failure branch is not an error.
     """
     kind = _BY_WRITE_STATUS.get(outcome.status)
     if kind is None:

@@ -1,4 +1,9 @@
-"""The ASGI application for clients on etcd's port that speak HTTP/1.1."""
+"""The HTTP/1.1 side of the etcd port: the JSON gateway, health probes and metrics.
+
+``POST /v3/...`` converts a JSON body to protobuf, calls the same handler as a gRPC client would,
+and converts the result back. As in etcd, bytes are Base64, 64-bit integers are strings, default
+values are omitted, and a stream has one JSON object per line.
+"""
 
 import asyncio
 import json
@@ -24,7 +29,6 @@ from google.protobuf.descriptor import FieldDescriptor
 from google.protobuf.message import Message
 from prometheus_client import CollectorRegistry
 from prometheus_client.exposition import choose_encoder
-from prometheus_client.metrics_core import Metric
 
 from kvorum.errors import InvalidRequest, KvorumError
 from kvorum.etcd.api import METHODS, STREAMS, Callers, Method, failure
@@ -38,8 +42,7 @@ from kvorum.node.authenticator import Guard
 from kvorum.node.service import KvService
 from kvorum.tls.peer_certificate import certificate_in
 
-# --- exchange:
-# One request and its answer, as ASGI has them.
+# --- HTTP requests and responses ------------------------------------------------------------------
 
 Scope = Mapping[str, Any]
 Receive = Callable[[], Awaitable[Mapping[str, Any]]]
@@ -65,7 +68,7 @@ _STATUSES = {
     Status.UNAVAILABLE: 503,
     Status.UNAUTHENTICATED: 401,
 }
-"""Others are 500."""
+"""The HTTP status for each gRPC status. All others map to 500."""
 
 
 class Response(NamedTuple):
@@ -79,20 +82,20 @@ def json_response(status: int, content: Mapping[str, Any]) -> Response:
 
 
 def error_response(failure: CallFailed) -> Response:
-    """As the gateway of etcd 3.5 tells it; later ones leave out ``error``, which programs read."""
+    """Format an error as etcd 3.5 does, with the ``error`` field that some clients still read."""
     content = {"error": failure.text, "code": int(failure.status), "message": failure.text}
     return json_response(_http_status(failure), content)
 
 
 def stream_error(failure: CallFailed) -> bytes:
-    """The same within a stream, whose status has been sent."""
+    """Format an error as a line of a stream whose HTTP status has already been sent."""
     status = _http_status(failure)
     content = {
         "grpc_code": int(failure.status),
         "http_code": status,
         "message": failure.text,
         "http_status": responses.get(status, ""),
-        "code": int(failure.status),  # as etcd 3.6 names it
+        "code": int(failure.status),  # the field's name in etcd 3.6
     }
     return json_response(status, {"error": content}).body
 
@@ -104,32 +107,32 @@ def _http_status(failure: CallFailed) -> int:
 async def start_response(
     send: Send, status: int, content_type: str, size_bytes: int | None = None
 ) -> None:
-    """The head; a body whose size is not known comes in pieces."""
+    """Send the status and headers. Without ``size_bytes``, the body is chunked."""
     headers = [(b"content-type", content_type.encode("latin-1")), (b"cache-control", b"no-store")]
     if size_bytes is not None:
         headers.append((b"content-length", b"%d" % size_bytes))
     await send({"type": "http.response.start", "status": status, "headers": headers})
 
 
-async def respond(send: Send, answer: Response) -> None:
-    await start_response(send, answer.status, answer.content_type, len(answer.body))
-    await send({"type": "http.response.body", "body": answer.body})
+async def respond(send: Send, response: Response) -> None:
+    await start_response(send, response.status, response.content_type, len(response.body))
+    await send({"type": "http.response.body", "body": response.body})
 
 
 class BodyReader:
-    """Reads them; bounds each, and what all that are not complete hold together."""
+    """Reads request bodies, limiting both their size and the total of all incomplete ones."""
 
     def __init__(self) -> None:
         self._all_bytes = 0
 
     async def read(self, receive: Receive) -> bytes:
-        """Raises ``CallFailed``."""
+        """Return the body. Raise ``CallFailed`` if it exceeds a limit or the client disconnects."""
         body, more = bytearray(), True
         try:
             while more:
                 message = await receive()
                 if message["type"] != "http.request":
-                    raise CallFailed(Status.CANCELLED, "the client left before its whole request")
+                    raise CallFailed(Status.CANCELLED, "the client disconnected mid-request")
                 part, more = message.get("body", b""), message.get("more_body", False)
                 body += part
                 self._all_bytes += len(part)
@@ -142,18 +145,16 @@ class BodyReader:
         return bytes(body)
 
 
-# --- calls:
-# Calls whose requests came as JSON, and whose answers leave as JSON.
+# --- gRPC calls over HTTP/1.1 ---------------------------------------------------------------------
 
 _CONVERSION_FACTOR = 2
 """A response counts twice while it is converted, because it is also held as JSON text."""
 
 
 class JsonCall:
-    """What calls of both kinds have; the server tells nobody when such a client leaves."""
+    """The base class of gateway calls, which presents an HTTP request as a gRPC call."""
 
     def __init__(self, path: str, scope: Scope) -> None:
-        """``scope`` is that of the HTTP request."""
         self.path = path
         self.scope = scope
         self.metadata = {
@@ -165,7 +166,7 @@ class JsonCall:
         self.certificate = certificate_in(scope)
 
     def on_end(self, ended: Callable[[], None]) -> None:
-        """A short call is answered in any case, and a long one is cancelled."""
+        """Do nothing: unary calls always finish, and streaming handlers are cancelled instead."""
 
 
 class GatewayMemory:
@@ -181,7 +182,7 @@ class GatewayMemory:
 
 
 class JsonUnaryCall(JsonCall):
-    """``result`` is done with the answer, or fails as the call does."""
+    """A unary gateway call. The future ``result`` gets the encoded response or the error."""
 
     def __init__(self, path: str, scope: Scope, memory: GatewayMemory) -> None:
         super().__init__(path, scope)
@@ -206,7 +207,7 @@ class JsonUnaryCall(JsonCall):
 
 
 class JsonStreamCall(JsonCall):
-    """``requests`` are all that the client sends."""
+    """A streaming gateway call. All its ``requests`` come from one HTTP body."""
 
     def __init__(
         self,
@@ -221,33 +222,34 @@ class JsonStreamCall(JsonCall):
         self._send = send
 
     async def receive(self) -> bytes | None:
-        await asyncio.sleep(0)  # they are all here: others have their turns in between
+        await asyncio.sleep(0)  # never blocks, so yield to the event loop
         return next(self._requests, None)
 
     async def send(self, message: bytes) -> None:
         await self._send(message)
 
 
-# --- json_messages:
-# Messages as JSON, in etcd's way: bytes are Base64, 64-bit numbers texts, defaults left out.
+# --- JSON conversion ------------------------------------------------------------------------------
 
 _ALPHABETS: Final = re.compile(r"[A-Za-z0-9+/]*|[A-Za-z0-9_-]*")
 _BLANK: Final = re.compile(r"[ \t\r\n]*")
 _OBJECTS_MAX: Final = 1 + 2 * ALL_OPERATIONS_MAX
-"""In one body, as many as the largest transaction has: each takes microseconds to read, and nobody
-has signed in yet."""
+"""The most JSON objects in a body, enough for the largest transaction.
+
+Each takes microseconds to parse, and parsing happens before authentication.
+"""
 _LINE_ENDS: Final = str.maketrans("", "", "\r\n")
 _SHOWN_MAX: Final = 100
 _WHOLE_BYTES: Final = 4096
-"""Longer messages are converted in parts."""
+"""Larger messages are converted to JSON in parts."""
 _VALUES_PER_PART: Final = 1000
-"""Of a list, unless it is one of messages."""
+"""The number of scalar list elements to convert at a time."""
 
 
 def _unique(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     fields = dict(pairs)
     if len(fields) < len(pairs):
-        raise json_format.ParseError("a field is there twice")
+        raise json_format.ParseError("duplicate field")
     return fields
 
 
@@ -255,15 +257,10 @@ _decoder: Final = json.JSONDecoder(object_pairs_hook=_unique)
 _encoder: Final = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False)
 
 
-def first_request(request_type: type[Message], body: bytes) -> bytes:
-    """The request's bytes; what stands behind its text is ignored. Raises ``CallFailed``."""
-    return next(requests_in(request_type, body))
-
-
 def requests_in(request_type: type[Message], body: bytes) -> Iterator[bytes]:
-    """One after the other, as they are asked for; an empty body is one request, too.
+    """Lazily convert each JSON object in ``body`` to an encoded request.
 
-    Raises ``CallFailed``.
+    An empty body is one empty request. Raises ``CallFailed``.
     """
     if body.count(b"{") > _OBJECTS_MAX:
         raise EtcdError.TOO_MANY_OPERATIONS.error()
@@ -275,9 +272,7 @@ def requests_in(request_type: type[Message], body: bytes) -> Iterator[bytes]:
             yield _encoded(request_type, fields)
             at = _end_of_blank(text, end)
     except (json_format.ParseError, ValueError, RecursionError) as error:
-        raise CallFailed(
-            Status.INVALID_ARGUMENT, f"the body is no such request: {error}"
-        ) from error
+        raise CallFailed(Status.INVALID_ARGUMENT, f"invalid request body: {error}") from error
 
 
 def _end_of_blank(text: str, at: int) -> int:
@@ -287,16 +282,16 @@ def _end_of_blank(text: str, at: int) -> int:
 
 def _encoded(request_type: type[Message], fields: object) -> bytes:
     if not isinstance(fields, dict):
-        raise json_format.ParseError("it is no object")
+        raise json_format.ParseError("expected a JSON object")
     _check_bytes(fields, request_type.DESCRIPTOR)
     request = json_format.ParseDict(fields, request_type(), ignore_unknown_fields=True)
     return request.SerializeToString()
 
 
 def _check_bytes(fields: Mapping[str, Any], kind: Any) -> None:
-    """The parser leaves out what is no Base64, and so would take another key.
+    """Reject invalid Base64, which protobuf's parser would silently decode to another key.
 
-    ``kind`` is the descriptor of a message; there are two classes of them.
+    ``kind`` is a message descriptor, whose class depends on the protobuf implementation.
     """
     for name, value in fields.items():
         field = kind.fields_by_name.get(name) or kind.fields_by_camelcase_name.get(name)
@@ -312,7 +307,7 @@ def _check_bytes(fields: Mapping[str, Any], kind: Any) -> None:
 
 
 def _is_base64(text: str) -> bool:
-    """RFC 4648, either alphabet; padding may be left out."""
+    """Return whether ``text`` is Base64 (RFC 4648) in either alphabet, with optional padding."""
     text = text.translate(_LINE_ENDS)
     bare = text.rstrip("=")
     if len(text) > len(bare) and len(text) % 4:
@@ -321,7 +316,10 @@ def _is_base64(text: str) -> bool:
 
 
 async def to_json(kind: type[Message], encoded: bytes) -> bytes:
-    """With turns for others in between: a large one takes as long as an election."""
+    """Convert an encoded message to JSON in time slices.
+
+    Converting a large one at once could block the event loop for a whole election timeout.
+    """
     message = kind.FromString(encoded)
     if len(encoded) <= _WHOLE_BYTES:
         return _text(message)
@@ -332,13 +330,13 @@ async def to_json(kind: type[Message], encoded: bytes) -> bytes:
         if loop.time() >= until_s:
             await asyncio.sleep(0)
             until_s = loop.time() + TIME_SLICE_S
-    return text.getvalue()  # to join as many parts would take a long turn
+    return text.getvalue()  # joining that many parts at once would block the loop
 
 
 def _parts(message: Message) -> Iterator[bytes]:
-    """The text, cut where it may be long: between fields, and in lists.
+    """Yield a message's JSON in parts, split between fields and list elements.
 
-    A message that holds others is not asked for its size: that takes as long as to encode them.
+    ``ByteSize`` is not called on messages with nested ones, because it costs as much as encoding.
     """
     fields = message.ListFields()
     is_plain = all(field.message_type is None for field, _ in fields)
@@ -369,7 +367,7 @@ def _list_parts(messages: Iterable[Message]) -> Iterator[bytes]:
 
 
 def _value_parts(kind: type[Message], name: str, values: Sequence[Any]) -> Iterator[bytes]:
-    """Of a list of anything else: each part comes from a message that has no other field."""
+    """Yield the JSON of a repeated scalar field, converting a batch of values at a time."""
     before = b"["
     for start in range(0, len(values), _VALUES_PER_PART):
         text = _text(kind(**{name: values[start : start + _VALUES_PER_PART]}))
@@ -383,12 +381,11 @@ def _text(message: Message) -> bytes:
     return _encoder.encode(content).encode()
 
 
-# --- gateway:
-# ``POST /v3/…``: the API for clients that have no gRPC.
+# --- Gateway --------------------------------------------------------------------------------------
 
 
 class JsonLines:
-    """Answers of a stream, each a JSON text on a line of its own."""
+    """Sends the responses of a stream as one JSON object per line."""
 
     def __init__(self, send: Send, response_type: type[Message]) -> None:
         self._send = send
@@ -409,7 +406,7 @@ class JsonLines:
         await self._put(b"", more=False)
 
     async def fail(self, failure: CallFailed) -> None:
-        """Behind an answer the status has been sent already."""
+        """Send an error as the last line, or as the HTTP response if nothing has been sent."""
         if self._has_started:
             await self._put(stream_error(failure) + b"\n", more=False)
         else:
@@ -418,7 +415,7 @@ class JsonLines:
 
 @asynccontextmanager
 async def _deadline(call: JsonCall) -> AsyncIterator[None]:
-    """Of a client that says for how long it waits; raises ``CallFailed`` after it."""
+    """Enforce the request's ``grpc-timeout`` header, if any, by raising ``CallFailed``."""
     timeout = call.metadata.get("grpc-timeout")
     try:
         async with asyncio.timeout(None if timeout is None else read_timeout(timeout)):
@@ -428,7 +425,7 @@ async def _deadline(call: JsonCall) -> AsyncIterator[None]:
 
 
 class Gateway:
-    """Asks the same handlers as clients that speak gRPC do."""
+    """Serves JSON requests with the gRPC handlers."""
 
     def __init__(self, handlers: Handlers) -> None:
         self._handlers = handlers
@@ -436,10 +433,11 @@ class Gateway:
         self._memory = GatewayMemory()
 
     async def unary(self, method: Method, scope: Scope, receive: Receive, send: Send) -> None:
-        """Sends the whole answer of a method that has one message, whatever it is."""
+        """Serve a unary method, and send its response or error."""
         call = JsonUnaryCall(method.path, scope, self._memory)
         try:
-            request = first_request(method.request, await self._bodies.read(receive))
+            body = await self._bodies.read(receive)
+            request = next(requests_in(method.request, body))  # later objects are ignored
             async with _deadline(call):
                 encoded = await self._call(call, request, receive)
             response = Response(200, await to_json(method.response, encoded))
@@ -450,7 +448,7 @@ class Gateway:
         await respond(send, response)
 
     async def stream(self, method: Method, scope: Scope, receive: Receive, send: Send) -> None:
-        """The same for one that has many."""
+        """Serve a streaming method, and send its responses and any error."""
         lines = JsonLines(send, method.response)
         try:
             body = await self._bodies.read(receive)
@@ -478,9 +476,9 @@ class Gateway:
             messages.append(message)
 
         steps = JsonStreamCall(call.path, call.scope, requests=iter((request,)), send=keep)
-        await self._run_until_disconnect(steps, receive)  # whoever left must not get a lock
+        await self._run_until_disconnect(steps, receive)  # a client that left must not get a lock
         if not messages:
-            raise CallFailed(Status.CANCELLED, "the client left before it was answered")
+            raise CallFailed(Status.CANCELLED, "the client disconnected before the response")
         return messages[0]
 
     async def _stream(self, call: JsonStreamCall) -> None:
@@ -490,7 +488,7 @@ class Gateway:
         await stream(call)
 
     async def _run_until_disconnect(self, call: JsonStreamCall, receive: Receive) -> None:
-        """Until the handler ends, or the client leaves."""
+        """Run a stream handler, and cancel it if the client disconnects."""
         handling = asyncio.ensure_future(self._stream(call))
         disconnect = asyncio.ensure_future(receive())
         try:
@@ -503,75 +501,24 @@ class Gateway:
             await asyncio.wait((handling, disconnect))
 
 
-# --- metrics:
-# What the node counts, also under the names by which etcd's dashboards and alerts ask for it.
-
-_BYTES = "etcd_mvcc_db_total_size_in"
-NAMES: Mapping[str, tuple[str, ...]] = MappingProxyType(
-    {
-        "kvorum_has_leader": ("etcd_server_has_leader",),
-        "kvorum_is_leader": ("etcd_server_is_leader",),
-        "kvorum_is_learner": ("etcd_server_is_learner",),
-        "kvorum_leader_changes": ("etcd_server_leader_changes_seen",),
-        "kvorum_commit_index": ("etcd_server_proposals_committed_total",),
-        "kvorum_applied_index": ("etcd_server_proposals_applied_total",),
-        "kvorum_proposals_pending": ("etcd_server_proposals_pending",),
-        "kvorum_proposals_failed": ("etcd_server_proposals_failed",),
-        "kvorum_store_quota_bytes": ("etcd_server_quota_backend_bytes",),
-        "kvorum_store_bytes": (f"{_BYTES}_bytes", f"{_BYTES}_use_in_bytes"),
-        "kvorum_wal_fsync_duration_seconds": ("etcd_disk_wal_fsync_duration_seconds",),
-        "kvorum_apply_duration_seconds": ("etcd_disk_backend_commit_duration_seconds",),
-        "kvorum_peer_sent_bytes": ("etcd_network_peer_sent_bytes",),
-        "kvorum_peer_received_bytes": ("etcd_network_peer_received_bytes",),
-    }
-)
-"""Counters without the ending ``_total``, which the client adds."""
-_LABELS = {
-    "etcd_network_peer_sent_bytes": "To",
-    "etcd_network_peer_received_bytes": "From",
-}
-"""What ``peer`` is called there."""
-
-
-class EtcdAliasRegistry(CollectorRegistry):
-    """A registry whose metrics have etcd's names, too."""
-
-    def collect(self) -> Iterator[Metric]:
-        for metric in super().collect():
-            yield metric
-            for name in NAMES.get(metric.name, ()):
-                yield _renamed(metric, name)
-
-
-def _renamed(metric: Metric, name: str) -> Metric:
-    renamed = Metric(name, metric.documentation, metric.type)
-    for sample in metric.samples:
-        labels = {_LABELS.get(name, label): value for label, value in sample.labels.items()}
-        renamed.samples.append(
-            sample._replace(name=sample.name.replace(metric.name, name, 1), labels=labels)
-        )
-    return renamed
-
-
 def metrics(registry: CollectorRegistry, accept: str) -> Response:
-    """Prometheus text or, if ``accept`` asks for it, OpenMetrics."""
+    """Render the metrics as Prometheus text, or as OpenMetrics if ``accept`` asks for it."""
     try:
         encoder, content_type = choose_encoder(accept)
-    except (TypeError, ValueError):  # a version that it cannot compare: any format will do
+    except (TypeError, ValueError):  # an unparsable version in the header
         encoder, content_type = choose_encoder("")
     return Response(200, encoder(registry), content_type)
 
 
-# --- probes:
-# ``/health``, ``/livez``, ``/readyz`` and ``/version``, as those who run etcd ask for them.
+# --- Probes and metrics ---------------------------------------------------------------------------
 
 Query = Mapping[str, Sequence[str]]
 
 
 async def health(node: KvService, query: Query) -> Response:
-    """Unhealthy without a leader, with an alarm, or if nothing can be read.
+    """Serve ``/health``, which fails on an alarm, without a leader, or if a read fails.
 
-    ``serializable`` asks about this node alone, as probes do that may restart it.
+    With ``serializable=true`` only this node is checked, which suits liveness probes.
     """
     reason = await _health_problem(node, query)
     content = {"health": "false" if reason else "true", "reason": reason}
@@ -597,13 +544,8 @@ def _has_leader(node: KvService) -> bool:
     return leadership.is_leader or bool(leadership.leader_id)
 
 
-def live() -> Response:
-    """That it is sent at all is the news."""
-    return Response(200, b"ok\n", TEXT_TYPE)
-
-
 def ready(node: KvService, query: Query, *, is_authenticated: bool) -> Response:
-    """``is_known``: whoever asks may be told reasons."""
+    """Serve ``/readyz``. Only authenticated clients are told why the node is not ready."""
     is_ready, reason = node.is_ready()
     if not is_ready:
         reason = reason if is_authenticated else "not ready"
@@ -611,12 +553,7 @@ def ready(node: KvService, query: Query, *, is_authenticated: bool) -> Response:
     return Response(200, b"[+]serving ok\nok\n" if "verbose" in query else b"ok\n", TEXT_TYPE)
 
 
-def version() -> Response:
-    return json_response(200, dict.fromkeys(("etcdserver", "etcdcluster", "storage"), VERSION))
-
-
-# --- routes:
-# Which method of the API a path of the gateway stands for.
+# --- Routes ---------------------------------------------------------------------------------------
 
 _ROUTES = {
     "kv": "range=Range put=Put deleterange=DeleteRange txn=Txn compaction=Compact",
@@ -642,20 +579,14 @@ def _routes() -> dict[str, str]:
         for path, _, name in (each.partition("=") for each in names.split()):
             routes[f"/v3/{folder}/{path}"] = name
             if folder == "lease":
-                routes[f"/v3/kv/lease/{path}"] = name  # where they were at first
+                routes[f"/v3/kv/lease/{path}"] = name  # the older path of these methods
     return routes
 
 
 ROUTES: Mapping[str, str] = MappingProxyType(_routes())
 
 
-def method_at(path: str) -> tuple[Method, bool] | None:
-    """The method, and whether it answers by a stream: then each answer is a line of its own."""
-    name = ROUTES.get(path)
-    return None if name is None else (METHODS[name], name in STREAMS)
-
-
-# --- app
+# --- Application ----------------------------------------------------------------------------------
 
 _NOT_FOUND = json_response(404, {"code": int(Status.NOT_FOUND), "message": "Not Found"})
 _NOT_ALLOWED = json_response(
@@ -665,11 +596,12 @@ _NOT_ALLOWED = json_response(
 
 _NO_PAGE = Response(404, b"404 page not found\n", TEXT_TYPE)
 _NO_PROBE = Response(405, b"Method Not Allowed\n", TEXT_TYPE)
+_VERSIONS = json_response(200, dict.fromkeys(("etcdserver", "etcdcluster", "storage"), VERSION))
 _PROBES = frozenset(("/health", "/livez", "/readyz", "/version"))
 
 
 class EtcdHttp:
-    """``check`` refuses requests of foreign web pages by ``InvalidRequest``."""
+    """The ASGI application. ``check`` raises ``InvalidRequest`` for cross-site browser requests."""
 
     def __init__(
         self,
@@ -693,16 +625,15 @@ class EtcdHttp:
             content = {"code": int(Status.PERMISSION_DENIED), "message": str(error)}
             await respond(send, json_response(403, content))
             return
-        found = method_at(scope["path"])
-        if found is None:
+        name = ROUTES.get(scope["path"])
+        if name is None:
             is_bad_method = scope["path"] in _PROBES and scope["method"] not in ("GET", "HEAD")
             await respond(send, _NO_PROBE if is_bad_method else await self._probe(scope))
         elif scope["method"] != "POST":
             await respond(send, _NOT_ALLOWED)
         else:
-            method, is_stream = found
-            handle = self._gateway.stream if is_stream else self._gateway.unary
-            await handle(method, scope, receive, send)
+            handle = self._gateway.stream if name in STREAMS else self._gateway.unary
+            await handle(METHODS[name], scope, receive, send)
 
     async def _probe(self, scope: Scope) -> Response:
         query = parse_qs(scope["query_string"].decode("latin-1"), keep_blank_values=True)
@@ -710,12 +641,12 @@ class EtcdHttp:
             case "/health":
                 return await health(self._node, query)
             case "/livez":
-                return live()
+                return Response(200, b"ok\n", TEXT_TYPE)
             case "/readyz":
                 is_authenticated = await self._authentication_error(scope) is None
                 return ready(self._node, query, is_authenticated=is_authenticated)
             case "/version":
-                return version()
+                return _VERSIONS
             case "/metrics":
                 rejection = (
                     None if self._guard.awaits_users else await self._authentication_error(scope)
@@ -729,11 +660,11 @@ class EtcdHttp:
         return metrics(self._registry, accept)
 
     async def _authentication_error(self, scope: Scope) -> Response | None:
-        """For whoever would be served by no method, either."""
+        """Return the error response for a client that may not call the API, or None if it may."""
         try:
             await self._callers.service_for(JsonCall(scope["path"], scope))
         except (CallFailed, KvorumError) as error:
             rejection = error_response(failure(error))
-            # Methods call it an invalid argument if somebody does not say who they are.
+            # gRPC methods report missing credentials as INVALID_ARGUMENT.
             return rejection._replace(status=401) if rejection.status == 400 else rejection
         return None

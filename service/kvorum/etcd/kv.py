@@ -1,7 +1,18 @@
-"""``etcdserverpb.KV``: keys and transactions.
+"""The ``etcdserverpb.KV`` service: ranges, puts, deletes, transactions and compaction.
 
-What one key takes is asked of the node's service directly. Everything else is read from this
-node's own state, slice by slice, once it has caught up with all that was acknowledged.
+Single-key requests and native transactions go directly to the node's service. Other reads wait for
+a read index, and are then served from local state in time slices.
+
+Some transactions cannot be expressed natively: they are nested, preserve a key's value or lease,
+compare values, or read past revisions. These run optimistically:
+
+- The transaction is evaluated against local state. If it writes nothing, it is a read and needs no
+  log entry.
+- Its writes are submitted as a native transaction, guarded by comparisons that the keys it depends
+  on have not changed.
+- If a guard fails, nothing was applied, and it is evaluated again. Another write succeeded in that
+  case, so the system as a whole makes progress.
+- Transactions that lost a race queue per key, so that only one per node retries at a time.
 """
 
 import asyncio
@@ -53,14 +64,11 @@ from kvorum.node.service import KvService
 from kvorum.node.txn_results import revision_before
 from kvorum.node.types import Asked, LeaseView, ReadResult, is_present, reach_present
 
-# --- lines:
-# Lines in which transactions wait that have lost a race for a key.
-#
-# Without them each would try again at once, and of a hundred only one a time would get through.
+# --- Retry queues ---------------------------------------------------------------------------------
 
 
 class Slot:
-    """At the head of a line: nobody behind it tries before it has left."""
+    """The head of a retry queue. The next transaction starts when it is released."""
 
     __slots__ = ("_release",)
 
@@ -68,34 +76,40 @@ class Slot:
         self._release = release
 
     def release(self) -> None:
-        """More than once does no harm."""
+        """Let the next transaction start. Further calls have no effect."""
         release, self._release = self._release, None
         if release is not None:
             release()
 
 
 NO_SLOT: Final = Slot(None)
-"""Of who has not lost a race yet, and is in no line."""
+"""The slot of a transaction that has not lost a race, and is not in a queue."""
 
 Start = Callable[[Slot], None]
 
 WAITING_MAX: Final = 1000
-"""In one line. A transaction takes a millisecond or two, and nobody waits for ever."""
+"""The length limit of one queue. At one or two milliseconds each, this bounds the wait."""
 
 
 class RetryQueues:
-    """Of one node, by key."""
+    """Per-key queues for the transactions on this node that lost a race.
+
+    Without them, all losers would retry at once, and only one would succeed per round.
+    """
 
     def __init__(self) -> None:
         self._waiting: dict[bytes, deque[tuple[Start, Context]]] = {}
 
     def __contains__(self, key: bytes) -> bool:
-        """Whether somebody tries or waits."""
+        """Return whether a transaction is retrying or waiting for this key."""
         return key in self._waiting
 
     def join(self, key: bytes, start: Start) -> None:
-        """``begin`` is called when it is its turn, and never at once. Raises ``CallFailed``."""
-        context = copy_context()  # that of who leaves is another one
+        """Call ``start`` at the head of the queue, never synchronously.
+
+        Raise if the queue is full.
+        """
+        context = copy_context()  # otherwise it would run in the releaser's context
         waiting = self._waiting.get(key)
         if waiting is None:
             self._waiting[key] = deque()
@@ -117,14 +131,12 @@ class RetryQueues:
             del self._waiting[key]
 
 
-# --- common:
-# What the requests of all callers share.
-
-
 class SharedState(NamedTuple):
+    """The objects that the KV handlers of all callers share."""
+
     headers: Headers
     responses: CachedResponses
-    own: LocalState  # as the node itself may read it
+    own: LocalState  # without permission checks
     scheduler: Scheduler
     retry_queues: RetryQueues
     leases: LeaseIndex
@@ -132,34 +144,26 @@ class SharedState(NamedTuple):
 
     @classmethod
     def of_node(cls, own: KvService, headers: Headers, leases: LeaseIndex) -> "SharedState":
-        """``own`` is the node's service for itself."""
+        """Create the shared objects. ``own`` is the node's unrestricted service."""
         state = LocalState(own, leases)
         responses = CachedResponses(headers)
         return cls(headers, responses, state, Scheduler(), RetryQueues(), leases, CountCache())
 
 
-# --- guarded_txns:
-# Transactions that the store cannot carry out by itself: worked out here, applied if still true.
-#
-# They are nested, keep the value or the lease of a key, compare values by byte, or read the past.
-# What one would do is found in this node's state. Its writes then are a plain transaction, which
-# compares only whether all that this was found from is still as it was. If it is not, nothing was
-# applied, and it is worked out anew: somebody else's write came
-# first, so one of all always gets on.
-# Those that lost wait in a line for their next attempt, so that on each node one at a time tries.
-# What turns out to write nothing is a read, and no entry of the log.
+# --- Optimistic transactions ----------------------------------------------------------------------
 
 ATTEMPTS: Final = 64
-"""So often may others be faster."""
+"""How often a transaction may lose a race before it fails with "too many requests"."""
 
 Transform = Callable[[pb.TxnResponse], Message]
-"""What the caller is told of it."""
+"""Converts the transaction's response to the message that the client expects."""
 
 
 class _Decision:
-    """What a transaction does to the state at ``revision``.
+    """The writes of a transaction, evaluated against the state at ``revision``.
 
-    ``branches``: whether the comparisons held, of it and of all within it, as they are met.
+    ``branches`` has the result of the comparisons of each executed transaction, nested ones
+    included, in order.
     """
 
     def __init__(self, state: LocalState, revision: int) -> None:
@@ -171,11 +175,11 @@ class _Decision:
 
     @property
     def guards(self) -> tuple[Compare, ...]:
-        """Hold as long as it is the right one."""
+        """The native comparisons that hold as long as this decision remains valid."""
         return tuple(self._comparisons.guards)
 
     def evaluate(self, request: pb.TxnRequest) -> Generator[None, None, None]:
-        """Raises ``CallFailed`` for the first operation that is impossible."""
+        """Evaluate the transaction. Raise at the first operation that cannot be performed."""
         succeeded = yield from self._comparisons.all_hold(request.compare)
         self.branches.append(succeeded)
         for op in request.success if succeeded else request.failure:
@@ -203,7 +207,7 @@ class _Decision:
 
 
 class _Txn(NamedTuple):
-    """What a client wants, and what it is told of it."""
+    """A transaction request, with the call that waits for its response."""
 
     call: UnaryCall
     request: pb.TxnRequest
@@ -211,7 +215,7 @@ class _Txn(NamedTuple):
 
 
 class _Cancellation:
-    """Whether anybody still waits for the answer."""
+    """Records whether the client has abandoned a call."""
 
     __slots__ = ("is_over",)
 
@@ -224,7 +228,7 @@ class _Cancellation:
 
 
 class _SlotWaiter(Then[Outcome]):
-    """Nobody waits behind a write that failed."""
+    """A waiter that releases its slot if the write fails, so that the queue continues."""
 
     __slots__ = ("_slot",)
 
@@ -244,6 +248,8 @@ class _SlotWaiter(Then[Outcome]):
 
 
 class OptimisticTxns:
+    """Runs the transactions that the store cannot apply directly (see the module docstring)."""
+
     def __init__(
         self, node: KvService, state: LocalState, ranges: Ranges, shared: SharedState
     ) -> None:
@@ -257,14 +263,14 @@ class OptimisticTxns:
         )
 
     def attempt(self, call: UnaryCall, request: pb.TxnRequest, transform: Transform) -> Steps:
-        """Once this node has everything that was acknowledged before."""
+        """Run a transaction. The node must have caught up with all acknowledged writes."""
         return self._attempt(_Txn(call, request, transform), ATTEMPTS, NO_SLOT)
 
     def _attempt(self, pending: _Txn, attempts: int, slot: Slot) -> Steps:
-        """``place``: in a line, which goes on as soon as this is over."""
+        """Try the transaction, and release ``slot`` unless a write is still in progress."""
         try:
             encoded = yield from self._try(pending, attempts, slot)
-        except BaseException:  # the client may have gone, too
+        except BaseException:  # includes cancellation by the client
             slot.release()
             raise
         if encoded is not None:
@@ -280,7 +286,7 @@ class OptimisticTxns:
             yield from decision.evaluate(pending.request)
             if not decision.writes.ops:
                 return (yield from self._build_response(pending, decision, revision, revision))
-        except Compacted:  # it took so long that this state is forgotten
+        except Compacted:  # the revision was compacted during evaluation
             return (yield from self._try(pending, attempts - 1, slot))
         writes, guards = decision.writes.ops, decision.guards
         if max(len(writes), len(guards)) > TXN_OPS_MAX:
@@ -304,7 +310,7 @@ class OptimisticTxns:
         return None
 
     def _wait(self, pending: _Txn, key: bytes) -> None:
-        """Until those are done who were here before. Raises ``CallFailed``."""
+        """Queue the transaction for a retry. Raise ``CallFailed`` if the queue is full."""
         cancellation = _Cancellation(pending.call)
 
         def start(slot: Slot) -> None:
@@ -323,18 +329,18 @@ class OptimisticTxns:
         return pending.transform(response).SerializeToString()
 
 
-# --- requests:
-# Requests for keys, carried out for somebody who may make them.
+# --- Request execution ----------------------------------------------------------------------------
 
 _READ_ATTEMPTS: Final = 3
-"""To read a range as it is now: history may be too short for how long that takes."""
-_KEY_NOT_FOUND: Final = Status.KEY_NOT_FOUND  # a member of an enum costs more than a name
+"""How often to try a read of the current revision, which compaction can overtake."""
+_KEY_NOT_FOUND: Final = Status.KEY_NOT_FOUND  # a global is faster to look up than an enum member
 
 
 class KeyRequests:
-    """On behalf of ``node``: what may be done depends on that alone.
+    """Executes validated KV requests with the permissions of the service ``node``.
 
-    What gives steps has to be begun once this node has everything that was acknowledged before.
+    Methods that return steps must be started after the node has caught up with all acknowledged
+    writes, unless the read is serializable.
     """
 
     def __init__(self, node: KvService, shared: SharedState) -> None:
@@ -350,7 +356,7 @@ class KeyRequests:
         self._optimistic = OptimisticTxns(node, self._state, self._ranges, shared)
 
     def read(self, request: pb.RangeRequest) -> Steps:
-        """Any range; a ``serializable`` one can be read at once."""
+        """Build the response to any ``Range`` request from local state."""
         keys = key_range(request.key, request.range_end)
         if request.revision > 0:
             self._state.check(request.revision)
@@ -362,7 +368,7 @@ class KeyRequests:
             )
         for _ in range(_READ_ATTEMPTS):
             revision = self._state.revision
-            header = self._headers.at(revision)  # whoever watches on from there misses nothing
+            header = self._headers.at(revision)  # a watch from this revision misses nothing
             try:
                 return (
                     yield from self._ranges.build_response(
@@ -390,7 +396,7 @@ class KeyRequests:
         )
 
     def put_preserving(self, call: UnaryCall, request: pb.PutRequest) -> Steps:
-        """The value or the lease that the key has."""
+        """Run a put with ``ignore_value`` or ``ignore_lease`` as an optimistic transaction."""
         if request.lease:
             self._state.check_lease(request.lease)
         txn = pb.TxnRequest(success=[pb.RequestOp(request_put=request)])
@@ -427,7 +433,7 @@ class KeyRequests:
         response = pb.DeleteRangeResponse(header=header, deleted=check(outcome).changed)
         if request.prev_kv:
             previous = self._previous(outcome, request.key)
-            assert previous is not None, "a key that was deleted had been there"
+            assert previous is not None, "a deleted key has a previous record"
             response.prev_kvs.append(pair(request.key, previous))
         return response.SerializeToString()
 
@@ -453,11 +459,11 @@ class KeyRequests:
             raise EtcdError.TIMED_OUT.error() from gone
 
     def txn(self, call: UnaryCall, request: pb.TxnRequest) -> Steps:
-        """Any transaction."""
-        return (yield from self._optimistic.attempt(call, request, _unchanged))
+        """Run any transaction optimistically."""
+        return self._optimistic.attempt(call, request, lambda response: response)
 
     def native_txn(self, call: UnaryCall, request: pb.TxnRequest, native: NativeTxn) -> None:
-        """One that the store carries out by itself."""
+        """Submit a transaction that the store can apply directly."""
         then: Then[Outcome] = Then(
             call,
             self._scheduler.start,
@@ -466,7 +472,7 @@ class KeyRequests:
         self._node.txn_for(then, self._node.new_request_id(), *native)
 
     def conditional_put(self, call: UnaryCall, request: pb.TxnRequest, put: NativeTxn) -> None:
-        """One of :func:`~kvorum.etcd.txn.conditional_put`."""
+        """Submit a transaction that :func:`~kvorum.etcd.txn.conditional_put` recognized."""
         reply = Reply(call, partial(self._conditional_put_response, call, request))
         self._node.txn_for(reply, self._node.new_request_id(), *put)
 
@@ -488,25 +494,21 @@ class KeyRequests:
         return response.SerializeToString()
 
 
-def _unchanged(response: pb.TxnResponse) -> pb.TxnResponse:
-    return response
-
-
 def _unwrap_put(response: pb.TxnResponse) -> pb.PutResponse:
-    """The answer to a put that was carried out as a transaction."""
+    """Extract the response of a put that ran as a transaction."""
     put = response.responses[0].response_put
     put.header.CopyFrom(response.header)
     return put
 
 
-# --- kv
+# --- Handlers -------------------------------------------------------------------------------------
 
-_KEY_FIELD: Final = 0x0A  # of a request for a range: its number and its kind, bytes
-_SHORT: Final = 0x80  # lengths below take one byte
+_KEY_FIELD: Final = 0x0A  # the protobuf tag of RangeRequest.key
+_SHORT: Final = 0x80  # smaller lengths are encoded in one byte
 
 
 class KeyValues:
-    """For one caller. What a request needs is asked before anything is done."""
+    """The ``KV`` service for one caller. It validates and authorizes a request before it runs."""
 
     def __init__(self, node: KvService, shared: SharedState) -> None:
         self._node = node
@@ -531,7 +533,7 @@ class KeyValues:
         )
 
     def _authorize(self, accesses: Accesses, leases: Iterable[str] = ()) -> KeyRequests:
-        """For one request that needs all of this. Raises ``PermissionDenied``."""
+        """Check all accesses of a request, and return its executor. Raises ``PermissionDenied``."""
         if not self._node.is_bounded:
             return self._requests
         return KeyRequests(self._node.checked(*accesses, leases=leases), self._shared)
@@ -539,7 +541,7 @@ class KeyValues:
     # --- reading -------------------------------------------------------------------------
 
     def _range_fast_path(self, other: UnaryHandler) -> UnaryHandler:
-        """Most requests are nothing but a key: they need not be taken apart."""
+        """Serve requests that contain only a short key without decoding them. Most requests do."""
 
         def handle(call: UnaryCall, request: bytes) -> None:
             size = len(request) - 2
@@ -577,7 +579,7 @@ class KeyValues:
         return self._shared.responses.found(result.revision, key, record)
 
     def _after_read_index(self, call: UnaryCall, read: Callable[[], Steps]) -> None:
-        """Once everything that was acknowledged is here."""
+        """Start ``read`` once this node has applied all acknowledged writes."""
         self._after(self._node.catch_up(), call, read)
 
     def _after(self, future: "Future[None]", call: UnaryCall, read: Callable[[], Steps]) -> None:
@@ -597,7 +599,7 @@ class KeyValues:
     def _with_leases(
         self, call: UnaryCall, numbers: Iterable[int], proceed: Callable[[], None]
     ) -> None:
-        """Those of other front ends have to be found first."""
+        """Call ``proceed`` once the lease numbers are resolved, which may take a scan."""
         unknown = self._leases.unknown(numbers)
         if unknown:
             then: Then[list[LeaseView | None]] = Then(
@@ -642,18 +644,18 @@ class KeyValues:
         else:
             allowed.native_txn(call, request, native)
 
-    # --- the past ------------------------------------------------------------------------
+    # --- compaction ----------------------------------------------------------------------
 
     async def _compact(self, request: pb.CompactionRequest) -> pb.HeaderResponse:
-        """The state at the revision stays, and so does what the revision itself changed.
+        """Discard the history before a revision, keeping that revision's state and events.
 
-        What is compacted already is refused, also if that was for its age or its size.
+        Fails if the revision is already compacted, including by automatic compaction.
         """
         self._node.check_role(OPERATOR, Asked("compact"))
         await self._node.catch_up()
         state = self._shared.own
         state.check(request.revision)
-        if request.revision == 1:  # nothing was before, so there is nothing to forget
+        if request.revision == 1:  # there is no earlier history to discard
             return pb.HeaderResponse(header=self._headers.now())
         if request.revision == state.compacted_revision:
             raise EtcdError.COMPACTED.error()
@@ -663,5 +665,4 @@ class KeyValues:
 
 def _run_as_steps(proceed: Callable[[], None]) -> Steps:
     proceed()
-    yield from ()
-    return None
+    return (yield from delegated())

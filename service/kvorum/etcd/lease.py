@@ -1,4 +1,4 @@
-"""``etcdserverpb.Lease``: keys that go when their client does."""
+"""The ``etcdserverpb.Lease`` service, and the lookup of leases by their etcd numbers."""
 
 import asyncio
 from collections.abc import Collection, Iterable, Mapping
@@ -19,44 +19,45 @@ from kvorum.node.service import KvService
 from kvorum.node.types import LeaseView
 from kvorum.node.writes import TTL_MS_MAX
 
-# --- known_leases:
-# Leases by the numbers that clients know, whichever front end granted them.
-
 LEASES_PER_SLICE: Final = 1000
 CACHE_MAX: Final = 10_000
-"""And so many that are not there."""
+"""The size of each of the two caches: numbers that were found, and numbers that were not."""
 
 _T = TypeVar("_T")
 
 
 class _Search:
-    """One look at all leases, for all who wanted some when it began."""
+    """One scan of all leases, shared by the lookups that were waiting when it started."""
 
     __slots__ = ("found", "is_over", "newest", "wanted")
 
     def __init__(self) -> None:
         self.wanted: set[int] = set()
         self.found: dict[int, str] = {}
-        self.newest: Lease | None = None  # when it began
+        self.newest: Lease | None = None  # the newest lease when the scan started
         self.is_over = False
 
 
 class LeaseIndex:
-    """Of one node. Only a look at all leases finds one of another front end; its id is kept."""
+    """Finds the node's leases by their etcd numbers.
+
+    The number of a lease granted through REST is a hash of its ID, so finding it takes a scan of
+    all leases. Both hits and misses are cached.
+    """
 
     def __init__(self, node: KvService) -> None:
         self._node = node
         self._found: dict[int, str] = {}
-        self._missed: dict[int, Lease] = {}  # with the newest one of those that were looked at
+        self._missed: dict[int, Lease] = {}  # number -> the newest lease that was checked
         self._next = _Search()
         self._scan_lock = asyncio.Lock()
 
     def id_of(self, number: int) -> str:
-        """Empty for 0, which is no lease; there need not be one with the id."""
+        """Return the store's ID for a lease number, or "" for 0. The lease may not exist."""
         return self._found.get(number) or lease_id(number)
 
     def get(self, number: int) -> LeaseView | None:
-        """As this node has it; None also for one that has to be searched for."""
+        """Return a lease from local state, or None if it does not exist or needs a scan."""
         try:
             return self._node.lease(self.id_of(number))
         except LeaseNotFound:
@@ -64,20 +65,20 @@ class LeaseIndex:
             return None
 
     def unknown(self, numbers: Iterable[int]) -> list[int]:
-        """Those that have to be searched for."""
+        """Return the nonzero numbers that cannot be resolved without :meth:`find`."""
         return [number for number in numbers if number and self.get(number) is None]
 
     async def find(self, number: int) -> LeaseView | None:
-        """Among all that were granted so far. Those who ask at once share one look."""
+        """Look up a lease linearizably, scanning if necessary. Concurrent lookups share a scan."""
         await self._node.catch_up()
         if (lease := self.get(number)) is not None or number <= 0:
-            return lease  # numbers of others are positive
+            return lease  # hashed numbers are always positive
         if self._is_missed(number):
             return None
         search = self._next
         search.wanted.add(number)
         async with self._scan_lock:
-            if not search.is_over:  # also if whoever looked before has given up
+            if not search.is_over:  # also if the lookup that started it was cancelled
                 await self._scan(search)
         if number in search.found:
             _cache_put(self._found, number, search.found[number])
@@ -86,7 +87,7 @@ class LeaseIndex:
         return self.get(number)
 
     def _is_missed(self, number: int) -> bool:
-        """A look did not find it, and it has not come since."""
+        """Return whether a scan did not find the number, and no newer lease has it either."""
         last = self._missed.pop(number, None)
         if last is not None:
             newest = self._node.newest_leases()
@@ -99,7 +100,7 @@ class LeaseIndex:
         return False
 
     async def _scan(self, search: _Search) -> None:
-        if search is self._next:  # whoever comes from now on may want one that was passed
+        if search is self._next:  # later lookups may want a lease that this scan has passed
             self._next = _Search()
         search.newest = next(reversed(self._node.newest_leases()), None)
         after = ""
@@ -108,30 +109,28 @@ class LeaseIndex:
                 if (number := lease_number(lease.id)) in search.wanted:
                     search.found[number] = lease.id
             after = leases[-1].id
-            await asyncio.sleep(0)  # a turn for others
+            await asyncio.sleep(0)  # yield to the event loop
         search.is_over = True
 
 
 def _cache_put(memory: dict[int, _T], number: int, what: _T) -> None:
-    """The oldest one makes room."""
+    """Add an entry to a cache, evicting the oldest one if the cache is full."""
     if len(memory) >= CACHE_MAX:
         del memory[next(iter(memory))]
     memory[number] = what
 
 
-# --- lease
-
 KEEPALIVE_BATCH_MAX: Final = 256
-"""Requests of one stream that are answered together: others have a turn after some milliseconds."""
+"""The most keepalives of one stream to handle together, which takes a few milliseconds."""
 
 
 class Leases:
-    """Leases of other front ends can be renewed and revoked, too, under derived numbers."""
+    """The unary lease methods for one caller. They also work on leases granted through REST."""
 
     def __init__(
         self, node: KvService, headers: Headers, leases: LeaseIndex, *, ttl_s_min: int
     ) -> None:
-        """``ttl_s_min``: shorter ones are granted for so long, and their clients are told."""
+        """Create the service. TTLs below ``ttl_s_min`` are raised to it, and reported as such."""
         self._node = node
         self._leases = leases
         self._headers = headers
@@ -153,7 +152,7 @@ class Leases:
             raise EtcdError.TTL_TOO_LARGE.error()
         ttl_s = max(request.TTL, self._ttl_s_min)
         request_id = self._node.new_request_id()
-        number = request.ID or lease_number(request_id)  # positive, and nobody else's
+        number = request.ID or lease_number(request_id)  # positive and unique
         reply = Reply(call, partial(self._granted, number, ttl_s))
         reply.wait_for(self._node.grant_lease(request_id, lease_id(number), ttl_s * 1000))
 
@@ -184,14 +183,14 @@ class Leases:
         )
 
     async def _list(self, _request: pb.EmptyRequest) -> pb.LeaseLeasesResponse:
-        """Those that end first come first."""
+        """List all leases, those closest to expiry first."""
         await self._node.catch_up()
         response, after = pb.LeaseLeasesResponse(header=self._headers.now()), ""
         pages: list[list[tuple[int, str]]] = []
         while leases := self._node.leases(after, limit=LEASES_PER_SLICE):
             pages.append(sorted((lease.remaining_ms, lease.id) for lease in leases))
             after = leases[-1].id
-            await asyncio.sleep(0)  # a turn for others
+            await asyncio.sleep(0)  # yield to the event loop
         by_expiry = merge(*pages)
         while page := tuple(islice(by_expiry, LEASES_PER_SLICE)):
             response.leases.extend(pb.LeaseStatus(ID=lease_number(lease)) for _, lease in page)
@@ -200,8 +199,11 @@ class Leases:
 
 
 async def renew_lease(node: KvService, leases: LeaseIndex, number: int) -> int:
-    """Seconds that the lease has again; 0 if there is none. Raises ``PermissionDenied``."""
-    # Its keys decide who may renew it, and a node that lags does not know all of them.
+    """Renew a lease and return its TTL in seconds, or 0 if it does not exist.
+
+    Raises ``PermissionDenied``.
+    """
+    # Permission to renew depends on the lease's keys, so restricted callers need current state.
     lease = None if node.is_bounded else leases.get(number)
     lease = lease or await leases.find(number)
     if lease is None:
@@ -214,7 +216,7 @@ async def renew_lease(node: KvService, leases: LeaseIndex, number: int) -> int:
 
 
 class KeepAlives:
-    """The one stream of leases: each of its messages counts by what the caller may do by then."""
+    """The ``LeaseKeepAlive`` stream. Every message is checked against current permissions."""
 
     def __init__(self, callers: Callers, headers: Headers, leases: LeaseIndex) -> None:
         self._callers = callers
@@ -228,9 +230,10 @@ class KeepAlives:
         )
 
     async def _keep_alive(self, messages: Messages[pb.LeaseKeepAliveRequest]) -> None:
-        """Clients take a time of 0 for the end of a lease, and may give up after an error.
+        """Renew the requested leases in batches, and respond in the order of the requests.
 
-        They ask for all their leases on one stream, and again until they are answered.
+        Clients renew all their leases on one stream, and repeat a request until they get a
+        response. They treat TTL 0 as expiry, and may stop renewing after an error.
         """
         waiting = asyncio.Queue[int | Exception | None](KEEPALIVE_BATCH_MAX)
         reading = asyncio.ensure_future(_read(messages, waiting))
@@ -245,7 +248,7 @@ class KeepAlives:
                 for number in numbers:
                     ttl_s = ttls[number]
                     if isinstance(ttl_s, PermissionDenied) and not is_first:
-                        ttl_s = 0  # an error would end the stream, which renews others, too
+                        ttl_s = 0  # an error would stop the renewal of the other leases too
                     if isinstance(ttl_s, BaseException):
                         raise ttl_s
                     is_first = False
@@ -264,7 +267,7 @@ class KeepAlives:
     async def _renew_all(
         self, call: StreamCall, numbers: Collection[int]
     ) -> Mapping[int, int | BaseException]:
-        """All at once, so that they make one entry of the log: seconds, or why it failed."""
+        """Renew leases concurrently, so that they share a log entry. Return each TTL or error."""
 
         async def renew(number: int) -> int:
             node = await self._callers.service_for(call, is_patient=True)
@@ -278,11 +281,11 @@ async def _read(
     messages: Messages[pb.LeaseKeepAliveRequest],
     waiting: "asyncio.Queue[int | Exception | None]",
 ) -> None:
-    """All leases that the client names, in one turn if they are there; None or an error is last."""
+    """Queue the lease number of each request, followed by None or by the stream's error."""
     try:
         while (request := await messages.receive()) is not None:
             await waiting.put(request.ID)
-    except Exception as error:  # noqa: BLE001 - it is raised behind the answers to what came before
+    except Exception as error:  # noqa: BLE001 - raised after the responses to earlier requests
         await waiting.put(error)
     else:
         await waiting.put(None)

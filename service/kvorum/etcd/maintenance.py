@@ -1,4 +1,4 @@
-"""``etcdserverpb.Maintenance``: where a node stands, and what operators do."""
+"""The ``etcdserverpb.Maintenance`` and ``grpc.health.v1.Health`` services."""
 
 import asyncio
 import re
@@ -28,11 +28,10 @@ from kvorum.node.service import KvService
 from kvorum.node.types import Asked, is_present
 from kvorum.raft.types import NodeId
 
-# --- key_hash:
-# A checksum of all keys at one revision: the same on every member that has the same data.
+# --- Hashing --------------------------------------------------------------------------------------
 
 PAGE_KEYS = 1000
-"""What is read at once: others want the event loop, too."""
+"""The number of keys to hash before yielding to the event loop."""
 
 
 class Hashed(NamedTuple):
@@ -41,9 +40,12 @@ class Hashed(NamedTuple):
 
 
 async def hash_keys(node: KvService, revision: int) -> Hashed:
-    """Of this node's own state; ``revision`` 0: now. Raises ``Compacted``, ``FutureRevision``."""
-    if revision > node.revision:  # a read would wait for it
-        raise FutureRevision(f"revision {revision} is still to come on this node")
+    """Checksum all keys in this node's store at ``revision``, or at the current one if 0.
+
+    Members with the same data get the same result. Raises ``Compacted`` or ``FutureRevision``.
+    """
+    if revision > node.revision:  # a read would block until that revision
+        raise FutureRevision(f"revision {revision} has not been applied on this node yet")
     revision = revision or node.revision
     checksum, start = 0, b""
     while True:
@@ -53,32 +55,31 @@ async def hash_keys(node: KvService, revision: int) -> Hashed:
         for key, record in read.page.items:
             checksum = crc32(_digest(key, record), checksum)
         if not read.page.more or read.page.last is None:
-            return Hashed(checksum or 1, revision)  # clients do not see a 0
+            return Hashed(checksum or 1, revision)  # 0 would be omitted on the wire
         start = read.page.last + b"\0"
-        await asyncio.sleep(0)  # reading from memory leaves no turn to others
+        await asyncio.sleep(0)  # local reads never yield to the event loop
 
 
 def _digest(key: bytes, record: Record) -> bytes:
-    """Lengths keep a key and its value apart."""
+    """Serialize a record for hashing. The key's length separates it from the value."""
     numbers = record.create_revision, record.mod_revision, record.version, len(key)
     return b"%d %d %d %d %b%b%b" % (*numbers, key, record.value, record.lease.encode())
 
 
-# --- snapshots:
-# The whole store for ``etcdctl snapshot save``: kvorum's own file, in parts as etcd sends them.
+# --- Snapshots ------------------------------------------------------------------------------------
 
 CHUNK_BYTES = 32 << 10
 _BLOCK_BYTES = 512
-"""etcd's files consist of these, and its clients refuse others."""
+"""etcd clients reject a snapshot whose size is not a multiple of this."""
 
 
 async def send_snapshot(
     node: KvService, headers: Headers, messages: Messages[pb.EmptyRequest], version: str
 ) -> None:
-    """Parts, and behind them the hash of them all. Raises ``Rejected``, ``OSError``.
+    """Stream a kvorum backup in chunks, followed by its SHA-256, for ``etcdctl snapshot save``.
 
-    Clients ask the member that they want to save: without a leader it gives what it has, as etcd's.
-    But nothing that may be old, while this node catches up after its start.
+    Like etcd, a member without a leader sends its local state, unless it is still catching up after
+    a restart. Raises ``Rejected`` or ``OSError``.
     """
     try:
         backup = await node.open_backup()
@@ -111,19 +112,22 @@ def _chunk_response(
     )
 
 
-# --- maintenance
+# --- Maintenance service --------------------------------------------------------------------------
 
 VERSION, STORAGE_VERSION = "3.6.0", "3.6"
+"""The etcd version to report. Some clients enable features depending on it."""
 _PREVIOUS_VERSION: Final = "3.5"
 _VERSION: Final = re.compile(r"(\d+\.\d+)(?:\.\d+)?")
-"""What clients may expect: some ask for newer features only where they are."""
 
 
 class Maintenance:
-    """The only alarm is a full store. It ends by itself if nobody has raised it by hand."""
+    """The ``Maintenance`` service for one caller.
+
+    NOSPACE is the only alarm. It clears by itself, unless it was raised manually.
+    """
 
     def __init__(self, node: KvService, own: KvService, headers: Headers) -> None:
-        """On behalf of ``node``; ``own`` is the node's service for itself."""
+        """Bind to the caller's service ``node``. ``own`` is the node's unrestricted service."""
         self._node = node
         self._own = own
         self._headers = headers
@@ -169,12 +173,12 @@ class Maintenance:
         call.respond(response.SerializeToString())
 
     def _alarmed(self) -> Collection[int]:
-        """Members by whom the store is full."""
+        """Return the IDs of the members that have a NOSPACE alarm."""
         store = self._node.store_info()
         return sorted(store.alarms) or ([self._headers.member] if store.is_full else [])
 
     async def _alarm(self, request: pb.AlarmRequest) -> pb.AlarmResponse:
-        """Whoever changes one is told of it, unless it was so before."""
+        """List, raise or clear alarms. Clearing reports an alarm only if it was set."""
         members: Collection[int] = ()
         if request.action == pb.AlarmRequest.GET:
             await self._node.catch_up()
@@ -198,12 +202,12 @@ class Maintenance:
         return (request.memberID,) if outcome.changed or is_on else ()
 
     def _defragment(self, call: UnaryCall, _request: pb.EmptyRequest) -> None:
-        """There is no file that could have holes."""
+        """Succeed without doing anything: there is no database file to defragment."""
         self._node.check_role(OPERATOR, Asked("defragment"))
         call.respond(pb.HeaderResponse().SerializeToString())
 
     def _downgrade(self, call: UnaryCall, request: pb.DowngradeRequest) -> None:
-        """There is none to cancel; what is wrong with the request itself is told first."""
+        """Validate a downgrade request as etcd does, then reject it. Cancelling always succeeds."""
         self._node.check_role(OPERATOR, Asked("downgrade", request.version))
         if request.action not in pb.DowngradeRequest.DowngradeAction.values():
             raise CallFailed(Status.UNKNOWN, "etcdserver: unknown method")
@@ -226,7 +230,7 @@ class Maintenance:
     async def _hash_keys(self, request: pb.HashKVRequest) -> pb.HashKVResponse:
         self._node.check_role(OPERATOR, Asked("hash"))
         compacted_revision = self._node.store_info().compacted_revision
-        # As etcd's clients see it.
+        # etcd's compaction revision is the oldest readable one.
         oldest_revision = min(compacted_revision + 1, self._own.revision)
         if 0 < request.revision < oldest_revision:
             raise EtcdError.COMPACTED.error()
@@ -260,14 +264,13 @@ class Maintenance:
         await send_snapshot(self._node, self._headers, messages, VERSION)
 
 
-# --- health:
-# ``grpc.health.v1.Health``: what load balancers and clients ask.
+# --- Health service -------------------------------------------------------------------------------
 
 INTERVAL_S = 0.5
 
 
 class Health:
-    """One answer for the whole server, whatever service is asked for."""
+    """The gRPC health service. It reports the node's readiness for every service name."""
 
     def __init__(self, node: KvService, *, interval_s: float = INTERVAL_S) -> None:
         self._node = node
@@ -284,7 +287,7 @@ class Health:
         call.respond(_health_response(self._node).SerializeToString())
 
     async def _watch(self, messages: Messages[pb.HealthCheckRequest]) -> None:
-        """The present state, then each other one."""
+        """Stream the current status, and then every change."""
         await messages.receive()
         last_sent = None
         while True:
@@ -292,7 +295,7 @@ class Health:
             if now != last_sent:
                 last_sent = now
                 await messages.send(now)
-            await asyncio.sleep(self._interval_s)  # a poll: nothing tells of readiness
+            await asyncio.sleep(self._interval_s)  # readiness changes have no notification
 
 
 def _health_response(node: KvService) -> pb.HealthCheckResponse:

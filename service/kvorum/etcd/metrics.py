@@ -1,10 +1,16 @@
-"""Calls by method and outcome, under the names that gRPC servers in Go have for them."""
+"""Metrics under the names that etcd's dashboards and alerts expect.
+
+:class:`CallCounts` counts gRPC calls as go-grpc-prometheus does. :class:`EtcdAliasRegistry` also
+exports kvorum's own metrics under their etcd names.
+"""
 
 import asyncio
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from time import perf_counter
+from types import MappingProxyType
 
+from prometheus_client import CollectorRegistry
 from prometheus_client.metrics_core import CounterMetricFamily, Metric
 from prometheus_client.registry import Collector
 
@@ -28,24 +34,24 @@ _METHOD = ("grpc_type", "grpc_service", "grpc_method")
 
 
 class _MethodStats:
-    """Bytes are those of messages."""
+    """The counters of one gRPC method. Byte counts cover messages only, without framing."""
 
     __slots__ = ("durations", "failed", "received_bytes", "sent_bytes", "started", "succeeded")
 
     def __init__(self, durations: Distribution) -> None:
-        self.durations = durations  # of unary calls
+        self.durations = durations  # unary calls only
         self.started = 0
-        self.succeeded = 0  # well: most calls are, so that is cheap to count
+        self.succeeded = 0  # separate from `failed`, because an int is cheaper to update
         self.failed: Counter[Status] = Counter()
         self.received_bytes = 0
         self.sent_bytes = 0
 
 
 class CallCounts(Collector):
-    """Only methods that there are, so the number of series is bounded."""
+    """Counts calls by method and status. Unknown methods are not counted, to bound the series."""
 
     def __init__(self, durations: Mapping[str, Distribution]) -> None:
-        """``durations``: of unary calls, by ``package.Service/Method``."""
+        """Create the counters. ``durations`` has a histogram per ``package.Service/Method``."""
         self._durations = durations
         self._by_path: dict[str, _MethodStats] = {}
 
@@ -58,7 +64,7 @@ class CallCounts(Collector):
         return sum(each.sent_bytes for each in self._by_path.values())
 
     def counted(self, handlers: Handlers) -> Handlers:
-        """The same handlers, with their calls counted from now on."""
+        """Wrap ``handlers`` so that their calls are counted."""
         return Handlers(
             unary={path: self._unary(path, each) for path, each in handlers.unary.items()},
             stream={path: self._stream(path, each) for path, each in handlers.stream.items()},
@@ -107,20 +113,20 @@ class CallCounts(Collector):
         return handle
 
     def ended(self) -> Iterator[tuple[str, Status, int]]:
-        """How many calls of a path have ended with a status."""
+        """Yield the number of completed calls for each method path and status."""
         for path, counts in self._by_path.items():
             for status, count in ((Status.OK, counts.succeeded), *counts.failed.items()):
                 if count:
                     yield path, status, count
 
     def collect(self) -> Iterator[Metric]:
-        """For Prometheus. Methods begin at 0: dashboards subtract what is handled from started."""
+        """Yield the metrics. Every method starts at 0: dashboards subtract handled from started."""
         started = CounterMetricFamily(
-            "grpc_server_started", "Calls of etcd's clients that have begun.", labels=_METHOD
+            "grpc_server_started", "etcd API calls started.", labels=_METHOD
         )
         handled = CounterMetricFamily(
             "grpc_server_handled",
-            "Calls of etcd's clients that have ended, by their status.",
+            "etcd API calls completed, by status code.",
             labels=(*_METHOD, "grpc_code"),
         )
         for path, counts in self._by_path.items():
@@ -134,7 +140,7 @@ class CallCounts(Collector):
         for direction, count in (("sent", self.sent_bytes), ("received", self.received_bytes)):
             yield CounterMetricFamily(
                 f"etcd_network_client_grpc_{direction}_bytes",
-                f"Bytes of messages {direction}, of calls of etcd's clients.",
+                f"Message bytes {direction} in etcd API calls.",
                 value=count,
             )
 
@@ -145,7 +151,7 @@ class CallCounts(Collector):
 
 
 class _Counted:
-    """What calls of both kinds have."""
+    """The base class of the call wrappers, which forwards the attributes of the call."""
 
     __slots__ = ("_call", "_counts")
 
@@ -176,7 +182,7 @@ class _Counted:
 
 
 class _CountedCall(_Counted):
-    """Notes how it is answered, and after how long."""
+    """Wraps a unary call to record its status, response size and duration."""
 
     __slots__ = ("_started_s",)
 
@@ -208,7 +214,7 @@ class _CountedCall(_Counted):
 
 
 class _CountedStream(_Counted):
-    """Notes what comes and goes."""
+    """Wraps a streaming call to count the bytes that it receives and sends."""
 
     __slots__ = ()
 
@@ -226,3 +232,54 @@ class _CountedStream(_Counted):
     async def send(self, message: bytes) -> None:
         self._counts.sent_bytes += len(message)
         await self._call.send(message)
+
+
+_BYTES = "etcd_mvcc_db_total_size_in"
+
+
+NAMES: Mapping[str, tuple[str, ...]] = MappingProxyType(
+    {
+        "kvorum_has_leader": ("etcd_server_has_leader",),
+        "kvorum_is_leader": ("etcd_server_is_leader",),
+        "kvorum_is_learner": ("etcd_server_is_learner",),
+        "kvorum_leader_changes": ("etcd_server_leader_changes_seen",),
+        "kvorum_commit_index": ("etcd_server_proposals_committed_total",),
+        "kvorum_applied_index": ("etcd_server_proposals_applied_total",),
+        "kvorum_proposals_pending": ("etcd_server_proposals_pending",),
+        "kvorum_proposals_failed": ("etcd_server_proposals_failed",),
+        "kvorum_store_quota_bytes": ("etcd_server_quota_backend_bytes",),
+        "kvorum_store_bytes": (f"{_BYTES}_bytes", f"{_BYTES}_use_in_bytes"),
+        "kvorum_wal_fsync_duration_seconds": ("etcd_disk_wal_fsync_duration_seconds",),
+        "kvorum_apply_duration_seconds": ("etcd_disk_backend_commit_duration_seconds",),
+        "kvorum_peer_sent_bytes": ("etcd_network_peer_sent_bytes",),
+        "kvorum_peer_received_bytes": ("etcd_network_peer_received_bytes",),
+    }
+)
+"""The etcd names of kvorum's metrics. Counters omit ``_total``, which the library adds."""
+
+
+_LABELS = {
+    "etcd_network_peer_sent_bytes": "To",
+    "etcd_network_peer_received_bytes": "From",
+}
+"""etcd's name for the ``peer`` label of these metrics."""
+
+
+class EtcdAliasRegistry(CollectorRegistry):
+    """A registry that exports metrics under their etcd names as well."""
+
+    def collect(self) -> Iterator[Metric]:
+        for metric in super().collect():
+            yield metric
+            for name in NAMES.get(metric.name, ()):
+                yield _renamed(metric, name)
+
+
+def _renamed(metric: Metric, name: str) -> Metric:
+    renamed = Metric(name, metric.documentation, metric.type)
+    for sample in metric.samples:
+        labels = {_LABELS.get(name, label): value for label, value in sample.labels.items()}
+        renamed.samples.append(
+            sample._replace(name=sample.name.replace(metric.name, name, 1), labels=labels)
+        )
+    return renamed

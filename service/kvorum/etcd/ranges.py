@@ -1,6 +1,7 @@
-"""The answer to a ``Range``: filtered, sorted, cut off, counted, and encoded slice by slice.
+"""Builds ``Range`` responses from local state: filtering, sorting, limits and counts.
 
-Repeated fields of a message may stand in several pieces, so each slice is encoded by itself.
+Concatenated protobuf messages merge their repeated fields, so each slice of keys is encoded
+separately and appended to the response.
 """
 
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
@@ -18,23 +19,21 @@ from kvorum.mvcc.types import KeyRange, Record
 from kvorum.node.reads import RANGE_BYTES_MAX
 from kvorum.node.service import KvService
 
-# --- local_state:
-# What this node has applied, read at once and at any revision that is not forgotten.
-
 SLICE_KEYS: Final = 512
-"""Read in one go: about a millisecond with their encoding."""
+"""The number of keys per slice. Reading and encoding them takes about a millisecond."""
 SLICE_EVENTS: Final = 4096
-"""Changes that are looked through in one go, to count keys of the past."""
+"""The number of history events per slice, when counting keys at a past revision."""
 
 Item = tuple[bytes, Record]
 Part = tuple[KeyRange, int]
-"""Keys, and the revision at which they are to be read; at 0 there is none."""
+"""A key range and the revision at which to read it. At revision 0 it is empty."""
 
 
 class LocalState:
-    """It has everything that was acknowledged before a call of ``KvService.catch_up`` is done.
+    """Synchronous reads of this node's store, at any revision that has not been compacted.
 
-    All raise ``Compacted``, ``FutureRevision`` and ``Stopped``.
+    The reads are linearizable after ``KvService.catch_up``. They can raise ``Compacted``,
+    ``FutureRevision`` and ``Stopped``.
     """
 
     def __init__(self, node: KvService, leases: LeaseIndex) -> None:
@@ -47,28 +46,29 @@ class LocalState:
 
     @property
     def compacted_revision(self) -> int:
-        """The oldest revision that etcd's clients may read, or watch from.
+        """The oldest revision that etcd clients may read or watch from.
 
-        The store can read the state one revision before, but not what changed at that.
+        The store still has the state at the revision before, but not that revision's events.
         """
         store = self._node.local_store()
         return min(store.compacted_revision + 1, store.revision)
 
     def check(self, revision: int) -> None:
-        """Whether a client may read at this revision; raises ``CallFailed``."""
+        """Raise ``CallFailed`` if ``revision`` is compacted or in the future."""
         if revision > self.revision:
             raise EtcdError.FUTURE_REVISION.error()
         if revision < self.compacted_revision:
             raise EtcdError.COMPACTED.error()
 
     def check_lease(self, number: int) -> None:
-        """Raises ``LeaseNotFound``."""
+        """Raise ``LeaseNotFound`` unless the lease exists."""
         self._node.lease(self.leases.id_of(number))
 
     def get(self, key: bytes, revision: int) -> Record | None:
         return self._node.local_store().get_at(key, revision)
 
     def count(self, parts: Sequence[Part]) -> Generator[None, None, int]:
+        """Count the keys in ``parts``, yielding between slices."""
         count = 0
         for keys, revision in parts:
             if revision:
@@ -76,7 +76,7 @@ class LocalState:
         return count
 
     def _count(self, keys: KeyRange, revision: int) -> Generator[None, None, int]:
-        """The present count, less what was created since, and with what was deleted."""
+        """Count keys at a past revision by undoing later creations and deletions."""
         store = self._node.local_store()
         present = store.revision
         if present - revision <= SLICE_EVENTS:
@@ -97,7 +97,7 @@ class LocalState:
     def pages(
         self, parts: Sequence[Part], *, reverse: bool = False, limit: int = SLICE_KEYS
     ) -> Iterator[tuple[Sequence[Item], bool]]:
-        """Items of the parts in order, ``limit`` at most at a time, and whether more may come."""
+        """Yield the items of ``parts`` in pages of up to ``limit``, and whether more may follow."""
         left = [part for part in parts if part[1]]
         if not reverse:
             left.reverse()
@@ -107,7 +107,7 @@ class LocalState:
                 keys, revision=revision, limit=limit, bytes_max=RANGE_BYTES_MAX, reverse=reverse
             )
             if page.more:
-                assert page.last is not None, "a page that ends early has looked at a key"
+                assert page.last is not None, "a truncated page has a last key"
                 left.append((_remainder(keys, page.last, reverse=reverse), revision))
             yield page.items, bool(left)
 
@@ -116,18 +116,15 @@ def _remainder(keys: KeyRange, last: bytes, *, reverse: bool) -> KeyRange:
     return KeyRange(keys.start, last) if reverse else KeyRange(last + b"\0", keys.end)
 
 
-# --- known_counts:
-# How many keys the next page of a list counts.
-#
-# To count keys of the past, the store walks all that changed since.
-# But whoever reads a list page by
-# page asks for what is left of it, at the revision of the first one: that is known then.
-
 _COUNTS_MAX: Final = 1024
 
 
 class CountCache:
-    """The last ones; a part that somebody asks for may come again."""
+    """The number of keys that remain in recent paginated listings.
+
+    Counting keys at a past revision walks all changes since. A client that paginates asks for the
+    rest of the range at the first page's revision, and that count follows from the previous page.
+    """
 
     def __init__(self) -> None:
         self._counts: dict[Part, int] = {}
@@ -142,11 +139,9 @@ class CountCache:
         return self._counts.get(part)
 
 
-# --- ranges
-
 _Request = pb.RangeRequest
 _Found = Building[bool]
-"""Returns whether the limit cut something off."""
+"""Steps that add keys to a response, and return whether the limit left some out."""
 
 _SORT_KEYS: Final = MappingProxyType[int, Callable[[Item], Any]](
     {
@@ -156,7 +151,7 @@ _SORT_KEYS: Final = MappingProxyType[int, Callable[[Item], Any]](
         _Request.VALUE: lambda item: item[1].value,
     }
 )
-"""Of all orders but that by key, in which the store reads."""
+"""The sort key for each target except KEY, which is the store's own order."""
 _ORDERS: Final = frozenset[int](_Request.SortOrder.values())
 _TARGETS: Final = frozenset[int](_Request.SortTarget.values())
 _UNLIMITED: Final = 1 << 63
@@ -165,7 +160,7 @@ _ITEM_BYTES: Final = 64
 
 
 def check_range(request: pb.RangeRequest) -> None:
-    """Raises ``CallFailed``."""
+    """Raise ``CallFailed`` if the request has no key or an invalid sort option."""
     if not request.key:
         raise EtcdError.KEY_EMPTY.error()
     if request.sort_order not in _ORDERS or request.sort_target not in _TARGETS:
@@ -173,7 +168,7 @@ def check_range(request: pb.RangeRequest) -> None:
 
 
 def is_simple_get(request: pb.RangeRequest) -> bool:
-    """Whether it asks for a key, as it is now and with its value, and for nothing else."""
+    """Return whether the request asks only for the current value of a single key."""
     return not (
         request.range_end
         or request.revision
@@ -202,6 +197,8 @@ class _Body:
 
 
 class Ranges:
+    """Builds ``RangeResponse`` messages from the state that one caller may read."""
+
     def __init__(self, state: LocalState, counts: CountCache) -> None:
         self._state = state
         self._counts = counts
@@ -213,9 +210,9 @@ class Ranges:
         header: pb.ResponseHeader,
         reservation: Reservation,
     ) -> Building[bytes]:
-        """``parts`` make up what was asked for, in order.
+        """Build the encoded response from ``parts``, which must cover the range in key order.
 
-        Raises ``Compacted`` if they are forgotten before they are read, ``FutureRevision``.
+        Raises ``Compacted`` if a part is compacted before it has been read, or ``FutureRevision``.
         """
         if not request.range_end:
             return (yield from self._one(request, parts[0][1], header, reservation))
@@ -241,7 +238,7 @@ class Ranges:
         header: pb.ResponseHeader,
         reservation: Reservation,
     ) -> Building[bytes]:
-        """The answer to a request for one key."""
+        """Build the response to a request for a single key."""
         record = self._state.get(request.key, revision)
         if record is None:
             return pb.RangeResponse(header=header).SerializeToString()
@@ -264,7 +261,7 @@ class Ranges:
     def _plain(
         self, request: pb.RangeRequest, parts: Sequence[Part], body: _Body, count: int
     ) -> _Found:
-        """As the store has them."""
+        """Add unfiltered keys in key order, and cache the count for the next page."""
         left = limit = _limit(request)
         reverse = request.sort_order == _Request.DESCEND
         last = b""
@@ -296,7 +293,7 @@ class Ranges:
         return False
 
     def _sorted(self, request: pb.RangeRequest, parts: Sequence[Part], body: _Body) -> _Found:
-        """Every slice by itself, then all together."""
+        """Add keys in another order than by key: sort each slice, then merge the slices."""
         order, reverse = _SORT_KEYS[request.sort_target], request.sort_order == _Request.DESCEND
         runs: list[list[Item]] = []
         for items, more in self._state.pages(parts):
@@ -330,7 +327,7 @@ def _has_filters(request: pb.RangeRequest) -> bool:
 
 
 def _matching(request: pb.RangeRequest, items: Iterable[Item]) -> Iterator[Item]:
-    """What the four filters leave; 0 stands for none."""
+    """Yield the items that pass the request's revision filters. A bound of 0 is not set."""
     mod_min, mod_max = request.min_mod_revision, request.max_mod_revision or _UNLIMITED
     create_min, create_max = request.min_create_revision, request.max_create_revision or _UNLIMITED
     for item in items:

@@ -1,4 +1,7 @@
-"""A store that speaks etcd's protocol, as one side of a move."""
+"""An etcd client for migrations, and the :class:`Store` interface of a source or target.
+
+The CLI imports this module, so it must not import the node.
+"""
 
 import asyncio
 import ssl
@@ -15,12 +18,11 @@ from kvorum.http2.calls import CallFailed, Status
 from kvorum.http2.client import Client, connect
 from kvorum.mvcc.types import prefix_range
 
-# --- model:
-# What a move needs of each of its two stores.
+# --- The interface --------------------------------------------------------------------------------
 
 
 class Entry(NamedTuple):
-    """What a key holds, or that it was deleted: ``value`` None. ``lease`` "" is none."""
+    """A key with its value, which is None for a deletion. ``lease`` is "" if there is none."""
 
     key: bytes
     value: bytes | None
@@ -29,7 +31,7 @@ class Entry(NamedTuple):
 
 
 class Page(NamedTuple):
-    """Keys in order, as they were at ``revision``; ``more``: there may be others behind them."""
+    """Sorted keys as of ``revision``. If ``more`` is true, further keys may follow."""
 
     revision: int
     entries: Sequence[Entry]
@@ -37,14 +39,17 @@ class Page(NamedTuple):
 
 
 class Change(NamedTuple):
-    """All that one revision changed, in its order."""
+    """The writes of one revision, in order."""
 
     revision: int
     entries: Sequence[Entry]
 
 
 class Mark(NamedTuple):
-    """A key that is put with every write, if it was last changed at ``revision`` (0: never)."""
+    """A checkpoint key that is put with every write.
+
+    The write succeeds only if the key's mod revision is ``revision`` (0 if it must not exist).
+    """
 
     key: bytes
     value: bytes
@@ -52,76 +57,85 @@ class Mark(NamedTuple):
 
 
 class RevisionCompacted(Exception):
-    """The revision asked for is compacted."""
+    """The requested revision has been compacted."""
 
 
 class LeaseExpired(Exception):
-    """A key was to be put under a lease that is no more."""
+    """A write refers to a lease that has expired or been revoked."""
 
 
 class WriteRejected(Exception):
-    """One of the keys or values is not for this store: the same again is refused again."""
+    """The store does not accept one of the keys or values, so a retry would fail too."""
 
 
 class StoreFailed(Exception):
-    """Somebody has to look."""
+    """The store returned an error that needs an operator's attention."""
 
 
 class Unreachable(Exception):
-    """No endpoint served a request in time."""
+    """No endpoint served the request before the timeout."""
 
 
 class Store(Protocol):
-    """One side of a move; it shows and changes only keys with the prefix it was made for.
+    """The source or target of a migration, restricted to the keys under a prefix.
 
-    All methods may raise :class:`OutOfReach` and :class:`StoreFailed`.
+    All methods may raise :class:`Unreachable` and :class:`StoreFailed`.
     """
 
     name: str
     operations_max: int
-    """Of one write, without its mark."""
+    """The most entries in one write, not counting the mark."""
 
     async def cluster_id(self) -> str: ...
 
     async def count(self) -> int: ...
 
     async def revision(self) -> int:
-        """Of the whole store, now."""
+        """Return the current revision of the whole store."""
 
     async def page(
         self, after: bytes | None = None, *, revision: int = 0, keys_only: bool = False
     ) -> Page:
-        """From the first key behind ``after`` on; 0: as of now. Raises :class:`Forgotten`."""
+        """Read the keys after ``after`` at ``revision``, or at the current one if it is 0.
+
+        Raises :class:`RevisionCompacted`.
+        """
 
     async def get(self, key: bytes) -> Entry | None:
-        """Any key, whatever the prefix."""
+        """Read one key, which may be outside the prefix."""
 
     async def write(self, entries: Sequence[Entry], mark: Mark) -> int | None:
-        """Its revision; None, and nothing is done, if the mark was changed by another write.
+        """Write the entries and the mark atomically, and return the new revision.
 
-        Raises :class:`RefusedWrite` and :class:`LeaseEnded`.
+        If another writer has changed the mark, write nothing and return None. Raises
+        :class:`WriteRejected` or :class:`LeaseExpired`.
         """
 
     def changes(self, revision: int) -> AsyncGenerator[Sequence[Change], None]:
-        """From ``revision`` on, for ever, over lost connections. Raises :class:`Forgotten`."""
+        """Yield changes from ``revision`` on indefinitely, reconnecting as needed.
+
+        Raises :class:`RevisionCompacted`.
+        """
 
     async def ttl_s(self, lease: str) -> float:
-        """For how long it is granted; 0 if it has ended."""
+        """Return the TTL that a lease was granted with, or 0 if it no longer exists."""
 
     async def hold(self, lease: str, ttl_s: float) -> bool:
-        """Renew it, or grant it under this id: then True."""
+        """Renew a lease, or grant it with this ID if it is missing.
+
+        Return True if it was granted.
+        """
 
 
-# --- calls:
-# Calls to one of several endpoints: the next one when it cannot serve.
+# --- Endpoint failover ----------------------------------------------------------------------------
 
 CONNECT_S: Final = 2.0
 ATTEMPT_S: Final = 5.0
 PAUSE_S: Final = 0.2
-"""Between two attempts."""
+"""The delay between attempts."""
 _TRANSIENT: Final = (Status.UNAVAILABLE, Status.DEADLINE_EXCEEDED)
 _TOO_LONG: Final = (Status.DEADLINE_EXCEEDED, Status.RESOURCE_EXHAUSTED)
-"""What may become of a request for more than the line carries in time, or than a message holds."""
+"""The statuses that can mean that a response was too slow to transfer, or too large."""
 _BUSY: Final = "too many requests"
 
 
@@ -129,7 +143,7 @@ M = TypeVar("M", bound=Message)
 
 
 class FailoverClient:
-    """One connection at a time, made when it is needed."""
+    """A gRPC client that connects on demand to one endpoint, and moves to the next on failure."""
 
     def __init__(
         self,
@@ -146,7 +160,10 @@ class FailoverClient:
         self._connecting = asyncio.Lock()
 
     async def client(self) -> Client:
-        """Raises OSError, TimeoutError too, if the endpoint whose turn it is is not there."""
+        """Return the connection to the current endpoint.
+
+        Raise ``OSError`` if it cannot be opened.
+        """
         async with self._connecting:
             if self._client is None:
                 host, port = self._endpoints[self._number % len(self._endpoints)]
@@ -157,13 +174,13 @@ class FailoverClient:
             return self._client
 
     async def fail_over(self, client: Client | None) -> None:
-        """The next endpoint is to be asked, unless somebody has seen to that already."""
+        """Switch to the next endpoint, unless another task has already replaced ``client``."""
         async with self._connecting:
             if client is self._client:
                 self._number += 1
                 self._client = None
                 if client is not None:
-                    client.transport.abort()  # what it still has to send may never leave
+                    client.transport.abort()  # close() would wait for unsent data
                 await self._open.aclose()
 
     async def close(self) -> None:
@@ -172,11 +189,10 @@ class FailoverClient:
     async def unary(
         self, path: str, request: Message, response: type[M], *, smaller: Message | None = None
     ) -> M:
-        """Repeats what may be repeated: reads, and writes that have a condition.
+        """Make a call, retrying transient errors. Use it only for reads and conditional writes.
 
-        ``less`` is asked instead, and has the whole time, if the answer may have been too long.
-
-        Raises :class:`OutOfReach`, and ``CallFailed`` for a refusal.
+        If the response may have been too large, retry with the request ``smaller`` and a fresh
+        timeout. Raises :class:`Unreachable`, or ``CallFailed`` for a permanent error.
         """
         clock = asyncio.get_running_loop().time
         end_s = clock() + self._timeout_s
@@ -200,30 +216,30 @@ class FailoverClient:
 
     def describe(self, error: Exception) -> str:
         where = ",".join(f"{host}:{port}" for host, port in self._endpoints)
-        detail = error.text if isinstance(error, CallFailed) else str(error) or "no answer"
+        detail = error.text if isinstance(error, CallFailed) else str(error) or "no response"
         return f"etcd cannot be reached at {where}: {detail}"
 
 
 def is_transient(error: CallFailed) -> bool:
-    """Whether another endpoint, or a later moment, may do better."""
+    """Return whether a retry, later or on another endpoint, may succeed."""
     return error.status in _TRANSIENT or _BUSY in error.text
 
 
-# --- store
+# --- etcd as a store ------------------------------------------------------------------------------
 
 PAGE_BYTES: Final = 1 << 20
 PAGE_KEYS: Final = 1000
 GROWTH: Final = 4
-"""How many times as many keys the next page may have."""
+"""The largest factor by which the number of keys grows from one page to the next."""
 CHECK_EVERY_S: Final = 10.0
 ALL: Final = b"\0"
 _RANGE: Final = "/etcdserverpb.KV/Range"
 _LEADER: Final = (("hasleader", "true"),)
-"""A member that is cut off ends the watch: another one knows more."""
+"""Makes a member without a leader end the watch, so that it continues on another member."""
 
 
 class EtcdStore:
-    """Keys with ``prefix``; ``tell`` gets a line when a watch has lost its connection."""
+    """The keys under ``prefix`` in an etcd cluster. ``report`` is told about watch outages."""
 
     name = "etcd"
     operations_max = 127
@@ -292,7 +308,7 @@ class EtcdStore:
         return response.header.revision if response.succeeded else None
 
     async def changes(self, revision: int) -> AsyncGenerator[Sequence[Change], None]:
-        """Goes on behind what it gave last, at the next endpoint if need be."""
+        """Yield changes, resuming after the last one on the next endpoint if the watch fails."""
         is_lost = False
         while True:
             client = None
@@ -301,7 +317,7 @@ class EtcdStore:
                 async with aclosing(self._watch(client, revision)) as batches:
                     async for changes in batches:
                         if is_lost:
-                            self._report("etcd is there again")
+                            self._report("reconnected to etcd")
                         is_lost = False
                         if changes:
                             yield changes
@@ -316,7 +332,10 @@ class EtcdStore:
             await asyncio.sleep(PAUSE_S)
 
     async def _watch(self, client: Client, revision: int) -> AsyncGenerator[Sequence[Change], None]:
-        """Until it ends; first nothing, once it has begun."""
+        """Yield the changes of one watch stream.
+
+        The first batch is empty and confirms the watch.
+        """
         create = pb.WatchCreateRequest(
             key=self._start, range_end=self._end, start_revision=revision
         )
@@ -341,7 +360,7 @@ class EtcdStore:
     async def ttl_s(self, lease: str) -> float:
         path, request = "LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=lease_number(lease))
         response = await self._lease(path, request, pb.LeaseTimeToLiveResponse)
-        return response.grantedTTL if response.TTL >= 0 else 0  # -1: unknown
+        return response.grantedTTL if response.TTL >= 0 else 0  # -1: no such lease
 
     async def hold(self, lease: str, ttl_s: float) -> bool:
         number = lease_number(lease)
@@ -353,7 +372,7 @@ class EtcdStore:
         try:
             await self._lease("LeaseGrant", grant, pb.LeaseGrantResponse)
         except StoreFailed as error:
-            if "already exists" not in str(error):  # granted, but the answer was lost
+            if "already exists" not in str(error):  # an earlier attempt granted it
                 raise
         return True
 
@@ -365,7 +384,7 @@ class EtcdStore:
 
 
 async def _keep_alive(client: Client) -> None:
-    """Ends a connection whose other side has vanished without a word."""
+    """Send a cheap read periodically, and abort the connection if it fails."""
     request = pb.RangeRequest(key=ALL, count_only=True, serializable=True).SerializeToString()
     while True:
         await asyncio.sleep(CHECK_EVERY_S)

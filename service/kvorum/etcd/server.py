@@ -1,4 +1,4 @@
-"""All that etcd's clients can ask of a node, put together."""
+"""Assembles the handlers of all etcd services for one node. See :func:`services`."""
 
 import asyncio
 from asyncio import Future, Task
@@ -19,21 +19,19 @@ from kvorum.http2.calls import Handlers, StreamCall, StreamHandler, UnaryCall, U
 from kvorum.node.authenticator import SERVICES_MAX, Guard
 from kvorum.node.service import KvService
 
-# --- guarded_calls:
-# Hands each call to handlers that act on behalf of whoever made it.
-#
-# They have no other service of the node than that one's, so no method can forget a check.
-
 CACHED_HANDLERS_MAX: Final = SERVICES_MAX
-"""Of callers whose handlers are kept: some kilobytes for each."""
+"""The number of callers whose handlers are cached. Each uses a few kilobytes."""
 
 
 HandlerFactory = Callable[[KvService], Handlers]
-"""Always gives handlers for the same methods."""
+"""Builds the handlers for one caller. It must return the same set of methods every time."""
 
 
 class PerCallerHandlers:
-    """Of methods that belong together: who calls one of them gets handlers for all."""
+    """Authenticates each call, and dispatches it to handlers that were built for its caller.
+
+    Those handlers act through the caller's service, so a method cannot forget a permission check.
+    """
 
     def __init__(self, callers: Callers, make: HandlerFactory) -> None:
         self._callers = callers
@@ -42,7 +40,7 @@ class PerCallerHandlers:
         self._authenticating: set[Task[None]] = set()
 
     def handlers(self, template: KvService) -> Handlers:
-        """``anybodys`` is only asked which methods there are."""
+        """Return the dispatching handlers. ``template`` is only used to list the methods."""
         methods = self._handlers_for(template)
         return Handlers(
             unary={path: self._unary(path) for path in methods.unary},
@@ -75,7 +73,7 @@ class PerCallerHandlers:
         try:
             service = await self._callers.service_for(call)
             self._handlers_for(service).unary[path](call, request)
-        except Exception as error:  # noqa: BLE001 - every one becomes an answer
+        except Exception as error:  # noqa: BLE001 - reported to the client
             failed = failure(error)
             call.fail(failed.status, failed.text)
 
@@ -92,20 +90,18 @@ class PerCallerHandlers:
         return handle
 
 
-# --- first_revision:
-# Clients take revision 0 for an error, so nobody is served before there is a first one.
-#
-# The node sees to that (:mod:`kvorum.node.housekeeping`) before it is ready. It cannot
-# where a member is missing, or runs an older release: then whoever comes first writes a key and
-# deletes it.
-
 _PREFIX: Final = b"_first_revision/"
 _TTL_MS: Final = 1000
-"""The key goes, too, if this node stops in between."""
+"""The temporary key expires even if this node stops before it deletes the key."""
 
 
 class FirstRevision:
-    """Of one node's store; all who wait for it share the writes."""
+    """Delays calls until the store has a revision, because clients treat revision 0 as an error.
+
+    Normally the node creates the first revision before it becomes ready. It cannot if a member is
+    down or runs an older release. Then the first call writes a temporary key and deletes it, and
+    concurrent calls wait for the same writes.
+    """
 
     def __init__(self, guard: Guard) -> None:
         self._guard = guard
@@ -114,7 +110,7 @@ class FirstRevision:
         self._waiting: set[Task[None]] = set()
 
     def wrap(self, handlers: Handlers) -> Handlers:
-        """The same, called once there is a revision."""
+        """Return handlers that wait for the first revision before they call ``handlers``."""
         return Handlers(
             unary={path: self._unary(handler) for path, handler in handlers.unary.items()},
             stream={path: self._stream(handler) for path, handler in handlers.stream.items()},
@@ -124,7 +120,8 @@ class FirstRevision:
         node, guard = self._node, self._guard
 
         def handle(call: UnaryCall, request: bytes) -> None:
-            if node.revision or guard.awaits_users:  # then the handler refuses everybody
+            # with no users yet, the handler rejects the call
+            if node.revision or guard.awaits_users:
                 handler(call, request)
                 return
             waiting = asyncio.ensure_future(self._call(handler, call, request))
@@ -137,7 +134,7 @@ class FirstRevision:
         try:
             await self._make()
             handler(call, request)
-        except Exception as error:  # noqa: BLE001 - every one becomes an answer
+        except Exception as error:  # noqa: BLE001 - reported to the client
             failed = failure(error)
             call.fail(failed.status, failed.text)
 
@@ -153,17 +150,20 @@ class FirstRevision:
         return handle
 
     async def _make(self) -> None:
-        """Fails as any write does."""
+        """Create the first revision, or join the attempt in progress.
+
+        It can fail like any write.
+        """
         if self._made is None or self._made.done():
             self._made = asyncio.ensure_future(self._write())
-        await asyncio.shield(self._made)  # others wait for it, too
+        await asyncio.shield(self._made)  # other calls share it
 
     async def _write(self) -> None:
         node = self._node
         try:
             await node.catch_up()
         except NoLeader:
-            if not node.revision:  # else the node had only to read its own log first
+            if not node.revision:  # otherwise replaying the local log was enough
                 raise
         await node.first_revision.settled()
         if node.revision:
@@ -172,9 +172,6 @@ class FirstRevision:
         key = _PREFIX + request_id.encode()
         await node.put(request_id, key, b"null", ttl_ms=_TTL_MS)
         await node.delete(node.new_request_id(), key)
-
-
-# --- services
 
 
 def services(
@@ -187,11 +184,12 @@ def services(
     progress_s: float,
     ttl_s_min: int,
 ) -> Handlers:
-    """``member``: this node's id in the log. Any other method is UNIMPLEMENTED.
+    """Return the handlers of etcd's API. Other methods fail with UNIMPLEMENTED.
 
-    ``etcd_address_of``: where a member serves this API; "" if it does not, or nobody knows.
-    ``progress_s`` lies between two reports of a watch that tells its progress.
-    ``ttl_s_min``: the shortest lease, which outlasts a change of the leader.
+    ``member`` is this node's member ID. ``etcd_address_of`` returns the address at which a member
+    serves this API, or "" if there is none or it is unknown. ``progress_s`` is the interval between
+    watch progress notifications. ``ttl_s_min`` is the shortest lease TTL, which must outlast a
+    leader election.
     """
     own, callers = guard.own, Callers(guard)
     headers = Headers(own, cluster_id=cluster_id, member=member)

@@ -1,14 +1,14 @@
-"""Long answers, made a slice at a time while others are served.
+"""Builds large responses in time slices, so that they do not block the event loop.
 
-An answer is a generator that yields after every slice of work and returns the message's bytes, or
-None if it has handed the call on. It costs no task, and however many wait, a turn of the event loop
-spends only ``TURN_S`` on them.
+A response is built by a generator that yields after each slice of work. It returns the encoded
+message, or None if the call is completed elsewhere. This needs no task, and all pending responses
+together get ``TIME_SLICE_S`` per loop iteration.
 
 Before a generator allocates memory for its response, it yields the number of bytes (see
 :class:`Reservation`). It is resumed at once if they fit into the budget of its connection, and
 otherwise when they do. The oldest response of a connection may exceed the budget, so a response of
-any size completes. Large responses on one connection are thus built one after another, at the
-speed at which the client reads them.
+any size completes. Large responses on one connection are thus built one after another, at the speed
+at which the client reads them.
 """
 
 import asyncio
@@ -28,9 +28,9 @@ Building: TypeAlias = Generator[int | None, None, _Result]
 Steps = Building[bytes | None]
 
 TIME_SLICE_S: Final = 0.002
-"""Longer only if a slice takes longer."""
+"""The time to spend per loop iteration. It is exceeded only if a single slice takes longer."""
 BUDGET_BYTES: Final = 64 << 20
-"""For the responses of one connection that are being built or have not been sent."""
+"""The memory for one connection's responses that are being built or have not been sent."""
 SMALL_BUDGET_BYTES: Final = 256 << 20
 SMALL_BYTES: Final = 1 << 20
 """Responses up to this size have the larger limit, so they do not queue behind large ones."""
@@ -58,7 +58,7 @@ class Reservation:
 
 
 def delegated() -> Steps:
-    """Steps of a call that somebody else answers."""
+    """Return empty steps, for a call that is completed elsewhere."""
     yield from ()
     return None
 
@@ -77,7 +77,7 @@ class _Work:
         self.wanted_bytes = 0  # requested but not granted yet
 
     def cancel(self) -> None:
-        """The client has gone."""
+        """Stop building the response, because the client has left."""
         self.is_wanted = False
 
 
@@ -113,7 +113,10 @@ class _Budget:
         self._memory.building_bytes -= work.held_bytes
 
     def is_stalled(self, now_s: float) -> bool:
-        """Whether the client has stopped reading. Call it regularly while a response waits."""
+        """Return whether the client has stopped reading.
+
+        Call it regularly while a response waits.
+        """
         if self._memory.waiting_bytes != self._seen_bytes or not self._seen_bytes:
             self._seen_bytes, self._changed_s = self._memory.waiting_bytes, now_s
         return self._memory.can_stall and now_s - self._changed_s > STALLED_S
@@ -129,14 +132,14 @@ class Scheduler:
         self._is_scheduled = False
 
     def start(self, call: UnaryCall, steps: Steps) -> None:
-        """Begins at once: what is short needs no other turn."""
+        """Run the first slice immediately, so that a short response needs no scheduling."""
         work = _Work(call, steps)
         if self._advance(work):
             call.on_end(work.cancel)
             self._enqueue(work)
 
     def start_later(self, call: UnaryCall, steps: Steps) -> None:
-        """Begins when it is its turn: many may come together, and each may take long."""
+        """Queue the first slice too, for requests that can arrive in bursts and be expensive."""
         work = _Work(call, steps)
         call.on_end(work.cancel)
         self._enqueue(work)
@@ -166,7 +169,7 @@ class Scheduler:
             loop.call_soon(self._run)
 
     def _retry_paused(self) -> None:
-        """Poll, because a connection does not report how much it has sent."""
+        """Retry the responses that wait for memory. Connections do not signal when they free it."""
         now_s = asyncio.get_running_loop().time()
         paused, self._paused = self._paused, []
         for work in paused:
@@ -187,7 +190,7 @@ class Scheduler:
         except StopIteration as end:
             if end.value is not None:
                 work.call.respond(end.value)
-        except Exception as error:  # noqa: BLE001 - every one becomes an submit
+        except Exception as error:  # noqa: BLE001 - reported to the client
             failed = failure(error)
             work.call.fail(failed.status, failed.text)
         if work.held_bytes or work.wanted_bytes:
@@ -211,9 +214,10 @@ class Scheduler:
 
 
 class Then(CallWaiter[_Result]):
-    """Answers with what ``go_on`` makes of a result; ``answer`` is a method of :class:`Turns`.
+    """A waiter that passes its result to ``build``, and the resulting steps to ``submit``.
 
-    Both are called in the context in which this is made.
+    ``submit`` is a start method of :class:`Scheduler`. Both run in the ``contextvars`` context in
+    which the waiter was created.
     """
 
     __slots__ = ("_build", "_context", "_submit")
@@ -236,7 +240,7 @@ class Then(CallWaiter[_Result]):
     def _continue(self, result: _Result) -> None:
         try:
             steps = self._build(result)
-        except Exception as error:  # noqa: BLE001 - the node is in the middle of other work
+        except Exception as error:  # noqa: BLE001 - must not propagate into the node
             self.set_exception(error)
         else:
             self._submit(self._call, steps)

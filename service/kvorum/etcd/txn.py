@@ -1,6 +1,10 @@
-"""What is wrong with a write or a transaction whatever the store holds.
+"""Validation and translation of etcd transactions, and construction of their responses.
 
-All functions raise ``CallFailed``.
+The store's own transactions are simpler than etcd's: they are flat, contain only writes, and have
+other rules for comparing values and leases. :func:`native_txn` translates a request that fits them,
+such as those of kube-apiserver. :mod:`kvorum.etcd.kv` evaluates any other request locally with
+:class:`Comparisons`, and commits the result optimistically. In both cases
+:class:`TxnResponseBuilder` reconstructs the response from history.
 """
 
 from collections.abc import Generator, Iterable, Iterator, Sequence
@@ -27,14 +31,14 @@ from kvorum.mvcc.commands import Access, Compare, DeleteOp, Field, PutOp, Relati
 from kvorum.mvcc.types import KeyRange, Record, single_key
 from kvorum.node.txn_results import RESULTS_BYTES_MAX
 
-# --- txn_checks
+# --- Validation: these functions raise CallFailed, and do not read the store ----------------------
 
 OPERATIONS_MAX: Final = 128
-"""Of a branch, and comparisons; what is nested has what the level above it leaves."""
+"""The most comparisons, or operations per branch. A nested level gets what its parent leaves."""
 ALL_OPERATIONS_MAX: Final = 4096
-"""With all that is nested, taken or not: it must not hold up everybody else."""
+"""The most operations and comparisons in all branches at all levels, to bound the CPU time."""
 REQUEST_BYTES_MAX: Final = 3 << 19
-"""Of a write: 1.5 MiB."""
+"""The largest write request, 1.5 MiB."""
 
 
 def check_size(request: pb.PutRequest | pb.TxnRequest) -> None:
@@ -68,7 +72,7 @@ def _check_key(key: bytes) -> None:
 
 
 def _check_operations(request: pb.TxnRequest, ops_max: int) -> int:
-    """How many there are, comparisons too."""
+    """Validate a transaction recursively, and return its number of operations and comparisons."""
     longest = max(len(request.compare), len(request.success), len(request.failure))
     if longest > ops_max:
         raise EtcdError.TOO_MANY_OPERATIONS.error()
@@ -91,9 +95,10 @@ def _check_operations(request: pb.TxnRequest, ops_max: int) -> int:
 
 
 class _Written:
-    """The keys that a branch and all below it may write: no key is put that something else writes.
+    """The keys that a branch and its nested transactions may write.
 
-    Of the two branches of one transaction only one is taken. Deletions may overlap.
+    Raises ``CallFailed`` if a key is put twice, or both put and deleted. Deletions may overlap, and
+    so may the two branches of a transaction, since only one of them runs.
     """
 
     __slots__ = ("deleted", "put")
@@ -113,7 +118,7 @@ class _Written:
 
 
 def _written(op: pb.RequestOp) -> tuple[set[bytes], list[KeyRange]]:
-    """What it may put, and a union of what it may delete."""
+    """Return the keys that an operation may put, and the merged ranges that it may delete."""
     if op.HasField("request_put"):
         return {op.request_put.key}, []
     if op.HasField("request_delete_range"):
@@ -125,20 +130,19 @@ def _written(op: pb.RequestOp) -> tuple[set[bytes], list[KeyRange]]:
     return set(), []
 
 
-# --- comparisons:
-# Whether the comparisons of a transaction hold in a state, and what has to stay for that.
+# --- Comparisons ----------------------------------------------------------------------------------
 
 _Checked = tuple[bool, Sequence[Compare]]
 
 
 def holds(compare: pb.Compare, record: Record | None) -> bool:
-    """Of a key that has this record; None: it does not exist, so its numbers are 0."""
+    """Evaluate a comparison against a key's record. A missing key (None) has 0 for all numbers."""
     actual: bytes | int = 0
     operand: bytes | int = 0
     match compare.target:
         case pb.Compare.VALUE:
             if record is None:
-                return False  # whatever the relation is
+                return False  # for every operator
             actual, operand = record.value, compare.value
         case pb.Compare.VERSION:
             actual, operand = record.version if record else 0, compare.version
@@ -152,36 +156,37 @@ def holds(compare: pb.Compare, record: Record | None) -> bool:
 
 
 def _evaluate(relation: int, actual: bytes | int, operand: bytes | int) -> bool:
-    """An unknown relation holds."""
+    """Apply a comparison operator. As in etcd, an unknown operator is true."""
     match relation:
         case pb.Compare.EQUAL:
             return actual == operand
         case pb.Compare.NOT_EQUAL:
             return actual != operand
         case pb.Compare.LESS:
-            return actual < operand  # type: ignore[operator] # both are of one kind
+            return actual < operand  # type: ignore[operator] # both have the same type
         case pb.Compare.GREATER:
             return actual > operand  # type: ignore[operator]
     return True
 
 
 class Comparisons:
-    """Made in the state at ``revision``.
+    """Evaluates comparisons at ``revision``, and collects guards for the results.
 
-    As long as all ``guards`` hold, by the store's own rules, the answers are the same.
+    ``guards`` are native comparisons. As long as they all hold, the results remain the same.
     """
 
     def __init__(self, state: LocalState, revision: int) -> None:
         self._state = state
         self._revision = revision
-        self.guards: dict[Compare, None] = {}  # each once, in order
+        self.guards: dict[Compare, None] = {}  # an ordered set
 
     def all_hold(self, compares: Iterable[pb.Compare]) -> Generator[None, None, bool]:
+        """Return whether all comparisons are true, and add the guards that this depends on."""
         guards: list[Compare] = []
         for compare in compares:
             succeeded, needed = yield from self._check(compare)
             if not succeeded:
-                guards = [*needed]  # the others do not matter then
+                guards = [*needed]  # one false comparison decides the result
                 break
             guards += needed
         else:
@@ -190,7 +195,7 @@ class Comparisons:
         return succeeded
 
     def keep(self, key: bytes, record: Record | None) -> None:
-        """What the key holds matters, too."""
+        """Add a guard that the key still has this record."""
         self.guards[_unchanged(key, record)] = None
 
     def _check(self, compare: pb.Compare) -> Generator[None, None, _Checked]:
@@ -200,7 +205,7 @@ class Comparisons:
         return holds(compare, record), (_unchanged(compare.key, record),)
 
     def _check_range(self, compare: pb.Compare) -> Generator[None, None, _Checked]:
-        """By every key there is; a range without keys counts as a key that does not exist."""
+        """Compare every key in a range. An empty range is treated as one missing key."""
         keys = key_range(compare.key, compare.range_end)
         no_new_writes = Compare(
             keys.start, Field.MOD_REVISION, Relation.LESS, self._revision + 1, keys.end or b""
@@ -217,27 +222,26 @@ class Comparisons:
         holds_if_missing = holds(compare, None)
         if witness is None or holds_if_missing:
             return witness is not None or holds_if_missing, (no_new_writes,)
-        return True, (no_new_writes, witness)  # one key has to be left
+        return True, (no_new_writes, witness)  # the range must not become empty
 
 
 def _unchanged(key: bytes, record: Record | None) -> Compare:
-    """A key's last revision tells all that it holds."""
+    """Return a guard that a key has not been modified, or is still missing."""
     revision = 0 if record is None else record.mod_revision
     return Compare(key, Field.MOD_REVISION, Relation.EQUAL, revision)
 
 
-# --- write_ops:
-# Writes of requests as the store's operations.
+# --- Writes ---------------------------------------------------------------------------------------
 
 
 def put_op(request: pb.PutRequest, leases: LeaseIndex) -> PutOp:
-    """Without what a key may keep."""
+    """Convert a put to a store operation, ignoring ``ignore_value`` and ``ignore_lease``."""
     value = request.value
     return PutOp(request.key, value, leases.id_of(request.lease), 0, content_type_of(value))
 
 
 def _merged_put(request: pb.PutRequest, record: Record, leases: LeaseIndex) -> PutOp:
-    """With what the request wants to keep of the key's record."""
+    """Convert a put request, taking the value or the lease that it ignores from ``record``."""
     put = put_op(request, leases)
     return PutOp(
         put.key,
@@ -249,7 +253,7 @@ def _merged_put(request: pb.PutRequest, record: Record, leases: LeaseIndex) -> P
 
 
 def lease_numbers_in(request: pb.TxnRequest) -> Iterator[int]:
-    """Of all puts, whichever branch is taken."""
+    """Yield the lease number of every put in the transaction, in all branches."""
     for op in (*request.success, *request.failure):
         if op.HasField("request_put"):
             yield op.request_put.lease
@@ -264,7 +268,7 @@ def delete_op(keys: KeyRange) -> DeleteOp:
 
 
 class Writes:
-    """Those of one transaction, in order: each key is deleted by the first that names it."""
+    """A transaction's store operations, in order. Deleted ranges are trimmed to not overlap."""
 
     __slots__ = ("_deleted", "_leases", "ops")
 
@@ -285,10 +289,7 @@ class Writes:
         self._deleted = union((*self._deleted, keys))
 
 
-# --- plain_txns:
-# Transactions that the store carries out as they are: one entry of its log, nothing else.
-#
-# Those of a kube-apiserver are. What is not goes the way of :mod:`kvorum.etcd.kv`.
+# --- Native transactions --------------------------------------------------------------------------
 
 _RELATIONS: Final = MappingProxyType[int, Relation](
     {
@@ -301,13 +302,15 @@ _RELATIONS: Final = MappingProxyType[int, Relation](
 
 
 class NativeTxn(NamedTuple):
+    """A transaction that the store can apply directly, as one log entry."""
+
     compares: tuple[Compare, ...]
     then: tuple[WriteOp, ...]
     orelse: tuple[WriteOp, ...]
 
 
 def native_txn(request: pb.TxnRequest, leases: LeaseIndex) -> NativeTxn | None:
-    """None if it is none: it takes more, or writes nothing."""
+    """Convert to a native transaction. Return None if it is read-only or cannot be expressed."""
     compares = tuple(map(_compare, request.compare))
     then, orelse = _writes(request.success, leases), _writes(request.failure, leases)
     if then is None or orelse is None or not (then or orelse):
@@ -317,14 +320,14 @@ def native_txn(request: pb.TxnRequest, leases: LeaseIndex) -> NativeTxn | None:
 
 
 def conditional_put(request: pb.TxnRequest) -> NativeTxn | None:
-    """One comparison, one put, and perhaps a read instead: so writes a kube-apiserver.
+    """Recognize kube-apiserver's write: one comparison, one put, and at most a read on failure.
 
-    None for anything else, and for what may be wrong.
+    Return None for any other request, including one that might be invalid.
     """
     compares, success, failure = request.compare, request.success, request.failure
     if len(compares) != 1 or len(success) != 1 or len(failure) > 1:
         return None
-    put = success[0].request_put  # an empty one if it is something else
+    put = success[0].request_put  # empty if the operation is not a put
     if not put.key or put.lease or put.prev_kv or put.ignore_value or put.ignore_lease:
         return None
     if failure and not _is_plain_read(failure[0].request_range):
@@ -341,7 +344,10 @@ def _is_plain_read(request: pb.RangeRequest) -> bool:
 
 
 def _compare(compare: pb.Compare) -> Compare | None:
-    """None if the store's rules are others: those for values, leases and ranges without keys."""
+    """Convert a comparison to a native one, or return None if the store's semantics differ.
+
+    They differ for values, leases and empty ranges.
+    """
     relation = _RELATIONS.get(compare.result)
     if relation is None or (compare.range_end and not holds(compare, None)):
         return None
@@ -374,17 +380,17 @@ def _writes(ops: Iterable[pb.RequestOp], leases: LeaseIndex) -> tuple[WriteOp, .
     return tuple(writes.ops)
 
 
-# --- txn_answers:
-# The answer to a transaction: what each operation met, found in history.
-#
-# Operations see what those before them did. Each key is written once at most, so what it held is
-# found at the transaction's own revision if it was written by then, and else at the one before.
+# --- Responses ------------------------------------------------------------------------------------
 
 
 class TxnResponseBuilder:
-    """Tells what one transaction did; ``before`` and ``after`` are the store's revisions.
+    """Builds a transaction's response by reading from history what each operation saw.
 
-    ``branches`` says of it, and of all within it that were met, whether their comparisons held.
+    ``before`` and ``after`` are the store's revisions around the transaction. ``branches`` has the
+    result of the comparisons of each executed transaction, nested ones included, in order.
+
+    An operation sees the effects of earlier ones. Each key is written at most once, so it is read
+    at ``after`` if an earlier operation wrote it, and at ``before`` otherwise.
     """
 
     __slots__ = (
@@ -417,17 +423,17 @@ class TxnResponseBuilder:
         self._before = self._seen = before
         self._after = after
         self._written: list[KeyRange] = []
-        self._is_sorted = True  # a union of ranges, that is
+        self._is_sorted = True  # whether `_written` is the result of union()
         self._size_bytes = self._work = 0
 
     def steps(self, request: pb.TxnRequest, header: pb.ResponseHeader) -> Building[pb.TxnResponse]:
-        """Raises ``Compacted`` if what it read is forgotten by now, and ``CallFailed``."""
+        """Build the response in slices. Raises ``Compacted`` or ``CallFailed``."""
         response = pb.TxnResponse(header=header)
         yield from self._txn(request, response)
         return response
 
     def _txn(self, request: pb.TxnRequest, out: pb.TxnResponse) -> Building[None]:
-        """Messages are filled where they are: to copy them takes several times as long."""
+        """Fill ``out`` in place, which is several times faster than copying messages into it."""
         out.succeeded = next(self._branches)
         for op in request.success if out.succeeded else request.failure:
             yield from self._op(op, out.responses.add())
@@ -445,7 +451,7 @@ class TxnResponseBuilder:
             case "request_delete_range":
                 yield from self._delete(op.request_delete_range, out.response_delete_range)
             case _:
-                out.response_txn.header.SetInParent()  # there, but empty
+                out.response_txn.header.SetInParent()  # present but empty
                 yield from self._txn(op.request_txn, out.response_txn)
 
     def _range(self, request: pb.RangeRequest, out: pb.RangeResponse) -> Building[None]:
@@ -490,7 +496,7 @@ class TxnResponseBuilder:
         self._work += len(out.prev_kvs)
 
     def _count_bytes(self, size_bytes: int) -> None:
-        """Raises ``CallFailed`` if the answer has no room for so much more."""
+        """Add to the size of the response. Raise ``CallFailed`` if it exceeds the limit."""
         self._size_bytes += size_bytes
         if self._size_bytes > RESULTS_BYTES_MAX:
             is_applied = self._after > self._before
@@ -503,7 +509,7 @@ class TxnResponseBuilder:
         self._is_sorted = False
 
     def _parts(self, keys: KeyRange) -> tuple[Part, ...]:
-        """As the keys are after the operations so far."""
+        """Split a range by the revision at which the current operation sees each part."""
         if not self._is_sorted:
             self._written = union(self._written)
             self._is_sorted = True
@@ -516,9 +522,10 @@ class TxnResponseBuilder:
 
 
 def applied(response_steps: Steps) -> Steps:
-    """The answer to a write that took effect: no error may say that it did not.
+    """Build the response to an applied write, and report any node error as an unknown outcome.
 
-    What it met may be forgotten by now, or this node may serve nobody any more.
+    The history may have been compacted or the node stopped by now. Reporting that would wrongly
+    imply that the write failed.
     """
     try:
         return (yield from response_steps)
@@ -526,10 +533,9 @@ def applied(response_steps: Steps) -> Steps:
         raise EtcdError.TIMED_OUT.error() from error
 
 
-# --- needs:
-# What a request needs: collected from all of it, however deep, before anything is looked at.
+# --- Required permissions -------------------------------------------------------------------------
 
-_READ: Final = Access.READ  # fetching a member of an enum costs more than a name
+_READ: Final = Access.READ  # a global is faster to look up than an enum member
 _WRITE: Final = Access.WRITE
 
 Accesses = Iterator[tuple[Access, KeyRange]]
@@ -540,7 +546,7 @@ def range_accesses(request: pb.RangeRequest) -> Accesses:
 
 
 def put_accesses(request: pb.PutRequest) -> Accesses:
-    """Whoever keeps the value that is there does not see it."""
+    """Yield the access that a put needs. ``ignore_value`` reveals nothing, so it needs no read."""
     yield _WRITE, single_key(request.key)
     if request.prev_kv:
         yield _READ, single_key(request.key)
@@ -554,7 +560,7 @@ def delete_accesses(request: pb.DeleteRangeRequest) -> Accesses:
 
 
 def txn_accesses(request: pb.TxnRequest) -> Accesses:
-    """In both branches: which one is taken would tell what nobody may know."""
+    """Yield the access that all branches need, since the choice of branch would leak data."""
     for compare in request.compare:
         yield _READ, key_range(compare.key, compare.range_end)
     for op in (*request.success, *request.failure):

@@ -1,4 +1,10 @@
-"""``etcdserverpb.Watch``: changes as they happen, and those that have happened."""
+"""The ``etcdserverpb.Watch`` service.
+
+A stream carries many watches. :class:`WatchStream` handles the client's requests and the events of
+all its watches in a single loop, so a progress notification can never overtake an older event. A
+slow client is not disconnected: when it falls behind the node's live feed, its watch continues from
+history, and is cancelled only if that history has been compacted.
+"""
 
 import asyncio
 from asyncio import Future, Task, Timeout, TimerHandle
@@ -31,16 +37,13 @@ from kvorum.node.types import ADDRESS, is_present, reach_present
 from kvorum.node.watches.feed import Change, Changes, Frames, Resuming, are_kept
 from kvorum.node.watches.watch import Watch
 
-# --- client_watch:
-# One watch of a client: it is never cut off for being slow.
-
 _BATCH_MAX: Final = 1000
 _BATCH_BYTES_MAX: Final = 8 << 20
-"""Changes of the past that are told in one response, to clients that take it in parts."""
+"""The limits of one response of historical events, for clients that accept fragments."""
 
 
 class ClientWatch:
-    """Made of a request to create one; whoever makes it closes it."""
+    """One watch on a stream. The creator must close it."""
 
     def __init__(
         self,
@@ -49,14 +52,17 @@ class ClientWatch:
         create: pb.WatchCreateRequest,
         on_ready: Callable[["ClientWatch"], None],
     ) -> None:
-        """``on_news`` is called once after each :meth:`wait`. Raises as ``KvService.watch``."""
+        """Open the watch. Raises the errors of ``KvService.watch``.
+
+        ``on_ready`` is called once after each :meth:`wait`.
+        """
         self.number = number
-        """By which the client knows it."""
+        """The watch ID that the client uses."""
         self.with_previous = create.prev_kv
         self.allows_fragments = create.fragment
         self.wants_progress = create.progress_notify
         self.sent_events = False
-        """Something, since progress was told last."""
+        """Whether events were sent since the last progress interval."""
         self._node = node
         self._on_ready = on_ready
         self._keys = watched_keys(create)
@@ -67,15 +73,18 @@ class ClientWatch:
         self._batch: list[Change] = []
         self._batch_bytes = 0
         self.sent_revision = self.opened_revision = self._watch.revision
-        """The highest that the client has seen in an response."""
+        """The highest header revision that was sent for this watch."""
         self.resume_revision = (create.start_revision or self.sent_revision) - 1
-        """If it has to go on elsewhere, the client asks for what came after it, or from it on.
+        """The revision at or after which the client would resume on another node.
 
-        One that named no revision asks for the very one that the answer to it tells.
+        A client that gave no start revision resumes at the revision of the create response.
         """
 
     def _open(self, from_revision: int | None) -> Watch:
-        """The node knows no watch of nothing: what one of everything tells is dropped then."""
+        """Open a watch on the node.
+
+        If both event types are filtered out, :meth:`take` drops them.
+        """
         is_silent = not (self._puts or self._deletes)
         watch = self._node.watch(
             self._keys,
@@ -88,9 +97,9 @@ class ClientWatch:
 
     @property
     def progress(self) -> int:
-        """Nothing at or below this revision, which the store has reached, is still to come.
+        """The revision up to which all events have been taken, at most the store's revision.
 
-        0 while the watch has not begun: it is to tell what is written from some revision on.
+        It is 0 until the store reaches the watch's start revision.
         """
         revision = self._node.revision
         if revision < self._first_revision:
@@ -100,32 +109,35 @@ class ClientWatch:
         return min(self._watch.progress, revision)
 
     def needs_progress(self, revision: int) -> bool:
-        """Whether the client would ask for what came up to ``revision``, and needs none of it."""
-        is_asked = 0 < revision >= self.resume_revision  # 0: nothing is forgotten before long
+        """Return whether progress would move the resume point off history that is about to go.
+
+        ``revision`` is the newest revision that will soon be compacted, or 0 if there is none.
+        """
+        is_asked = 0 < revision >= self.resume_revision
         return is_asked and self.resume_revision < self.progress
 
     def mark_progress_sent(self, revision: int) -> None:
-        """The client knows that nothing up to ``revision`` is still to come."""
+        """Record that the client was sent a progress notification for ``revision``."""
         self.sent_revision = self.resume_revision = revision
 
     def wait(self) -> None:
-        """For something to :meth:`take`."""
+        """Arrange for ``on_ready`` to be called when there is something to :meth:`take`."""
         self._watch.ready().add_done_callback(self._woken)
 
     def _woken(self, _ready: "Future[None]") -> None:
         self._on_ready(self)
 
     def take(self) -> Changes:
-        """What came; there may be nothing yet.
+        """Return the pending changes, which may be none.
 
-        Raises ``Compacted`` if the client was so slow that what it misses is forgotten, and
-        ``WatchEnded`` if it has to go on at another node.
+        Raises ``Compacted`` if the client is so slow that its next events were compacted, or
+        ``WatchEnded`` if it must continue on another node or has lost permission.
         """
         try:
             changes = self._watch.take()
         except WatchEnded as end:
             if self._batch:
-                return self._take_batch()  # the end is told when it is this watch's turn again
+                return self._take_batch()  # the next take() reports the end
             if end.reason == "compacted":
                 raise Compacted(str(end), oldest_revision=end.resume_revision) from end
             if end.reason != "lagging":
@@ -137,7 +149,7 @@ class ClientWatch:
         return self._add_to_batch(changes) if self._is_catching_up else changes
 
     def _add_to_batch(self, changes: Changes) -> Changes:
-        """Changes of the past go together, as far as that is bounded."""
+        """Collect historical changes, and return them once the batch is full or caught up."""
         self._batch += changes
         self._batch_bytes += sum(
             len(event.record.value)
@@ -154,11 +166,11 @@ class ClientWatch:
         return changes
 
     def _reopen(self, end: WatchEnded) -> None:
-        """From the history, at the client's own pace."""
+        """Reopen a lagging watch from history, which is read at the client's pace."""
         try:
             self._watch = self._open(end.resume_revision)
         except Overloaded:
-            raise end from None  # somebody else has taken its place
+            raise end from None  # another watch has taken its place
         except (Forbidden, Unauthenticated) as error:
             raise WatchEnded(
                 str(error), reason="forbidden", resume_revision=end.resume_revision
@@ -169,27 +181,24 @@ class ClientWatch:
 
 
 def watched_keys(create: pb.WatchCreateRequest) -> KeyRange:
-    """No key means the smallest one that there is."""
+    """Return the key range of a create request. An empty key means the smallest possible key."""
     return key_range(create.key or b"\0", create.range_end)
 
 
-# --- event_bytes:
-# Changes as they stand in answers: each is encoded once for everybody who watches alike.
-
 FRAGMENT_BYTES_MAX: Final = 2 << 20
-"""Of an answer's events, for clients that take larger changes in parts."""
+"""The most event bytes in one response, for clients that accept fragments."""
 _MORE_FOLLOWS: Final = pb.WatchResponse(fragment=True).SerializeToString()
 
 
 class EventEncoder:
-    """The repeated field ``events`` of answers, for all streams of a node."""
+    """Encodes each change once for all streams of the node."""
 
     def __init__(self) -> None:
         self._plain = Frames(lambda change: _encoded(change.events, with_previous=False))
         self._with_previous = Frames(lambda change: _encoded(change.events, with_previous=True))
 
     def of(self, changes: Changes, *, with_previous: bool) -> bytes:
-        """All of them: an encoded field may be appended to others of its kind."""
+        """Return the encoded ``events`` field for ``changes``, to append to an encoded response."""
         frames = self._with_previous if with_previous else self._plain
         return b"".join(map(frames.of, changes))
 
@@ -197,9 +206,10 @@ class EventEncoder:
 async def large_responses(
     head: bytes, changes: Changes, *, with_previous: bool, fragment_responses: bool
 ) -> AsyncGenerator[bytes, None]:
-    """The same behind ``head``, made event by event: others have their turns in between.
+    """Encode ``changes`` after ``head`` one event at a time, yielding to the event loop.
 
-    One response, or if it ``is_cut`` several: none is too large unless it has a single event.
+    With ``fragment_responses``, the result is split so that only a response with a single event can
+    exceed ``FRAGMENT_BYTES_MAX``. Otherwise there is one response.
     """
     loop = asyncio.get_running_loop()
     response, until_s = _new_buffer(head), loop.time() + TIME_SLICE_S
@@ -223,7 +233,7 @@ async def large_responses(
 
 
 def _new_buffer(head: bytes) -> BytesIO:
-    """It grows, and gives its bytes away, without copying what it has."""
+    """Start a response in a buffer that can grow and return its bytes without copying them."""
     response = BytesIO()
     response.write(head)
     return response
@@ -235,7 +245,7 @@ def _encoded(events: Sequence[Event], *, with_previous: bool) -> bytes:
 
 
 def _event(event: Event, *, with_previous: bool) -> pb.Event:
-    """A deleted key has nothing but its name, and the revision at which it went."""
+    """Convert an event to protobuf. A deletion has only the key and the deletion's revision."""
     previous = event.previous if with_previous else None
     prev_kv = None if previous is None else pair(event.key, previous)
     if event.record is not None:
@@ -244,21 +254,15 @@ def _event(event: Event, *, with_previous: bool) -> pb.Event:
     return pb.Event(type=pb.Event.DELETE, kv=gone, prev_kv=prev_kv)
 
 
-# --- conversation:
-# One stream of watches.
-#
-# A single loop takes the client's requests and the news of its watches one after the other. So
-# whatever it tells of progress is true: nothing older is on its way beside it.
-
 NO_WATCH: Final = -1
-"""Answers about a watch that was refused, or about all of a stream."""
+"""The watch ID in responses about a rejected watch or about the whole stream."""
 _IS_EMPTY: Final = "mvcc: watcher range is empty"
 _IS_DUPLICATE: Final = "mvcc: duplicate watch ID provided on the WatchStream"
 _IS_COMPACTED: Final = "etcdserver: mvcc: required revision has been compacted"
 
 
 class WatchStream:
-    """Lasts as long as the stream; ``progress_s`` lies between two reports of progress."""
+    """One ``Watch`` call. ``progress_s`` is the interval between progress notifications."""
 
     def __init__(
         self,
@@ -283,11 +287,11 @@ class WatchStream:
         self._is_resuming_due = False
 
     async def run(self) -> None:
-        """Until the call is cancelled, or this node can tell no more.
+        """Serve the stream until it is cancelled or the node can no longer serve watches.
 
-        A client may have sent its last request long before, and only listen.
+        Watches continue after the client has sent its last request.
         """
-        ADDRESS.set(host_of(self._messages.call.peer))  # what the guard sets stays in _receive
+        ADDRESS.set(host_of(self._messages.call.peer))  # _receive's task has its own context
         receiving = self._receive()
         try:
             while True:
@@ -334,7 +338,7 @@ class WatchStream:
         try:
             if isinstance(caller, Exception):
                 raise caller
-            assert caller is not None, "a request for a watch comes with its caller"
+            assert caller is not None, "a create request has a caller"
             watch = ClientWatch(caller, number, create, self._mark_ready)
         except (CallFailed, Forbidden, Unauthenticated, UserLimited) as error:
             await self._reject(go_error_string(failure(error)))
@@ -345,7 +349,7 @@ class WatchStream:
             raise
         except KvorumError as error:
             failed = failure_of(error)
-            if failed.status is Status.UNAVAILABLE:  # another node may watch
+            if failed.status is Status.UNAVAILABLE:  # another node may be able to serve it
                 await raise_unavailable(error)
             await self._reject(failed.text)
         else:
@@ -371,21 +375,21 @@ class WatchStream:
         watch = self._watches.pop(number, None)
         if watch is not None:
             watch.close()
-        if watch is not None or number == NO_WATCH:  # Erlang's client cancels all that it heard of
+        if watch is not None or number == NO_WATCH:  # the Erlang client cancels ID -1 too
             await self._send(pb.WatchResponse(watch_id=number, canceled=True))
 
     async def _cancel_compacted(self, number: int, gone: Compacted) -> None:
-        """The client learns from where it can go on."""
-        header, oldest = self._headers.at(0), gone.oldest_revision  # as etcd has it
+        """Cancel a watch, and tell the client the oldest revision that it can resume from."""
+        header, oldest = self._headers.at(0), gone.oldest_revision  # etcd sends revision 0 here
         await self._send(
             pb.WatchResponse(header=header, watch_id=number, canceled=True, compact_revision=oldest)
         )
 
     async def _cancel_forbidden(self, number: int) -> None:
-        """The caller may not read these keys any more.
+        """Cancel a watch whose keys the caller may no longer read.
 
-        If that is because the token has ended, the stream does, too: clients then get a new one and
-        go on by themselves.
+        If the cause is an expired or revoked token, end the stream instead. Clients then
+        authenticate again and resume by themselves.
         """
         try:
             await self._callers.service_for(self._messages.call, is_patient=True)
@@ -408,10 +412,10 @@ class WatchStream:
         self._wakeup.set()
 
     async def _send_ready(self) -> None:
-        """Of each watch a portion, then it is the next one's turn."""
+        """Send one batch of events for each watch that is ready, round-robin."""
         for _ in range(len(self._ready)):
             watch = self._ready.popleft()
-            if self._watches.get(watch.number) is watch:  # else it was cancelled
+            if self._watches.get(watch.number) is watch:  # otherwise it was cancelled
                 await self._send_pending(watch)
 
     async def _send_pending(self, watch: ClientWatch) -> None:
@@ -433,7 +437,7 @@ class WatchStream:
 
     async def _send_events(self, watch: ClientWatch, changes: Changes) -> None:
         revision = changes[-1].revision
-        if revision <= watch.opened_revision:  # the past, of which no more may be to come
+        if revision <= watch.opened_revision:  # historical events; there may be no more
             revision = max(revision, watch.progress)
         watch.sent_revision, watch.sent_events = revision, True
         watch.resume_revision = changes[-1].revision
@@ -454,12 +458,13 @@ class WatchStream:
     # --- progress --------------------------------------------------------------------------
 
     def keep_resumable(self, fading_revision: int, /) -> None:
-        """Progress is told, asked for or not, before a client would resume where all is forgotten.
+        """Send unrequested progress before the revision that a client would resume at is compacted.
 
-        Those who did not ask get it for the whole stream: Go's client takes that for each watch,
-        while Python's ``etcd3``, which would take it for a first change, ignores it. To npm's
-        ``etcd3`` it would be an error, but all of its watches ask. Clients of the JSON gateway get
-        none: APISIX takes each answer for changes, and reads everything anew if it has to.
+        Watches without ``progress_notify`` get a notification for the whole stream. The Go client
+        applies it to every watch. Python's ``etcd3`` ignores it, but would mistake one for a single
+        watch for an event. npm's ``etcd3`` would treat it as an error, but always sets
+        ``progress_notify``. Gateway clients get none, because APISIX treats every response as a
+        change and can reread its keys when needed.
         """
         for watch in self._watches.values():
             if watch.needs_progress(fading_revision):
@@ -470,7 +475,10 @@ class WatchStream:
                 self._wakeup.set()
 
     async def _send_stream_progress(self) -> None:
-        """Nothing if a watch is behind what another one was told: the client asks again."""
+        """Send progress for the whole stream, unless a watch is behind a revision already sent.
+
+        In that case nothing is sent, and the client asks again.
+        """
         await self._send_ready()
         watches = self._watches.values()
         revision = min((watch.progress for watch in watches), default=0)
@@ -489,7 +497,7 @@ class WatchStream:
         self._set_timer()
 
     async def _send_watch_progress(self) -> None:
-        """To those who want it and heard nothing since the last time."""
+        """Send progress to each watch that asked for it and had no events in this interval."""
         self._is_progress_due = False
         for watch in tuple(self._watches.values()):
             is_quiet, watch.sent_events = not watch.sent_events, False
@@ -501,16 +509,16 @@ class WatchStream:
 
 
 _Caller = KvService | Exception | None
-"""The service of whoever wants a new watch, or why there is none."""
+"""The service of the caller who is creating a watch, or the error that prevents it."""
 _Request = tuple[pb.WatchRequest, _Caller]
 
 
 async def _next_request(messages: Messages[pb.WatchRequest], callers: Callers) -> _Request | None:
-    """None once the client has sent its last one.
+    """Receive the next request, and authenticate it if it creates a watch. None ends the input.
 
-    If its user sends too many requests, new watches come late: to Go's client a refusal would be
-    their end. So do watches of what is still to come if this node has just started, and may not
-    know what has happened. Those that there are go on meanwhile.
+    A rate-limited user's new watches are delayed, because the Go client treats a rejection as
+    final. A watch from the current revision is delayed while the node catches up after a restart.
+    Existing watches continue meanwhile.
     """
     request = await messages.receive()
     if request is None:
@@ -527,7 +535,7 @@ async def _next_request(messages: Messages[pb.WatchRequest], callers: Callers) -
 
 
 def _rejection_reason(create: pb.WatchCreateRequest, taken: Collection[int]) -> str:
-    """Why there can be no such watch; ``taken`` are the numbers of those that there are."""
+    """Return why a create request is invalid, or "". ``taken`` has the watch IDs in use."""
     keys = watched_keys(create)
     if keys.end is not None and keys.end <= keys.start:
         return _IS_EMPTY
@@ -536,14 +544,11 @@ def _rejection_reason(create: pb.WatchCreateRequest, taken: Collection[int]) -> 
     return _IS_COMPACTED if create.start_revision < 0 else ""
 
 
-# --- leader_loss:
-# WriteStatus the streams of clients that ask for it once nobody leads.
-
 _POLL_S: Final = 0.5
 
 
 class LeaderMonitor:
-    """Looks for all streams of a node together; without one it does nothing."""
+    """Ends streams that require a leader when there is none. It polls only while there are any."""
 
     def __init__(self, node: KvService) -> None:
         self._node = node
@@ -552,9 +557,10 @@ class LeaderMonitor:
 
     @asynccontextmanager
     async def require_leader(self) -> AsyncIterator[None]:
-        """What is inside, by raising ``CallFailed``, when there has been no leader for a while.
+        """Cancel the body and raise "no leader" once the node has been leaderless for a while.
 
-        Not while one hands over to the next: to Go's client that refusal is the end of a watch.
+        A normal leader change does not trigger it, because the Go client ends its watches on that
+        error.
         """
         if self._node.is_leaderless():
             raise EtcdError.NO_LEADER.error()
@@ -581,11 +587,8 @@ class LeaderMonitor:
         self._timer = loop.call_later(_POLL_S, self._poll) if self._streams else None
 
 
-# --- watch
-
-
 class Watches:
-    """Of all clients of a node."""
+    """The ``Watch`` service for all callers."""
 
     def __init__(
         self,
@@ -595,7 +598,7 @@ class Watches:
         *,
         progress_s: float,
     ) -> None:
-        """``own`` is the node's service for itself; each watch is its caller's."""
+        """Create the service. ``own`` is the node's unrestricted service, never used to watch."""
         self._callers = callers
         self._own = own
         self._headers = headers

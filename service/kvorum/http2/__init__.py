@@ -1,6 +1,10 @@
-"""HTTP/2 and gRPC on asyncio, for calls that must cost little.
+"""A small HTTP/2 and gRPC implementation on asyncio, built for a low cost per call.
 
-``calls`` is what handlers see, ``server`` and ``client`` are what runs them. Below these, without
-I/O: ``connection``, with a side for each in ``server_connection`` and ``client_connection``, which
-make the calls of ``server_calls``, ``server_streams`` and ``client_calls``.
+Applications use ``calls`` (the handler interface and the limits), ``server`` and ``client``. The
+layers below them, from the bottom up:
+
+- ``frames`` and ``hpack`` encode and decode the wire format;
+- ``stream`` handles message framing and flow control;
+- ``connection`` holds the connection state that both sides share;
+- ``server_calls`` and ``client_calls`` implement gRPC calls on streams.
 """

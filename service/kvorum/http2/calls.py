@@ -1,8 +1,10 @@
-"""gRPC calls as handlers see them, whatever carries their bytes.
+"""The interface of gRPC handlers, and the limits of a connection.
 
-A handler of a unary call is a plain function: it is called as soon as the request is complete, and
-answers at once or later, so a call needs no task. A handler of a stream is a coroutine that
-receives and sends messages for as long as both sides want.
+The interface does not depend on the transport, so the JSON gateway implements it too.
+
+A unary handler is a plain function. It is called as soon as the request is complete and responds
+immediately or later, so a unary call needs no task. A stream handler is a coroutine that receives
+and sends messages until either side ends the call.
 """
 
 from collections.abc import Callable, Coroutine, Mapping
@@ -11,11 +13,9 @@ from typing import Any, Final, NamedTuple, Protocol
 
 from kvorum.tls.peer_certificate import PeerCertificate
 
-# --- calls
-
 
 class Status(IntEnum):
-    """gRPC's status codes."""
+    """The gRPC status codes."""
 
     OK = 0
     CANCELLED = 1
@@ -40,7 +40,7 @@ Metadata = tuple[tuple[str, str], ...]
 
 
 class CallFailed(Exception):
-    """Ends a call with this status and text; a server also sends ``metadata`` in the trailers."""
+    """A gRPC error. A server sends ``metadata`` in the trailers, with the status and text."""
 
     def __init__(self, status: Status, text: str, metadata: Metadata = ()) -> None:
         super().__init__(f"{status.name}: {text}")
@@ -61,112 +61,115 @@ class ResponseMemory(Protocol):
 
 
 class Call(Protocol):
-    """What every call has."""
+    """The server's view of a unary or streaming call."""
 
     @property
     def path(self) -> str:
-        """``/package.Service/Method``."""
+        """The method's full name, ``/package.Service/Method``."""
 
     @property
     def metadata(self) -> Mapping[str, str]:
-        """Request headers by their names in lower case; binary ones as they were sent."""
+        """The request headers by lowercase name. Binary headers are not decoded."""
 
     @property
     def peer(self) -> str:
-        """The client's address, for people."""
+        """The client's address as ``host:port``."""
 
     @property
     def is_tls(self) -> bool:
-        """Whether it came by TLS."""
+        """Whether the connection uses TLS."""
 
     @property
     def certificate(self) -> PeerCertificate | None:
-        """What the client has shown by TLS, and the authority of clients has signed."""
+        """The client's TLS certificate, if it presented one that the client CA signed."""
 
     def on_end(self, ended: Callable[[], None]) -> None:
-        """Called once if the client gives up before the answer: cancelled, timed out, gone."""
+        """Register a callback for when the client cancels, times out or disconnects."""
 
 
 class UnaryCall(Call, Protocol):
-    """Answered once: by one of these two."""
+    """A call that is completed once, by :meth:`respond` or :meth:`fail`."""
 
     @property
     def memory(self) -> ResponseMemory:
-        """Shared with the other calls of the same connection."""
+        """The response memory that all calls of this connection share."""
 
     def respond(self, message: bytes) -> None:
-        """Success. Ignored if the client has given up."""
+        """Send the response with status OK. Do nothing if the client has abandoned the call."""
 
     def fail(self, status: Status, text: str) -> None:
-        """Ignored if the client has given up."""
+        """End the call with an error. Do nothing if the client has abandoned the call."""
 
 
 class StreamCall(Call, Protocol):
-    """Messages in both directions."""
+    """A call with any number of messages in each direction."""
 
     async def receive(self) -> bytes | None:
-        """The next message; None once the client has sent its last one."""
+        """Return the next message, or None after the client's last one."""
 
     async def send(self, message: bytes) -> None:
-        """Waits while the client does not read."""
+        """Send a message, waiting while the client is not reading."""
 
 
 UnaryHandler = Callable[[UnaryCall, bytes], None]
-"""An exception that is not :class:`CallFailed` is answered by INTERNAL, and logged."""
+"""An exception other than :class:`CallFailed` is logged, and the call fails with INTERNAL."""
 StreamHandler = Callable[[StreamCall], Coroutine[Any, Any, None]]
-"""Its end is status OK; :class:`CallFailed` any other. It is cancelled if the client gives up."""
+"""Returns for status OK, or raises :class:`CallFailed`. Cancelled if the client leaves."""
 
 
 def host_of(peer: str) -> str:
-    """Of a call's ``peer``: without the port."""
+    """Return the host part of a ``host:port`` peer address."""
     return peer.rpartition(":")[0].strip("[]")
 
 
 class Handlers(NamedTuple):
-    """What a server can be asked, by path."""
+    """The methods that a server offers, by path."""
 
     unary: Mapping[str, UnaryHandler]
     stream: Mapping[str, StreamHandler]
 
 
-# --- limits:
-# What one connection may cost.
+# --- Connection limits ----------------------------------------------------------------------------
 
 CONNECTION_WINDOW_BYTES: Final = 16 << 20
-"""What it may send on all of them before it has been taken, which is at once."""
+"""The connection's receive window. It is replenished as data arrives, not when it is read."""
 HEADER_BLOCK_BYTES: Final = 32 << 10
 SHORT_BLOCK_BYTES: Final = 1 << 10
-"""Longer ones count as parts of their requests."""
+"""Longer header blocks count toward ``Limits.held_bytes_max``."""
 HEADER_BLOCK_FRAMES: Final = 32
-"""Of the frames that carry such a block: they may be empty."""
+"""The most frames in one header block. Frames can be empty, so a byte limit is not enough."""
 
 
 CUT_OFF_FACTOR: Final = 8
-"""A single answer may be longer than the limit: it ends nothing below so many times as much."""
+"""The hard limit on unsent responses, as a multiple of ``Limits.waiting_bytes_max``.
+
+It is higher because a single response may exceed ``waiting_bytes_max``.
+"""
 READ_BYTES_MIN: Final = 1 << 20
-"""A client that takes less in ``Limits.unread_s`` does not read."""
+"""A client that reads less than this within ``Limits.unread_s`` counts as stalled."""
 
 
 class Limits(NamedTuple):
-    """Bounds of the memory and the work that one connection takes.
+    """Bounds on the memory and CPU time that one connection can use.
 
-    It holds at most
+    A connection holds at most:
 
-    - ``held_bytes_max`` of requests that are not complete or not read yet;
-    - ``waiting_bytes_max`` of answers that the client has not taken for ``unread_s``: then new
-      calls are refused, and above ``CUT_OFF_FACTOR`` times as much the connection ends;
-    - so many times as much of answers to a client that reads: then new calls and long answers are
-      refused. A single answer may have any length;
-    - 1 KiB for each of ``streams_max`` calls, and up to 16 KiB if their headers are odd;
-    - 1 MiB for what has come and gone in a turn. An idle one takes some KiB.
+    - ``held_bytes_max`` of incomplete or unread requests.
+    - ``waiting_bytes_max`` of unsent responses if the client has been stalled for ``unread_s``.
+      Above that, new calls are rejected. Above ``CUT_OFF_FACTOR`` times that, the connection is
+      closed.
+    - ``CUT_OFF_FACTOR`` times ``waiting_bytes_max`` of unsent responses if the client is reading.
+      Above that, new calls and large responses are rejected. A single response can have any size.
+    - 1 KiB for each of ``streams_max`` calls, or up to 16 KiB with unusual headers.
+    - 1 MiB of buffers for one loop iteration. An idle connection uses a few KiB.
 
-    ``stream_window_bytes`` is what the other side may send on a stream before it has been read. Of
-    a longer message no more than that travels in each round trip.
+    ``stream_window_bytes`` is the receive window of a stream. A larger message is transferred at
+    one window per round trip.
 
-    ``effort_max`` bounds what costs work and asks for nothing, in each second: a PING or an empty
-    frame counts 1, a call that is cancelled 5, SETTINGS 101. Unpacking 4 KiB more of a compressed
-    message than 16 times its length counts 1 as well. Each call allows for 4 more: clients in Go
-    send a PING for nearly every answer, to measure the line, those in C a WINDOW_UPDATE.
+    ``effort_max`` is a budget per second for frames that cause work but carry no request. A PING or
+    an empty frame costs 1, a cancelled call 5, and SETTINGS 101. Decompression costs 1 per 4 KiB of
+    output beyond 16 times the compressed size. Each call adds 4 to the budget, because Go clients
+    send a PING for almost every response to estimate bandwidth, and C clients a WINDOW_UPDATE.
     """
 
     streams_max: int = 4096
@@ -179,7 +182,7 @@ class Limits(NamedTuple):
 
 
 class KeepaliveConfig(NamedTuple):
-    """A PING follows so much silence; no answer to it for so long ends the connection."""
+    """Send a PING after ``idle_s`` of silence, and disconnect if ``timeout_s`` more pass."""
 
     idle_s: float
     timeout_s: float

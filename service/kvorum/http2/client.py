@@ -1,10 +1,12 @@
-"""A gRPC client on asyncio, with one connection.
+"""A gRPC client on asyncio that uses a single connection.
 
-async with connect("127.0.0.1", 2379) as client:
-answer = await client.unary("/package.Service/Method", request)
-call = client.stream("/package.Service/Stream")
-await call.send(request)
-answer = await call.receive()
+Example::
+
+    async with connect("127.0.0.1", 2379) as client:
+        response = await client.unary("/package.Service/Method", request)
+        call = client.stream("/package.Service/Stream")
+        await call.send(request)
+        response = await call.receive()
 """
 
 import asyncio
@@ -18,17 +20,16 @@ from kvorum.http2.client_calls import ClientCall, ClientConnection
 from kvorum.http2.connection import ConnectionProtocol
 
 _LIMITS: Final = Limits(message_bytes_max=1 << 30, held_bytes_max=1 << 30)
-"""Answers may be long: whoever wants less asks the server for less."""
+"""Responses can be large. A caller that wants smaller ones must ask the server for less."""
 
 
 @asynccontextmanager
 async def connect(
     host: str, port: int, *, tls: ssl.SSLContext | None = None
 ) -> AsyncIterator["Client"]:
-    """A connection for the length of the body; calls that are left then are cancelled.
+    """Open a connection, and close it on exit, which ends any remaining calls.
 
-    Raises:
-        OSError: Nobody is there.
+    Raises ``OSError`` if the server cannot be reached.
     """
     if tls is not None:
         tls.set_alpn_protocols(["h2"])
@@ -43,7 +44,7 @@ async def connect(
 
 
 class Client(ConnectionProtocol[ClientConnection]):
-    """It does not connect again: once it is gone, calls fail as UNAVAILABLE."""
+    """A gRPC connection. It does not reconnect: once it is lost, calls fail with UNAVAILABLE."""
 
     connection: ClientConnection
 
@@ -75,17 +76,16 @@ class Client(ConnectionProtocol[ClientConnection]):
     async def unary(
         self, path: str, message: bytes, *, metadata: Metadata = (), timeout_s: float | None = None
     ) -> bytes:
-        """The answer.
+        """Make a unary call and return the response.
 
-        Raises:
-            CallFailed: Whatever the server says, or DEADLINE_EXCEEDED, or UNAVAILABLE.
+        Raises ``CallFailed`` with the server's status, DEADLINE_EXCEEDED or UNAVAILABLE.
         """
         call = self.stream(path, metadata=metadata, timeout_s=timeout_s)
         try:
             await call.send(message, last=True)
             response = await call.receive()
             if response is None or await call.receive() is not None:
-                raise CallFailed(Status.INTERNAL, "other than one message in a unary answer")
+                raise CallFailed(Status.INTERNAL, "expected exactly one response message")
             return response
         finally:
             call.cancel()
@@ -93,19 +93,18 @@ class Client(ConnectionProtocol[ClientConnection]):
     def stream(
         self, path: str, *, metadata: Metadata = (), timeout_s: float | None = None
     ) -> ClientCall:
-        """A call with any number of messages. Cancel it if you leave before its end.
+        """Start a streaming call. The caller must cancel it if it stops before the call ends.
 
-        Raises:
-            CallFailed: The server takes no calls, or not that many.
+        Raises ``CallFailed`` if the server accepts no more calls on this connection.
         """
         call = self.connection.begin(path, metadata, timeout_s)
         if timeout_s is not None:
-            text = f"no end within {timeout_s} s"
+            text = f"timed out after {timeout_s} s"
             expire = call.cancel
             call.timer = self.loop.call_later(timeout_s, expire, Status.DEADLINE_EXCEEDED, text)
         return call
 
     async def close(self) -> None:
-        """Calls that are under way are lost."""
+        """Close the connection. Calls in progress fail."""
         self.transport.close()
         await self._is_lost.wait()

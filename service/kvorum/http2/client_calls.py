@@ -1,8 +1,9 @@
-"""Calls as a client sees them."""
+"""The client side of gRPC calls and of their connection, without I/O."""
 
 import asyncio
 from collections.abc import Callable, Mapping
 from functools import lru_cache
+from urllib.parse import unquote
 
 from kvorum.http2 import frames, hpack, server_calls
 from kvorum.http2.calls import CallFailed, Limits, Metadata, Status
@@ -21,11 +22,9 @@ from kvorum.http2.frames import (
 from kvorum.http2.server_calls import join_fields, write_timeout
 from kvorum.http2.stream import DrainWaiters, Host, MessageQueue, Outgoing, Stream
 
-# --- client_calls
-
 
 class ClientCall(Stream[Host]):
-    """Messages in both directions. One task at a time may receive."""
+    """A call with any number of messages in each direction. Only one task may receive at a time."""
 
     __slots__ = (
         "_drain_waiters",
@@ -40,25 +39,24 @@ class ClientCall(Stream[Host]):
 
     def __init__(self, connection: Host, stream_id: int) -> None:
         super().__init__(connection, stream_id)
-        self.metadata: Mapping[str, str] = {}  # the first headers of the answer
-        self.is_over = False  # the server has ended it, or this side gave it up
+        self.metadata: Mapping[str, str] = {}  # the response headers
+        self.is_over = False  # ended by the server, or cancelled locally
         self._has_sent_all = False
-        self.timer: asyncio.TimerHandle | None = None  # until the call's deadline
+        self.timer: asyncio.TimerHandle | None = None  # fires at the call's deadline
         self._failure: CallFailed | None = None
         self._messages = MessageQueue()
         self._drain_waiters = DrainWaiters()
         self._on_end: Callable[[], None] | None = None
 
     def on_end(self, ended: Callable[[], None]) -> None:
-        """To be called once it is over, however it ends."""
+        """Register a callback for when the call ends, for any reason."""
         assert not self.is_over, "it has not ended yet"
         self._on_end = ended
 
     async def receive(self) -> bytes | None:
-        """The next message; None at the end.
+        """Return the next message, or None at the end of the call.
 
-        Raises:
-            CallFailed: The call ended by an error. Messages before it come first.
+        If the call failed, ``CallFailed`` is raised after the messages that preceded the error.
         """
         message = await self._messages.get()
         if message is None and self._failure is not None:
@@ -68,12 +66,15 @@ class ClientCall(Stream[Host]):
         return message
 
     async def send(self, message: bytes, *, last: bool = False) -> None:
-        """Waits while the server does not read. Does nothing once the call is over."""
+        """Send a message, waiting while the server is not reading.
+
+        Do nothing if the call is over.
+        """
         self.push(message, last=last)
         await self.drain()
 
     def push(self, message: bytes, *, last: bool = False) -> None:
-        """:meth:`send` without waiting. What the server does not take yet is in ``waiting``."""
+        """Send a message without waiting. What cannot be sent yet is queued in ``waiting``."""
         if self.is_over:
             return
         assert not self._has_sent_all, "nothing follows the last message"
@@ -81,12 +82,12 @@ class ClientCall(Stream[Host]):
         self.connection.outgoing.send(self, message, end_stream=last)
 
     async def drain(self) -> None:
-        """Until nothing is ``waiting``, or the call is over."""
+        """Wait until all queued messages have been sent, or the call is over."""
         if self.waiting:
             await self._drain_waiters.wait()
 
     def end_sending(self) -> None:
-        """There will be no more messages."""
+        """Half-close the stream after the queued messages."""
         if self.is_over or self._has_sent_all:
             return
         self._has_sent_all = True
@@ -96,34 +97,34 @@ class ClientCall(Stream[Host]):
         else:
             self.connection.outgoing.add(end)
 
-    def cancel(self, status: Status = Status.CANCELLED, text: str = "cancelled here") -> None:
-        """Give up, and tell the server."""
+    def cancel(self, status: Status = Status.CANCELLED, text: str = "call cancelled") -> None:
+        """Reset the stream, and fail the call locally with ``status``."""
         if not self.is_over:
             self.connection.abandon(self.stream_id, ErrorCode.CANCEL)
             self._end(CallFailed(status, text))
 
-    # What the connection tells.
+    # Events from the connection.
 
     def headers_received(self, headers: Mapping[str, str], *, end_stream: bool) -> None:
-        """Headers came: the first ones, the last ones, or both in one."""
+        """Handle the response headers, the trailers, or a block that contains both."""
         status = headers.get(":status")
         if status is not None:
             if status.startswith("1"):
                 return
             self.metadata = headers
             if status != "200":
-                self.cancel(Status.UNKNOWN, f"the server answered by HTTP's status {status}")
+                self.cancel(Status.UNKNOWN, f"the server returned HTTP status {status}")
                 return
         if end_stream:
             self._finish(headers)
         elif status is None:
-            raise StreamFailed(ErrorCode.PROTOCOL_ERROR, "trailers that do not end the stream")
+            raise StreamFailed(ErrorCode.PROTOCOL_ERROR, "trailers without END_STREAM")
 
     def _finish(self, trailers: Mapping[str, str]) -> None:
         if not self._has_sent_all:
             self.connection.abandon(self.stream_id, ErrorCode.CANCEL)
         status = server_calls.status_of(trailers.get("grpc-status", ""))
-        text = server_calls.unescaped(trailers.get("grpc-message", ""))
+        text = unquote(trailers.get("grpc-message", ""), errors="replace")
         self._end(None if status is Status.OK else CallFailed(status, text))
 
     def encoding(self) -> str:
@@ -166,12 +167,8 @@ class ClientCall(Stream[Host]):
             self._on_end()
 
 
-# --- client_connection:
-# The client's side of one connection, without I/O.
-
-
 class ClientConnection(Connection):
-    """Begins calls, and tells them what comes."""
+    """The client's connection state. It starts calls and routes incoming frames to them."""
 
     def __init__(
         self,
@@ -191,16 +188,15 @@ class ClientConnection(Connection):
         self.open({Setting.ENABLE_PUSH: 0})
 
     def begin(self, path: str, metadata: Metadata, timeout_s: float | None) -> ClientCall:
-        """Headers are on their way.
+        """Start a call by sending its request headers.
 
-        Raises:
-            CallFailed: The server takes no call now: UNAVAILABLE if none at all on this connection,
-                RESOURCE_EXHAUSTED if too many are under way.
+        Raises ``CallFailed``: UNAVAILABLE if the connection accepts no more calls, or
+        RESOURCE_EXHAUSTED if too many are in progress.
         """
         if not self.accepts_calls or self.last_stream_id >= STREAM_ID_MAX - 1:
-            raise CallFailed(Status.UNAVAILABLE, "the connection takes no calls any longer")
+            raise CallFailed(Status.UNAVAILABLE, "the connection no longer accepts calls")
         if len(self.streams) >= self._calls_max:
-            text = f"{len(self.streams)} calls are under way, as many as the server takes"
+            text = f"the limit of {len(self.streams)} concurrent calls has been reached"
             raise CallFailed(Status.RESOURCE_EXHAUSTED, text)
         block = _request_headers(*self._origin, path, metadata)
         if timeout_s is not None:
@@ -226,7 +222,7 @@ class ClientConnection(Connection):
         self._calls_max = min(server_max, self.limits.streams_max)
 
     def going_away(self, last_stream_id: int) -> None:
-        """Calls behind that one were not looked at (RFC 9113 §6.8)."""
+        """Fail the calls after ``last_stream_id``, which were not processed (RFC 9113 §6.8)."""
         self.accepts_calls = False
         for stream_id in [each for each in self.streams if each > last_stream_id]:
             call = self.streams.pop(stream_id)
@@ -234,13 +230,13 @@ class ClientConnection(Connection):
             call.ended(ErrorCode.REFUSED_STREAM)
 
     def fail(self, failed: ConnectionFailed) -> None:
-        """Servers begin no streams, so none of theirs was the last."""
+        """Send GOAWAY. Its last stream ID is 0, because servers do not open streams."""
         self.outgoing.add(frames.go_away(0, failed.code, failed.text))
 
 
 @lru_cache(maxsize=256)
 def _request_headers(scheme: str, authority: str, path: str, metadata: Metadata) -> bytes:
-    """The headers of a call but for its deadline."""
+    """Encode the request headers, except for ``grpc-timeout``, which varies."""
     return hpack.NO_TABLE + hpack.encode(
         (
             (":method", "POST"),

@@ -1,6 +1,8 @@
-"""HTTP/2 (RFC 9113) on one connection, without I/O: what servers and clients do alike.
+"""The parts of an HTTP/2 connection that servers and clients share.
 
-Bytes go in by :meth:`Connection.receive`; what is to be sent gathers in ``outgoing``.
+:class:`Connection` is the state machine and does no I/O: bytes go into ``receive``, and the frames
+to send accumulate in ``outgoing``. :class:`ConnectionProtocol` connects it to an asyncio transport.
+Section numbers refer to RFC 9113.
 """
 
 import asyncio
@@ -32,8 +34,6 @@ from kvorum.http2.frames import (
 )
 from kvorum.http2.stream import Outgoing, Stream
 
-# --- connection
-
 _SETTINGS_EFFORT = 100
 _RESET_EFFORT = 8
 _SMALL_UPDATE_BYTES = 1024
@@ -41,7 +41,7 @@ _ABANDONED_MAX = 256
 
 
 class Connection(FrameReader):
-    """Streams, windows, and what the sides tell each other. Subclasses read header blocks."""
+    """Tracks streams and windows, and handles control frames. Subclasses handle headers."""
 
     def __init__(self, outgoing: Outgoing, limits: Limits, clock: Callable[[], float]) -> None:
         super().__init__(limits.effort_max, clock)
@@ -49,13 +49,13 @@ class Connection(FrameReader):
         self.limits = limits
         self.stream_window_bytes = limits.stream_window_bytes
         self.streams: dict[int, Stream[Any]] = {}
-        self.last_stream_id = 0  # of those that the client began
-        self._abandoned: dict[int, None] = {}  # the last streams that ended from here
+        self.last_stream_id = 0  # the highest stream ID that the client has used
+        self._abandoned: dict[int, None] = {}  # the streams that this side reset most recently
         self.held_bytes = 0
         self._consumed_bytes = 0  # since the last WINDOW_UPDATE
 
     def open(self, settings: dict[Setting, int]) -> None:
-        """Say what this side takes."""
+        """Send the initial SETTINGS, and enlarge the connection's receive window."""
         common = {
             Setting.INITIAL_WINDOW_SIZE: self.stream_window_bytes,
             Setting.MAX_HEADER_LIST_SIZE: HEADER_BLOCK_BYTES,
@@ -64,17 +64,17 @@ class Connection(FrameReader):
         self.outgoing.add(frames.settings(settings | common) + frames.window_update(0, more))
 
     def going_away(self, last_stream_id: int) -> None:
-        """The other side takes no streams behind that one."""
+        """Handle GOAWAY: the peer will not process streams after ``last_stream_id``."""
 
     def pong(self, payload: bytes) -> None:
-        """A PING of this side came back."""
+        """Handle the acknowledgement of a PING."""
 
     def fail(self, failed: ConnectionFailed) -> None:
-        """Say why the connection is being closed."""
+        """Send GOAWAY with the error that is closing the connection."""
         self.outgoing.add(frames.go_away(self.last_stream_id, failed.code, failed.text))
 
     def lost(self) -> None:
-        """The other side is gone, and with it all calls."""
+        """End all calls, because the connection has been closed."""
         streams, self.streams = self.streams, {}
         for stream in streams.values():
             stream.release()
@@ -98,7 +98,7 @@ class Connection(FrameReader):
 
     def hold(self, more: int) -> None:
         if more > 0 and self.held_bytes + more > self.limits.held_bytes_max:
-            text = "too many bytes of requests that are not complete or not read yet"
+            text = "too many bytes of incomplete or unread requests on this connection"
             raise CallFailed(Status.RESOURCE_EXHAUSTED, text)
         self.held_bytes += more
 
@@ -118,14 +118,14 @@ class Connection(FrameReader):
             self.check_known(stream_id)
             self.spend(1)
             if not self.has_abandoned(stream_id):
-                raise StreamFailed(ErrorCode.STREAM_CLOSED, "DATA on a stream that has ended")
+                raise StreamFailed(ErrorCode.STREAM_CLOSED, "DATA on a closed stream")
         else:
             stream.data(payload, size, end_stream=end_stream)
 
     def control(self, kind: int, stream_id: int, flags: int, payload: bytes) -> None:
         if kind != frames.WINDOW_UPDATE:
             self.spend(1)
-        match kind:  # others are extensions, to be ignored (§5.5)
+        match kind:  # unknown types are extensions, and are ignored (§5.5)
             case frames.WINDOW_UPDATE:
                 self._window_update(stream_id, payload)
             case frames.PING:
@@ -139,13 +139,13 @@ class Connection(FrameReader):
             case frames.PRIORITY:
                 _check_priority(stream_id, payload)
             case frames.PUSH_PROMISE | frames.CONTINUATION:
-                text = f"a frame of type {kind} that continues or promises nothing"
+                text = f"unexpected frame of type {kind}"
                 raise ConnectionFailed(ErrorCode.PROTOCOL_ERROR, text)
 
     def check_known(self, stream_id: int) -> None:
-        """A stream that is not open must have been so once (§5.1)."""
+        """Fail the connection if a frame refers to a stream that was never opened (§5.1)."""
         if stream_id > self.last_stream_id or stream_id % 2 == 0:
-            text = f"a frame on stream {stream_id}, which nobody opened"
+            text = f"frame on idle stream {stream_id}"
             raise ConnectionFailed(ErrorCode.PROTOCOL_ERROR, text)
 
     def _reset(self, stream_id: int, payload: bytes) -> None:
@@ -161,21 +161,21 @@ class Connection(FrameReader):
     def _settings(self, stream_id: int, flags: int, payload: bytes) -> None:
         _check_stream("SETTINGS", stream_id, on_stream=False)
         if flags & frames.ACK:
-            _check_size("SETTINGS that acknowledge", payload, 0)
+            _check_size("SETTINGS ACK", payload, 0)
             return
         self.spend(_SETTINGS_EFFORT)
         self.apply_settings(frames.read_settings(payload))
         self.outgoing.add(frames.frame(frames.SETTINGS, frames.ACK, 0))
 
     def apply_settings(self, settings: dict[int, int]) -> None:
-        """The other side says what it takes (§6.5.2)."""
+        """Validate and apply the peer's SETTINGS (§6.5.2)."""
         frame_bytes = settings.get(Setting.MAX_FRAME_SIZE, FRAME_BYTES)
         if not FRAME_BYTES <= frame_bytes < 1 << 24:
-            raise ConnectionFailed(ErrorCode.PROTOCOL_ERROR, f"frames of {frame_bytes} bytes")
+            raise ConnectionFailed(ErrorCode.PROTOCOL_ERROR, f"bad MAX_FRAME_SIZE {frame_bytes}")
         if Setting.MAX_FRAME_SIZE in settings:
             self.outgoing.frame_bytes = frame_bytes
         if settings.get(Setting.ENABLE_PUSH, 0) > 1:
-            raise ConnectionFailed(ErrorCode.PROTOCOL_ERROR, "ENABLE_PUSH is 0 or 1")
+            raise ConnectionFailed(ErrorCode.PROTOCOL_ERROR, "ENABLE_PUSH must be 0 or 1")
         window_bytes = settings.get(Setting.INITIAL_WINDOW_SIZE)
         if window_bytes is not None:
             self.outgoing.set_stream_window(window_bytes)
@@ -191,33 +191,33 @@ class Connection(FrameReader):
     def _go_away(self, stream_id: int, payload: bytes) -> None:
         _check_stream("GOAWAY", stream_id, on_stream=False)
         if len(payload) < 8:
-            raise ConnectionFailed(ErrorCode.FRAME_SIZE_ERROR, "half a GOAWAY")
+            raise ConnectionFailed(ErrorCode.FRAME_SIZE_ERROR, "truncated GOAWAY")
         self.going_away(NUMBER.unpack_from(payload)[0] & frames.STREAM_ID_MAX)
 
     def _window_update(self, stream_id: int, payload: bytes) -> None:
         _check_size("WINDOW_UPDATE", payload, 4)
         size = NUMBER.unpack(payload)[0] & frames.WINDOW_BYTES_MAX
-        if size < _SMALL_UPDATE_BYTES:  # many others would make too large a window
+        if size < _SMALL_UPDATE_BYTES:  # a flood of large updates overflows the window instead
             self.spend(1)
         if stream_id == 0:
             if size == 0:
-                raise ConnectionFailed(ErrorCode.PROTOCOL_ERROR, "WINDOW_UPDATE by nothing")
+                raise ConnectionFailed(ErrorCode.PROTOCOL_ERROR, "WINDOW_UPDATE of 0 bytes")
             self.outgoing.increase_window(None, size)
             return
         stream = self.streams.get(stream_id)
         if stream is None:
             self.check_known(stream_id)
         elif size == 0:
-            raise StreamFailed(ErrorCode.PROTOCOL_ERROR, "WINDOW_UPDATE by nothing")
+            raise StreamFailed(ErrorCode.PROTOCOL_ERROR, "WINDOW_UPDATE of 0 bytes")
         else:
             self.outgoing.increase_window(stream, size)
 
 
 def _check_priority(stream_id: int, payload: bytes) -> None:
-    """Of no meaning any longer (§5.3.2)."""
+    """Validate a PRIORITY frame. Its content is deprecated and ignored (§5.3.2)."""
     _check_stream("PRIORITY", stream_id, on_stream=True)
     if len(payload) != 5:
-        raise StreamFailed(ErrorCode.FRAME_SIZE_ERROR, "PRIORITY has 5 bytes")
+        raise StreamFailed(ErrorCode.FRAME_SIZE_ERROR, "PRIORITY must have 5 bytes")
 
 
 def _check_stream(what: str, stream_id: int, *, on_stream: bool) -> None:
@@ -227,27 +227,30 @@ def _check_stream(what: str, stream_id: int, *, on_stream: bool) -> None:
 
 def _check_size(what: str, payload: bytes, size: int) -> None:
     if len(payload) != size:
-        text = f"{what} of {len(payload)} bytes, not {size}"
+        text = f"{what} has {len(payload)} bytes, expected {size}"
         raise ConnectionFailed(ErrorCode.FRAME_SIZE_ERROR, text)
 
 
 def _error_code(payload: bytes) -> ErrorCode:
-    """INTERNAL_ERROR for codes that nobody knows (§7)."""
+    """Parse the error code of RST_STREAM. Unknown codes become INTERNAL_ERROR (§7)."""
     try:
         return ErrorCode(NUMBER.unpack(payload)[0])
     except ValueError:
         return ErrorCode.INTERNAL_ERROR
 
 
-# --- keepalive:
-# Finds out whether the other side of a silent connection is still there.
+# --- I/O ------------------------------------------------------------------------------------------
 
 _RECHECK_S: Final = 0.01
-"""For this process itself may have stood still, and the answer waits to be read."""
+"""The delay before a timeout is final. If this process stalled, the reply may be waiting unread."""
 
 
 class Keepalive:
-    """Make it inside the event loop. ``heard_s``, by its clock, is the user's to keep."""
+    """Detects a dead peer by sending a PING when the connection is idle.
+
+    Create it inside the event loop. The owner must set ``last_activity_s`` to the loop's time
+    whenever the peer shows activity.
+    """
 
     def __init__(
         self,
@@ -287,16 +290,12 @@ class Keepalive:
         self._timer.cancel()
 
 
-# --- protocol:
-# A connection's bytes on asyncio: how they are read in turns and written together.
-
 READ_CHUNK_BYTES: Final = 32 << 10
-"""What is read in one turn of the event loop: several hundred calls, if they are short."""
+"""The input to process per loop iteration. This is several hundred short calls."""
 TCP_USER_TIMEOUT_S: Final = 60
-"""After which another side that takes no bytes, or is gone without a word, is cut off by the
-kernel."""
+"""The kernel closes the connection if the peer acknowledges or accepts nothing for this long."""
 TCP_KEEPALIVE_S: Final = 15
-"""Between the kernel's questions whether an idle one is still there."""
+"""The interval between TCP keepalive probes on an idle connection."""
 
 _KEEPALIVE_PING: Final = frame(PING, 0, 0, b"silence?")
 
@@ -305,22 +304,28 @@ Core = TypeVar("Core", bound=Connection)
 
 @mypyc_attr(allow_interpreted_subclasses=True)
 class ConnectionProtocol(asyncio.Protocol, Generic[Core]):
-    """What servers and clients do alike. ``connection`` is there as soon as both speak HTTP/2."""
+    """An asyncio protocol that feeds a :class:`Connection` in chunks and batches its writes.
+
+    ``connection`` is None until both sides are known to speak HTTP/2.
+    """
 
     def __init__(self, keepalive: KeepaliveConfig | None = None) -> None:
-        """Without ``keepalive`` only the kernel looks after connections."""
+        """Create the protocol. Without ``keepalive``, only TCP keepalive detects a dead peer."""
         self.loop = asyncio.get_running_loop()
         self._keepalive_config = keepalive
         self._keepalive: Keepalive | None = None
-        self.transport = cast("asyncio.Transport", None)  # until there is one
+        self.transport = cast("asyncio.Transport", None)  # until connection_made
         self.outgoing = Outgoing(self._flush_soon)
         self.connection: Core | None = None
-        self._unread = b""  # for later turns, from `_unread_at` on
+        self._unread = b""  # input for later loop iterations, from `_unread_at` on
         self._unread_at = 0
 
     @property
     def is_read(self) -> bool:
-        """False while the other side does not read, or has sent much at once."""
+        """Whether input is being read.
+
+        False while the peer is not reading or input is backlogged.
+        """
         return self.outgoing.is_writable and not self._unread
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -328,7 +333,7 @@ class ConnectionProtocol(asyncio.Protocol, Generic[Core]):
         _enable_tcp_keepalive(transport.get_extra_info("socket"))
 
     def keep_alive(self) -> None:
-        """From now on, as both speak HTTP/2."""
+        """Start the keepalive PINGs, if configured. Call it once the peer speaks HTTP/2."""
         if self._keepalive_config is not None:
             self._keepalive = Keepalive(
                 self._keepalive_config,
@@ -336,8 +341,8 @@ class ConnectionProtocol(asyncio.Protocol, Generic[Core]):
                 self.transport.abort,
             )
 
-    def connection_lost(self, exc: Exception | None) -> None:  # noqa: ARG002 - asyncio's
-        """What it took is free at once: the collector comes seldom to what has lived for long."""
+    def connection_lost(self, exc: Exception | None) -> None:  # noqa: ARG002 - asyncio's name
+        """End all calls, and break reference cycles: old objects are rarely garbage-collected."""
         if self._keepalive is not None:
             self._keepalive.stop()
             self._keepalive = None
@@ -347,13 +352,13 @@ class ConnectionProtocol(asyncio.Protocol, Generic[Core]):
         self.outgoing.lost()
 
     def pause_writing(self) -> None:
-        """The other side does not read, so it is not read either: answers would pile up."""
+        """Stop reading while the peer is not reading, so that responses do not pile up."""
         self.outgoing.is_writable = False
         self.transport.pause_reading()
 
     def resume_writing(self) -> None:
         self.outgoing.is_writable = True
-        if self._keepalive is not None:  # it takes what it is sent
+        if self._keepalive is not None:  # the peer is reading, so it is alive
             self._keepalive.last_activity_s = self.loop.time()
         if not self._unread:
             self.transport.resume_reading()
@@ -362,7 +367,7 @@ class ConnectionProtocol(asyncio.Protocol, Generic[Core]):
     def data_received(self, data: bytes) -> None:
         if self._keepalive is not None:
             self._keepalive.last_activity_s = self.loop.time()
-        if self._unread:  # some transports have read it before they paused
+        if self._unread:  # some transports deliver more data after pause_reading
             self._unread += data
         elif len(data) > READ_CHUNK_BYTES:
             self._unread = data
@@ -372,7 +377,7 @@ class ConnectionProtocol(asyncio.Protocol, Generic[Core]):
             self._receive(data)
 
     def _read_chunk(self) -> None:
-        """Of what came at once; others have a turn before the next one."""
+        """Process one chunk of a large read, and schedule the next for a later loop iteration."""
         if self.transport.is_closing():
             return
         at = self._unread_at
@@ -389,7 +394,7 @@ class ConnectionProtocol(asyncio.Protocol, Generic[Core]):
     def _receive(self, data: bytes) -> None:
         connection = self.connection
         assert connection is not None, "both speak HTTP/2"
-        self.outgoing.awake = True  # what is written meanwhile leaves below
+        self.outgoing.awake = True  # frames added while receiving are flushed below
         try:
             connection.receive(data)
         except ConnectionFailed as failed:
@@ -403,7 +408,7 @@ class ConnectionProtocol(asyncio.Protocol, Generic[Core]):
         self.loop.call_soon(self.flush)
 
     def flush(self) -> None:
-        """One write for all that this turn has brought."""
+        """Write all pending frames with a single call to the transport."""
         outgoing = self.outgoing
         outgoing.awake = False
         data = outgoing.take()
@@ -417,7 +422,7 @@ class ConnectionProtocol(asyncio.Protocol, Generic[Core]):
 
 
 def _enable_tcp_keepalive(connection: socket.socket | None) -> None:
-    """Let the kernel find out about others that are gone, or take nothing."""
+    """Have the kernel close the connection if the peer disappears or stops reading."""
     if connection is None or connection.family not in {socket.AF_INET, socket.AF_INET6}:
         return
     connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
@@ -426,6 +431,6 @@ def _enable_tcp_keepalive(connection: socket.socket | None) -> None:
         ("TCP_KEEPINTVL", TCP_KEEPALIVE_S),
         ("TCP_USER_TIMEOUT", TCP_USER_TIMEOUT_S * 1000),
     ):
-        option = getattr(socket, name, None)  # not everywhere
+        option = getattr(socket, name, None)  # not available on every platform
         if option is not None:
             connection.setsockopt(socket.IPPROTO_TCP, option, value)

@@ -1,4 +1,4 @@
-"""HTTP/2's frames (RFC 9113 §4, §6) as bytes, and its errors."""
+"""Encoding and parsing of HTTP/2 frames. Section numbers refer to RFC 9113."""
 
 from collections.abc import Callable
 from enum import IntEnum
@@ -8,14 +8,12 @@ from typing import Final
 from kvorum.compiling import mypyc_attr
 from kvorum.http2.calls import HEADER_BLOCK_BYTES, HEADER_BLOCK_FRAMES
 
-# --- frames
-
 PREFACE: Final = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
-"""What every client says first (§3.4)."""
+"""The first bytes that a client sends (§3.4)."""
 FRAME_BYTES: Final = 16384
-"""Of a frame's payload at most, unless the other side says that it takes more (§4.2)."""
+"""The largest frame payload, unless the peer's SETTINGS allow more (§4.2)."""
 WINDOW_BYTES: Final = 65535
-"""Of each window before anything is said about it (§6.9.2)."""
+"""The initial size of every flow-control window (§6.9.2)."""
 WINDOW_BYTES_MAX: Final = (1 << 31) - 1
 STREAM_ID_MAX: Final = (1 << 31) - 1
 
@@ -37,14 +35,14 @@ PADDED: Final = 0x8
 HAS_PRIORITY: Final = 0x20
 
 HEAD: Final = Struct(">BHBBL")
-"""Length (its highest byte apart), type, flags, stream."""
+"""The frame header: length (high byte, then low two bytes), type, flags and stream ID."""
 HEAD_BYTES: Final = HEAD.size
 NUMBER: Final = Struct(">L")
 _SETTING: Final = Struct(">HL")
 
 
 class Setting(IntEnum):
-    """What one side tells the other about itself (§6.5.2)."""
+    """The parameters of a SETTINGS frame (§6.5.2)."""
 
     HEADER_TABLE_SIZE = 1
     ENABLE_PUSH = 2
@@ -55,7 +53,7 @@ class Setting(IntEnum):
 
 
 class ErrorCode(IntEnum):
-    """Why a stream or a connection ends (§7)."""
+    """The error codes of RST_STREAM and GOAWAY frames (§7)."""
 
     NO_ERROR = 0
     PROTOCOL_ERROR = 1
@@ -74,7 +72,7 @@ class ErrorCode(IntEnum):
 
 
 class ConnectionFailed(Exception):
-    """The other side broke a rule that concerns the whole connection (§5.4.1)."""
+    """A protocol violation by the peer that ends the whole connection (§5.4.1)."""
 
     def __init__(self, code: ErrorCode, text: str) -> None:
         super().__init__(f"{code.name}: {text}")
@@ -83,7 +81,7 @@ class ConnectionFailed(Exception):
 
 
 class StreamFailed(Exception):
-    """The other side broke a rule that concerns one stream (§5.4.2)."""
+    """A protocol violation by the peer that ends one stream (§5.4.2)."""
 
     def __init__(self, code: ErrorCode, text: str) -> None:
         super().__init__(f"{code.name}: {text}")
@@ -96,7 +94,7 @@ def frame(kind: int, flags: int, stream_id: int, payload: bytes = b"") -> bytes:
 
 
 def header_frames(stream_id: int, block: bytes, *, end_stream: bool) -> bytes:
-    """HEADERS, and CONTINUATION for what does not fit."""
+    """Encode a header block as a HEADERS frame, with CONTINUATION frames if it is too large."""
     flags = END_STREAM if end_stream else 0
     if len(block) <= FRAME_BYTES:
         return frame(HEADERS, flags | END_HEADERS, stream_id, block)
@@ -115,9 +113,9 @@ def settings(values: dict[Setting, int]) -> bytes:
 
 
 def read_settings(payload: bytes) -> dict[int, int]:
-    """By number; of one that comes twice, the last (§6.5)."""
+    """Parse a SETTINGS payload. If a parameter is repeated, the last value wins (§6.5)."""
     if len(payload) % _SETTING.size:
-        raise ConnectionFailed(ErrorCode.FRAME_SIZE_ERROR, "SETTINGS of a broken length")
+        raise ConnectionFailed(ErrorCode.FRAME_SIZE_ERROR, "SETTINGS has an invalid length")
     return dict(_SETTING.iter_unpack(payload))
 
 
@@ -135,9 +133,9 @@ def window_update(stream_id: int, size: int) -> bytes:
 
 
 def without_padding(flags: int, payload: bytes) -> bytes:
-    """What HEADERS and DATA carry, without padding and priority (§6.1, §6.2).
+    """Strip the padding and priority fields from a HEADERS or DATA payload (§6.1, §6.2).
 
-    A caller that knows of no priority leaves its flag out.
+    For DATA, which has no priority field, the caller must clear ``HAS_PRIORITY`` in ``flags``.
     """
     start, end = 0, len(payload)
     if flags & PADDED:
@@ -146,24 +144,23 @@ def without_padding(flags: int, payload: bytes) -> bytes:
     if flags & HAS_PRIORITY:
         start += 5
     if start > end:
-        raise ConnectionFailed(ErrorCode.PROTOCOL_ERROR, "more padding than the frame has bytes")
+        raise ConnectionFailed(ErrorCode.PROTOCOL_ERROR, "padding exceeds the frame payload")
     return payload[start:end]
-
-
-# --- frame_reader:
-# Takes bytes apart into frames (RFC 9113 §4) and puts header blocks together (§4.3).
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
 class FrameReader:
-    """Calls a method of a subclass for what comes."""
+    """Splits a byte stream into frames (§4) and reassembles header blocks (§4.3).
+
+    Subclasses implement :meth:`headers`, :meth:`data`, :meth:`control` and :meth:`end_stream`.
+    """
 
     def __init__(self, effort_max: int, clock: Callable[[], float]) -> None:
-        """``clock`` counts seconds, from anywhere."""
+        """Create a reader. ``clock`` returns monotonic seconds."""
         self.clock = clock
-        self.rest = b""  # of a frame that has not ended
-        self._block: list[bytes] | None = None  # a header block that goes on
-        self._block_of = (0, 0)  # its stream and flags
+        self.rest = b""  # the start of an incomplete frame
+        self._block: list[bytes] | None = None  # fragments of an incomplete header block
+        self._block_of = (0, 0)  # that block's stream ID and flags
         self._effort_max = self._effort_left = effort_max
         self._effort_since_s = clock()
 
@@ -172,26 +169,25 @@ class FrameReader:
         return self._block is not None
 
     def headers(self, stream_id: int, block: bytes, *, end_stream: bool) -> None:
-        """A whole header block came. Must read it, since the next ones build on it."""
+        """Handle a complete header block. It must be decoded to keep the HPACK table in sync."""
         raise NotImplementedError
 
     def data(self, stream_id: int, flags: int, payload: bytes) -> None:
-        """DATA came, perhaps padded."""
+        """Handle a DATA frame, whose payload may be padded."""
         raise NotImplementedError
 
     def control(self, kind: int, stream_id: int, flags: int, payload: bytes) -> None:
-        """Any other frame came."""
+        """Handle any frame other than HEADERS and DATA."""
         raise NotImplementedError
 
     def end_stream(self, stream_id: int, code: ErrorCode) -> None:
-        """The other side broke a rule on this stream."""
+        """Reset a stream on which the peer violated the protocol."""
         raise NotImplementedError
 
     def receive(self, data: bytes) -> None:
-        """What came, in pieces of any size.
+        """Parse received bytes, which may be split anywhere, and handle each complete frame.
 
-        Raises:
-            ConnectionFailed: The connection is to be closed.
+        Raises ``ConnectionFailed`` if the connection must be closed.
         """
         if self.rest:
             data = self.rest + data
@@ -200,7 +196,7 @@ class FrameReader:
             high, low, kind, flags, stream_id = HEAD.unpack_from(data, at)
             size = high << 16 | low
             if size > FRAME_BYTES:
-                raise ConnectionFailed(ErrorCode.FRAME_SIZE_ERROR, f"a frame of {size} bytes")
+                raise ConnectionFailed(ErrorCode.FRAME_SIZE_ERROR, f"frame too large: {size} bytes")
             start = at + HEAD_BYTES
             stop = start + size
             if stop > end:
@@ -221,24 +217,24 @@ class FrameReader:
         self.rest = data[at:]
 
     def spend(self, effort: int) -> None:
-        """Something cost work and asked for nothing: that has a limit (§10.5)."""
+        """Charge work to the effort budget, and fail the connection if it runs out (§10.5)."""
         self._effort_left -= effort
         if self._effort_left < 0:
             now_s = self.clock()
             if now_s - self._effort_since_s < 1:
-                text = "too many frames that ask for nothing, or too much to unpack"
+                text = "too many control frames, or too much data to decompress"
                 raise ConnectionFailed(ErrorCode.ENHANCE_YOUR_CALM, text)
             self._effort_since_s = now_s
             self._effort_left = self._effort_max
 
     def earn(self, effort: int) -> None:
-        """A call came: it may cost some frames beside its own."""
+        """Add to the effort budget, to allow for the control frames that accompany a call."""
         if self._effort_left < self._effort_max:
             self._effort_left += effort
 
     def _headers(self, stream_id: int, flags: int, payload: bytes) -> None:
         if stream_id == 0:
-            raise ConnectionFailed(ErrorCode.PROTOCOL_ERROR, "HEADERS without a stream")
+            raise ConnectionFailed(ErrorCode.PROTOCOL_ERROR, "HEADERS on stream 0")
         if flags & (PADDED | HAS_PRIORITY):
             payload = without_padding(flags, payload)
         if flags & END_HEADERS:
@@ -248,14 +244,14 @@ class FrameReader:
             self._block_of = stream_id, flags
 
     def _continuation(self, kind: int, stream_id: int, flags: int, payload: bytes) -> None:
-        """Nothing else may come before the block has ended (§6.10)."""
+        """Extend the open header block. No other frame may come before it ends (§6.10)."""
         block, (block_stream_id, block_flags) = self._block, self._block_of
         if block is None or kind != CONTINUATION or stream_id != block_stream_id:
-            raise ConnectionFailed(ErrorCode.PROTOCOL_ERROR, "half a header block")
+            raise ConnectionFailed(ErrorCode.PROTOCOL_ERROR, "incomplete header block")
         block.append(payload)
         if len(block) > HEADER_BLOCK_FRAMES or sum(map(len, block)) > HEADER_BLOCK_BYTES:
-            text = f"more than {HEADER_BLOCK_BYTES} bytes or {HEADER_BLOCK_FRAMES} frames"
-            raise ConnectionFailed(ErrorCode.ENHANCE_YOUR_CALM, f"a header block of {text}")
+            text = f"{HEADER_BLOCK_BYTES} bytes or {HEADER_BLOCK_FRAMES} frames"
+            raise ConnectionFailed(ErrorCode.ENHANCE_YOUR_CALM, f"header block exceeds {text}")
         if flags & END_HEADERS:
             self._block = None
             end_stream = bool(block_flags & END_STREAM)

@@ -1,9 +1,9 @@
-"""Header blocks (HPACK, RFC 7541).
+"""HPACK header compression. Section numbers refer to RFC 7541.
 
-Clients send the same few fields with every request, most of them as one byte that points into a
-table. So what a block says is remembered for as long as it did not change the table, and nothing
-else did; and a field is checked once, when it comes as text. What is sent uses no table of its
-own: those blocks are constant, or nearly.
+Clients send the same few fields with every request, mostly as one-byte table references. The
+decoder therefore caches the parsed result of each block until the dynamic table changes, and
+validates a field only when it arrives as a literal. The encoder uses no dynamic table, because the
+blocks that it sends are constant or nearly so.
 """
 
 import re
@@ -14,8 +14,7 @@ from typing import Final, Generic, TypeVar
 
 from kvorum.http2.frames import ConnectionFailed, ErrorCode
 
-# --- huffman:
-# HPACK's Huffman code (RFC 7541 §5.2, appendix B), read four bits at a time.
+# --- Huffman decoding (§5.2, appendix B) ----------------------------------------------------------
 
 _SYMBOLS: Final = {
     5: b"012aceiost",
@@ -44,18 +43,18 @@ _SYMBOLS: Final = {
     + bytes((27, 28, 29, 30, 31, 127, 220, 249)),
     30: bytes((10, 13, 22)),
 }
-"""By the length of their codes in bits. The codes count up from 0, in this order."""
+"""The symbols by code length in bits. The code is canonical: it counts up from 0 in this order."""
 HUFFMAN_CACHE_MAX: Final = 1024
-"""Texts of at most ``REMEMBERED_BYTES`` that are not read again."""
+"""The number of decoded strings to cache, each encoded in at most ``HUFFMAN_CACHE_ITEM_BYTES``."""
 HUFFMAN_CACHE_ITEM_BYTES: Final = 256
 
 
 _Transition = tuple[int, str]
-"""Where four bits lead: a place in the tree, and the symbol that they ended, if any."""
+"""The state that four bits of input lead to, and the symbol that they complete, if any."""
 
 
 def _codes() -> dict[tuple[int, int], str]:
-    """Symbols by length and code."""
+    """Return the Huffman symbols, keyed by code length and code."""
     codes = {}
     code = length = 0
     for next_length, symbols in _SYMBOLS.items():
@@ -70,13 +69,14 @@ def _codes() -> dict[tuple[int, int], str]:
 def _build_transitions(
     codes: dict[tuple[int, int], str],
 ) -> tuple[list[_Transition | None], frozenset[int]]:
-    """Steps at ``place * 16 + four bits``, and the places where a text may end.
+    """Build a state machine that decodes four bits at a time.
 
-    No code is shorter than five bits, so a step ends one at most. It ends nowhere (None) where
-    the code of the end mark would go on: that must not appear.
+    Return the transitions, indexed by ``state * 16 + bits``, and the states in which a string may
+    end. No code is shorter than five bits, so a transition completes at most one symbol. A
+    transition is None where it would complete the EOS code, which must not appear.
     """
     prefixes = {(length - cut, code >> cut) for length, code in codes for cut in range(1, length)}
-    prefixes |= {(length, (1 << length) - 1) for length in range(30)}  # the end mark's
+    prefixes |= {(length, (1 << length) - 1) for length in range(30)}  # prefixes of the EOS code
     states = {prefix: state for state, prefix in enumerate(sorted(prefixes))}
     steps: list[_Transition | None] = []
     for prefix in states:
@@ -98,10 +98,9 @@ _TRANSITIONS, _FINAL_STATES = _build_transitions(_codes())
 
 
 def huffman_decode(data: bytes) -> str:
-    """The text, a character for each byte.
+    """Decode a Huffman-coded string as Latin-1.
 
-    Raises:
-        ValueError: It has the code of the end mark, or ends in more or other bits than it may.
+    Raises ``ValueError`` if it contains the EOS code or has invalid padding.
     """
     return (
         _cached_huffman_decode(data)
@@ -117,34 +116,34 @@ def _huffman_decode(data: bytes) -> str:
         for four_bits in (byte >> 4, byte & 15):
             step = _TRANSITIONS[state + four_bits]
             if step is None:
-                raise ValueError("a Huffman code that does not exist")
+                raise ValueError("invalid Huffman code")
             state, symbol = step
             if symbol:
                 symbols.append(symbol)
     if state not in _FINAL_STATES:
-        raise ValueError("a Huffman text that ends within a code")
+        raise ValueError("invalid Huffman padding")
     return "".join(symbols)
 
 
 _cached_huffman_decode = lru_cache(HUFFMAN_CACHE_MAX)(_huffman_decode)
 
 
-# --- hpack
+# --- Header blocks --------------------------------------------------------------------------------
 
 Field = tuple[str, str]
 Parsed = TypeVar("Parsed")
 
 TABLE_BYTES: Final = 4096
-"""Of the table at most, counted as in §4.1: the size that holds if nobody says anything."""
+"""The largest dynamic table, measured as in §4.1. This is the protocol's default."""
 FIELDS_MAX: Final = 64
-"""Of one block: each takes some hundred bytes of memory, and may have come as a single one."""
+"""The most fields in one block. A one-byte reference can expand to hundreds of bytes of memory."""
 BLOCK_CACHE_MAX: Final = 32
-"""Blocks of at most ``REMEMBERED_BYTES`` whose meaning is known."""
+"""The number of parsed blocks that a decoder caches, each of at most ``BLOCK_CACHE_ITEM_BYTES``."""
 BLOCK_CACHE_ITEM_BYTES: Final = 512
 NO_TABLE: Final = b"\x20"
-"""Begins what is sent. The other side may have set a lower size, and then waits for this (§4.2)."""
+"""A table size update to 0. It starts every block, since a peer may require one (§4.2)."""
 
-_ENTRY_BYTES: Final = 32  # what a field counts beside its text (§4.1)
+_ENTRY_BYTES: Final = 32  # the overhead of a table entry (§4.1)
 _STATIC_TEXT: Final = """\
 :authority|:method GET|:method POST|:path /|:path /index.html|:scheme http|:scheme https
 :status 200|:status 204|:status 206|:status 304|:status 400|:status 404|:status 500
@@ -161,7 +160,7 @@ _STATIC: Final[dict[int, Field]] = {
         (field.partition(" ") for field in re.split(r"[|\n]", _STATIC_TEXT)), 1
     )
 }
-"""Appendix A, by number."""
+"""The static table (appendix A), by index."""
 _DYNAMIC: Final = len(_STATIC) + 1
 _STATIC_INDEXES: Final = {field: number for number, field in reversed(_STATIC.items())}
 _STATIC_NAME_INDEXES: Final = {name: number for (name, _), number in _STATIC_INDEXES.items()}
@@ -171,12 +170,12 @@ _NOT_IN_VALUE: Final = re.compile(r"[\0\r\n]")
 
 
 def _bad_block(text: str) -> ConnectionFailed:
-    """The tables of both sides differ from now on."""
-    return ConnectionFailed(ErrorCode.COMPRESSION_ERROR, f"a header block with {text}")
+    """Return the error for an undecodable block, after which the dynamic tables are out of sync."""
+    return ConnectionFailed(ErrorCode.COMPRESSION_ERROR, f"invalid header block: {text}")
 
 
 class Decoder(Generic[Parsed]):
-    """Reads the blocks of one connection, in their order; ``interpret`` says what they mean."""
+    """Decodes one connection's header blocks in order, and passes their fields to ``parse``."""
 
     def __init__(self, parse: Callable[[list[Field]], Parsed]) -> None:
         self._parse = parse
@@ -186,11 +185,10 @@ class Decoder(Generic[Parsed]):
         self._cache: dict[bytes, Parsed] = {}
 
     def read(self, block: bytes) -> Parsed:
-        """What the block means.
+        """Decode a header block and return the result of ``parse``, from the cache if possible.
 
-        Raises:
-            ConnectionFailed: It cannot be read, or has characters that must not be there
-                (RFC 9113 §8.2.1).
+        Raises ``ConnectionFailed`` if the block is malformed or contains forbidden characters (RFC
+        9113 §8.2.1).
         """
         known = self._cache.get(block)
         if known is not None:
@@ -204,7 +202,7 @@ class Decoder(Generic[Parsed]):
         return parsed
 
     def _fields(self, block: bytes) -> tuple[bool, list[Field]]:
-        """Whether the table changed, and the fields."""
+        """Decode a block. Return whether it changed the dynamic table, and its fields."""
         fields: list[Field] = []
         changed = False
         table = self._table
@@ -213,16 +211,16 @@ class Decoder(Generic[Parsed]):
             while at < end:
                 byte = block[at]
                 at += 1
-                if byte >= 0x80:  # a field of a table (§6.1)
+                if byte >= 0x80:  # indexed field (§6.1)
                     number = byte & 0x7F
                     if number == 0x7F:
                         number, at = _decode_integer(block, at, 0x7F)
                     fields.append(
                         table[number - _DYNAMIC] if number >= _DYNAMIC else _STATIC[number]
                     )
-                elif byte & 0xE0 == 0x20:  # the table's size (§6.3)
+                elif byte & 0xE0 == 0x20:  # dynamic table size update (§6.3)
                     if fields:
-                        raise _bad_block("a new size of the table behind a field")
+                        raise _bad_block("table size update after a field")
                     size, at = (
                         _decode_integer(block, at, 0x1F) if byte == 0x3F else (byte & 0x1F, at)
                     )
@@ -232,17 +230,20 @@ class Decoder(Generic[Parsed]):
                 else:
                     field, at = self._literal(block, at, byte)
                     fields.append(field)
-                    if byte >= 0x40:  # to be put into the table (§6.2.1)
+                    if byte >= 0x40:  # literal with incremental indexing (§6.2.1)
                         self._insert(field)
                         changed = True
         except LookupError:
-            raise _bad_block("half a field, or one that no table has") from None
+            raise _bad_block("truncated field or invalid table index") from None
         if len(fields) > FIELDS_MAX:
             raise ConnectionFailed(ErrorCode.ENHANCE_YOUR_CALM, f"more than {FIELDS_MAX} fields")
         return changed, fields
 
     def _literal(self, block: bytes, at: int, byte: int) -> tuple[Field, int]:
-        """A field as text, its name perhaps from a table (§6.2)."""
+        """Decode a literal field, whose name may be indexed (§6.2).
+
+        Return it and the next offset.
+        """
         mask = 0x3F if byte >= 0x40 else 0x0F
         number = byte & mask
         if number == mask:
@@ -252,14 +253,16 @@ class Decoder(Generic[Parsed]):
         else:
             name, at = _decode_string(block, at)
             if not _NAME.fullmatch(name):
-                raise ConnectionFailed(ErrorCode.PROTOCOL_ERROR, f"a field named {name!r}")
+                raise ConnectionFailed(ErrorCode.PROTOCOL_ERROR, f"invalid field name {name!r}")
         value, at = _decode_string(block, at)
         if _NOT_IN_VALUE.search(value):
-            raise ConnectionFailed(ErrorCode.PROTOCOL_ERROR, f"a line's end within {name}")
+            raise ConnectionFailed(
+                ErrorCode.PROTOCOL_ERROR, f"NUL, CR or LF in the value of {name}"
+            )
         return (name, value), at
 
     def _insert(self, field: Field) -> None:
-        """Into the table, in place of the oldest ones if it is full (§4.4)."""
+        """Add a field to the dynamic table, evicting the oldest ones if it is full (§4.4)."""
         self._table.appendleft(field)
         self._table_bytes += len(field[0]) + len(field[1]) + _ENTRY_BYTES
         if self._table_bytes > self._table_bytes_max:
@@ -267,7 +270,7 @@ class Decoder(Generic[Parsed]):
 
     def _resize(self, size: int) -> None:
         if size > TABLE_BYTES:
-            raise _bad_block(f"a table of {size} bytes, more than {TABLE_BYTES}")
+            raise _bad_block(f"table size {size} exceeds {TABLE_BYTES}")
         self._table_bytes_max = size
         self._evict()
 
@@ -278,7 +281,7 @@ class Decoder(Generic[Parsed]):
 
 
 def _decode_integer(block: bytes, at: int, first: int) -> tuple[int, int]:
-    """What goes on behind a first byte whose bits are full (§5.1), and where it ends."""
+    """Decode the rest of an integer whose prefix is full (§5.1). Return it and the next offset."""
     number, shift = first, 0
     while True:
         byte = block[at]
@@ -288,11 +291,11 @@ def _decode_integer(block: bytes, at: int, first: int) -> tuple[int, int]:
             return number, at
         shift += 7
         if shift > 28:
-            raise _bad_block("a number that does not end")
+            raise _bad_block("integer too large")
 
 
 def _decode_string(block: bytes, at: int) -> tuple[str, int]:
-    """A text (§5.2), a character for each byte, and where it ends."""
+    """Decode a string literal as Latin-1 (§5.2). Return it and the next offset."""
     head = block[at]
     size = head & 0x7F
     at += 1
@@ -300,7 +303,7 @@ def _decode_string(block: bytes, at: int) -> tuple[str, int]:
         size, at = _decode_integer(block, at, 0x7F)
     end = at + size
     if end > len(block):
-        raise _bad_block("half a text")
+        raise _bad_block("truncated string")
     if head < 0x80:
         return block[at:end].decode("latin-1"), end
     try:
@@ -310,7 +313,7 @@ def _decode_string(block: bytes, at: int) -> tuple[str, int]:
 
 
 def encode(fields: Iterable[Field]) -> bytes:
-    """A block that needs no table of its own, so it may be sent again."""
+    """Encode fields without the dynamic table, so that the block can be reused."""
     block = bytearray()
     for name, value in fields:
         number = _STATIC_INDEXES.get((name, value))
@@ -318,7 +321,7 @@ def encode(fields: Iterable[Field]) -> bytes:
             block.append(0x80 | number)
             continue
         number = _STATIC_NAME_INDEXES.get(name, 0)
-        block += _encode_integer(number, 0x0F)  # not to be put into a table (§6.2.2)
+        block += _encode_integer(number, 0x0F)  # literal without indexing (§6.2.2)
         if not number:
             block += _encode_string(name)
         block += _encode_string(value)
@@ -331,7 +334,7 @@ def _encode_string(text: str) -> bytes:
 
 
 def _encode_integer(number: int, full: int) -> bytes:
-    """§5.1, where ``full`` are the bits that the first byte has for it."""
+    """Encode an integer (§5.1). ``full`` is the bit mask of the prefix in the first byte."""
     if number < full:
         return bytes((number,))
     encoded = bytearray((full,))

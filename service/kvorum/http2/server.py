@@ -1,10 +1,16 @@
-"""A gRPC server on asyncio; what it says is up to :mod:`kvorum.http2.server`.
+"""A gRPC server on asyncio.
 
-server = Server(Handlers(unary={"/package.Service/Method": method}, stream={}))
-listener = await asyncio.get_running_loop().create_server(server, "::", 2379)
-…
-listener.close()
-await server.stop("the server stops", grace_s=5)
+Example::
+
+    server = Server(Handlers(unary={"/package.Service/Method": method}, stream={}))
+    listener = await asyncio.get_running_loop().create_server(server, "::", 2379)
+    ...
+    listener.close()
+    await server.stop("server stopped", grace_s=5)
+
+The port can be shared. A connection that does not start with the HTTP/2 preface is handed to an
+HTTP/1.1 protocol, and one whose first call has no handler here can be handed to another gRPC
+server. Section numbers refer to RFC 9113.
 """
 
 import asyncio
@@ -48,18 +54,16 @@ from kvorum.http2.server_calls import (
 from kvorum.http2.stream import Outgoing
 from kvorum.tls.peer_certificate import PeerCertificate, certificate_of
 
-# --- server_connection:
-# The server's side of one connection, without I/O.
-
 _CALL_EFFORT = 4
 _SHUTDOWN_PING = b"farewell"
 
 
 class ServerConnection(Connection):
-    """Takes what comes after the preface, and calls handlers from within :meth:`receive`.
+    """The server's connection state, without I/O.
 
-    Streams run as tasks, which are kept in ``tasks``. ``next_deadline_s``, by ``clock``, is when to
-    call :meth:`expire`.
+    It receives the bytes after the preface, and calls unary handlers from within :meth:`receive`.
+    Stream handlers run as tasks, which are kept in ``tasks``. The owner must call :meth:`expire`
+    when ``clock`` reaches ``next_deadline_s``.
     """
 
     def __init__(
@@ -74,7 +78,7 @@ class ServerConnection(Connection):
         certificate: PeerCertificate | None = None,
         has_fallback: bool = False,
     ) -> None:
-        """``has_others``: what has no handler is known to those who serve other connections."""
+        """Create the state. With ``has_fallback``, another server handles unknown methods."""
         super().__init__(outgoing, limits, clock)
         self.peer = peer
         self.is_tls = is_tls
@@ -82,9 +86,9 @@ class ServerConnection(Connection):
         self.tasks: set[asyncio.Task[None]] = set()
         self.next_deadline_s = inf
         self.accepts_calls = True
-        self.is_reading = True  # the client takes what waits for it, if that is much
+        self.is_reading = True  # false while the client is backlogged and stalled
         self._has_fallback = has_fallback
-        self._stop_text = ""  # not empty: no streams any longer, but for those spared
+        self._stop_text = ""  # if set, new streams are rejected unless spared
         self._spared: Collection[str] = ()
         self._unary = handlers.unary
         self._stream = handlers.stream
@@ -129,7 +133,7 @@ class ServerConnection(Connection):
         )
 
     def _start_other(self, stream_id: int, head: RequestHead) -> ServerCall:
-        """A stream; or a plain :class:`ServerCall`, which is to be refused."""
+        """Start a streaming call, or return a plain :class:`ServerCall` to be rejected."""
         stream = self._stream.get(head.path)
         if stream is None and self._has_fallback and head.path not in self._unary:
             self._redirect_to_fallback(stream_id)
@@ -143,10 +147,10 @@ class ServerConnection(Connection):
         return call
 
     def _redirect_to_fallback(self, stream_id: int) -> None:
-        """Clients begin a call anew, on another connection, that was not looked at (§6.8)."""
+        """Mark the call as unprocessed, so that the client retries on a new connection (§6.8)."""
         self.accepts_calls = False
         self.outgoing.add(frames.go_away(stream_id - 2, ErrorCode.NO_ERROR))
-        raise StreamFailed(ErrorCode.REFUSED_STREAM, "a call for others")
+        raise StreamFailed(ErrorCode.REFUSED_STREAM, "unknown method; retry on a new connection")
 
     def _reject(self, call: ServerCall) -> None:
         if call.head.rejection and not call.is_over:
@@ -159,17 +163,17 @@ class ServerConnection(Connection):
             call.fail(Status.UNIMPLEMENTED, f"unknown method {call.path}")
 
     def _trailers(self, stream_id: int, *, end_stream: bool) -> None:
-        """A second header block on a stream. Nothing that clients of gRPC say there matters."""
+        """Handle a second header block on a stream. gRPC requests have no meaningful trailers."""
         self.spend(1)
         call = self.streams.get(stream_id)
         if call is None:
             self.check_known(stream_id)
             if not self.has_abandoned(stream_id):
-                raise StreamFailed(ErrorCode.STREAM_CLOSED, "HEADERS on a stream that has ended")
+                raise StreamFailed(ErrorCode.STREAM_CLOSED, "HEADERS on a closed stream")
         elif end_stream:
             call.remote_ended()
         else:
-            raise StreamFailed(ErrorCode.PROTOCOL_ERROR, "trailers that do not end the stream")
+            raise StreamFailed(ErrorCode.PROTOCOL_ERROR, "trailers without END_STREAM")
 
     def track_deadline(self, call: ServerCall) -> None:
         call.deadline_s = self.clock() + call.head.timeout_s
@@ -177,7 +181,7 @@ class ServerConnection(Connection):
             self.next_deadline_s = call.deadline_s
 
     def expire(self) -> None:
-        """End the calls whose deadline has passed."""
+        """Fail the calls whose deadline has passed."""
         now_s = self.clock()
         calls = [call for call in self.streams.values() if isinstance(call, ServerCall)]
         for call in calls:
@@ -188,13 +192,14 @@ class ServerConnection(Connection):
         )
 
     def stop(self, text: str, spared: Collection[str] = ()) -> None:
-        """End streams as UNAVAILABLE, and take no new calls once the client knows (§6.8).
+        """Start a graceful shutdown (§6.8), and end streaming calls with UNAVAILABLE.
 
-        It may be sending some at this moment. Its answer to a PING tells when it has read this.
-        Streams of the paths ``spared`` go on until they end by themselves, or this is called again.
+        New calls may be in flight, so they are accepted until the client acknowledges the PING that
+        follows the GOAWAY. Streams whose path is in ``spared`` continue until they end, or until a
+        later ``stop`` does not spare them.
         """
         self._stop_text, self._spared = text, spared
-        if self.accepts_calls:  # else it was told the last call, and a later one would be an error
+        if self.accepts_calls:  # a second GOAWAY must not raise the last stream ID
             ping = frames.frame(frames.PING, 0, 0, _SHUTDOWN_PING)
             self.outgoing.add(frames.go_away(STREAM_ID_MAX, ErrorCode.NO_ERROR) + ping)
         for call in list(self.streams.values()):
@@ -207,23 +212,20 @@ class ServerConnection(Connection):
             self.outgoing.add(frames.go_away(self.last_stream_id, ErrorCode.NO_ERROR))
 
 
-# --- first_call:
-# What a client asks first, before anybody has answered it: that decides who serves it.
-#
-# All that it is told meanwhile is SETTINGS without any, and answers to its PINGs. So whoever takes
-# over finds a connection that nobody has touched; only the client's acknowledgement of those
-# SETTINGS has to be kept from them.
-
 EMPTY_SETTINGS: Final = frames.settings({})
 KEPT_BYTES_MAX: Final = HEADER_BLOCK_BYTES + 2 * frames.WINDOW_BYTES
-"""A client may not send more than a window before it is told of others."""
+"""The input to buffer before the first call. A client may send only its initial window."""
 
 
 class FirstCall(FrameReader):
-    """Takes what comes after the preface.
+    """Buffers a new connection's frames until the first call shows which server must handle it.
 
-    ``path`` is what the first call asks for, None before there is one. ``is_acknowledged`` says
-    that the client has read ``GREETING``. ``answers`` are to be sent.
+    Meanwhile the client gets only ``EMPTY_SETTINGS`` and PING acknowledgements. The server that
+    takes over thus finds a fresh connection, provided that the client's acknowledgement of those
+    settings is withheld from it.
+
+    ``path`` is the method of the first call, or None. ``is_acknowledged`` is whether the client has
+    acknowledged the settings. The owner must send ``ping_acks``.
     """
 
     def __init__(self, clock: Callable[[], float]) -> None:
@@ -236,15 +238,15 @@ class FirstCall(FrameReader):
     def receive(self, data: bytes) -> None:
         super().receive(data)
         if sum(map(len, self._kept)) > KEPT_BYTES_MAX:
-            raise ConnectionFailed(ErrorCode.ENHANCE_YOUR_CALM, "too much before the first call")
+            raise ConnectionFailed(ErrorCode.ENHANCE_YOUR_CALM, "too much data before a call")
 
     @property
     def is_whole(self) -> bool:
-        """False while a header block is coming: its beginning could not be handed over."""
+        """Whether the first call has arrived, and no partial header block would be lost."""
         return self.path is not None and not self.is_in_block
 
     def all_bytes(self) -> bytes:
-        """What came so far, for whoever takes over."""
+        """Return the input so far, to be replayed to the server that takes over."""
         return b"".join((*self._kept, self.rest))
 
     def headers(self, stream_id: int, block: bytes, *, end_stream: bool) -> None:
@@ -265,10 +267,8 @@ class FirstCall(FrameReader):
             self._kept.append(frames.frame(kind, flags, stream_id, payload))
 
 
-# --- server
-
 PREFACE_S: Final = 30.0
-"""Within which a client has to say what it speaks."""
+"""The time that a client has to send its first bytes."""
 HOLD_S: Final = 10.0
 """How long a handshake is held before the connection is closed, so the client tries elsewhere."""
 
@@ -286,7 +286,7 @@ class Handshakes(Enum):
 
 
 class Server:
-    """A factory of protocols for ``loop.create_server``; TLS is up to a gate before them."""
+    """A protocol factory for ``loop.create_server``. It does not terminate TLS."""
 
     def __init__(
         self,
@@ -297,11 +297,13 @@ class Server:
         fallback: Callable[[], asyncio.Protocol] | None = None,
         keepalive: KeepaliveConfig | None = None,
     ) -> None:
-        """Both hooks make protocols that take a connection over, with all that came on it.
+        """Create a server.
 
-        ``http1`` gets clients that do not begin with HTTP/2's preface, ``others`` those whose first
-        call is for a path without a handler. Later calls for such paths are sent to a connection of
-        their own. ``keepalive`` with silent clients: without, only the kernel looks after them.
+        ``http1`` and ``fallback`` create protocols that take over a connection, including the bytes
+        received so far. ``http1`` gets clients that do not send the HTTP/2 preface. ``fallback``
+        gets those whose first call has no handler here; a later call without a handler is
+        redirected to a new connection. Without ``keepalive``, only TCP keepalive detects dead
+        clients.
         """
         self.keepalive = keepalive
         self.handlers = handlers
@@ -328,12 +330,11 @@ class Server:
             self._is_empty.set()
 
     async def stop(self, text: str, *, grace_s: float, spared: Collection[str] = ()) -> None:
-        """End streams as UNAVAILABLE with ``text``; unary calls have ``grace_s`` to be answered.
+        """Shut down gracefully. Close the listener first.
 
-        So have streams of the paths ``spared``.
-
-        Close the listener first; connections that it has accepted until then, and that are not made
-        yet, are cut off. Those that were handed to ``http1`` go on.
+        Streams end immediately with UNAVAILABLE and ``text``. Unary calls, and streams whose path
+        is in ``spared``, get ``grace_s`` to finish. Connections that were accepted but are not set
+        up yet are aborted. Those that were handed to ``http1`` are not affected.
         """
         self.is_stopped = True
         if not self.connections:
@@ -350,18 +351,18 @@ class Server:
 
 
 class ServerProtocol(ConnectionProtocol[ServerConnection]):
-    """One connection."""
+    """The asyncio protocol of one accepted connection."""
 
     def __init__(self, server: Server) -> None:
         super().__init__(server.keepalive)
         self._server = server
-        self._received = b""  # of the preface
+        self._received = b""  # the preface so far
         self._is_held = False
-        self._first: FirstCall | None = None  # while it decides who takes over
+        self._first: FirstCall | None = None  # set until the first call is routed
         self._timer: asyncio.TimerHandle | None = None
         self._timer_s = inf
         self._backlog_bytes_max = server.limits.waiting_bytes_max
-        self._reader_check: asyncio.TimerHandle | None = None  # while much waits
+        self._reader_check: asyncio.TimerHandle | None = None  # set while backlogged
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         super().connection_made(transport)
@@ -387,7 +388,7 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
             self._detect_protocol(data)
 
     def _detect_protocol(self, data: bytes) -> None:
-        """Find out what the client speaks."""
+        """Choose between HTTP/2 and HTTP/1.1 from the client's first bytes."""
         received = self._received = self._received + data
         if not received.startswith(PREFACE[: len(received)]):
             self._hand_over(self._server.http1, received)
@@ -421,7 +422,7 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
             self._detect_protocol(b"")
 
     def _wait_for_call(self, first: FirstCall, data: bytes) -> None:
-        """Find out what the client wants."""
+        """Buffer input until the first call, then serve it or hand over to the fallback."""
         try:
             first.receive(data)
         except ConnectionFailed as failed:
@@ -454,7 +455,7 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
         super().data_received(received[len(PREFACE) :])
 
     def _hand_over(self, to: Callable[[], asyncio.Protocol] | None, received: bytes) -> None:
-        """Somebody else speaks with this client, if anybody does."""
+        """Pass the connection and its input to a new protocol, or close it if ``to`` is None."""
         self._cancel_timer()
         self._server.remove(self)
         if to is None:
@@ -482,7 +483,10 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
         self._reader_check = self.loop.call_later(delay_s, self._check_reader, dequeued_bytes)
 
     def _check_reader(self, dequeued_bytes: int) -> None:
-        """Does the client take what waits for it? By then it had taken so much."""
+        """Check whether a backlogged client is reading, and disconnect it if it is far behind.
+
+        ``dequeued_bytes`` is the value of that counter when the check was scheduled.
+        """
         self._reader_check = None
         connection, outgoing = self.connection, self.outgoing
         assert connection is not None, "something waits on it"
@@ -515,9 +519,9 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
             self.outgoing.flush_soon()
 
     def stop(self, text: str, spared: Collection[str] = ()) -> None:
-        """Once the client knows, and all calls are answered, the connection closes.
+        """Close the connection once the client has seen GOAWAY and all calls have finished.
 
-        Streams end at once, but for those of the paths ``spared``.
+        Streams end immediately, unless their path is in ``spared``.
         """
         if self.connection is None:
             self.transport.close()
@@ -526,19 +530,18 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
 
 
 def format_peer(address: object) -> str:
-    """``host:port``; Unix sockets have another form, or none."""
+    """Format a socket address as ``host:port``. Unix socket addresses are returned as they are."""
     if isinstance(address, tuple) and len(address) >= 2:
         host, port = address[:2]
         return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
     return str(address or "unknown")
 
 
-# --- refusing:
-# What a server that has enough clients makes of another one.
-
-
 class RejectingProtocol(asyncio.Protocol):
-    """Ends a connection at once: clients go on elsewhere, and files stay free for the log."""
+    """Closes a new connection immediately, for a server that is at its connection limit.
+
+    The client moves on to another node, and file descriptors stay available for the log.
+    """
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         transport.close()

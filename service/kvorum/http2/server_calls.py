@@ -1,4 +1,8 @@
-"""Calls as a server sees them; unary ones are answered here."""
+"""The server side of gRPC calls: request headers, status trailers, unary calls and streams.
+
+A unary call runs its handler directly from the frame parser, without a task. A streaming call runs
+its handler in a task, which is cancelled if the client leaves or the deadline passes.
+"""
 
 import asyncio
 import logging
@@ -8,7 +12,6 @@ from functools import lru_cache
 from math import ceil, inf
 from struct import Struct
 from typing import Final, NamedTuple, Protocol
-from urllib.parse import unquote
 
 from kvorum.http2 import frames, hpack
 from kvorum.http2.calls import (
@@ -33,11 +36,10 @@ from kvorum.http2.hpack import NO_TABLE, Field
 from kvorum.http2.stream import PREFIX_BYTES, DrainWaiters, Host, MessageQueue, Stream
 from kvorum.tls.peer_certificate import PeerCertificate
 
-# --- statuses:
-# How calls end on the wire: ``grpc-status`` and ``grpc-message``, and the blocks that say so.
+# --- Statuses and trailers ------------------------------------------------------------------------
 
 TEXT_BYTES_MAX: Final = 4096
-"""Of a ``grpc-message``: clients do not take header blocks of any size."""
+"""The longest ``grpc-message``. Clients reject large header blocks."""
 
 _ESCAPED: Final = re.compile(rb"[^\x20-\x24\x26-\x7e]")
 
@@ -47,24 +49,20 @@ _OPENING: Final = (
     ("grpc-accept-encoding", "identity,gzip"),
 )
 OPENING: Final = NO_TABLE + hpack.encode(_OPENING[:2])
-"""Header block before the first message."""
+"""The response headers, sent before the first message."""
 SUCCESS: Final = NO_TABLE + hpack.encode([("grpc-status", "0")])
-"""Trailers of a call that went well."""
+"""The trailers of a successful call."""
 
 
 def escaped(text: str) -> str:
-    """``text`` as a header: UTF-8, percent-encoded where it is not plain ASCII."""
+    """Truncate and percent-encode ``text`` for the ``grpc-message`` header."""
     data = text.encode("utf-8", "replace")[:TEXT_BYTES_MAX]
     return _ESCAPED.sub(lambda found: b"%%%02X" % found[0][0], data).decode("ascii")
 
 
-def unescaped(text: str) -> str:
-    return unquote(text, errors="replace")
-
-
 @lru_cache(maxsize=256)
 def error_trailers(status: Status, text: str, metadata: Metadata = (), *, opened: bool) -> bytes:
-    """Trailers that end a call, or (not ``opened``) header and trailers in one."""
+    """Encode the trailers of a failed call, with the response headers too unless ``opened``."""
     fields = [("grpc-status", str(int(status)))]
     if text:
         fields.append(("grpc-message", escaped(text)))
@@ -73,7 +71,7 @@ def error_trailers(status: Status, text: str, metadata: Metadata = (), *, opened
 
 
 def http_error(http_status: int) -> bytes:
-    """Header block for a request that is none of gRPC."""
+    """Encode the response headers that reject a request that is not gRPC."""
     return NO_TABLE + hpack.encode([(":status", str(http_status)), ("content-length", "0")])
 
 
@@ -86,20 +84,19 @@ _RESET_STATUSES: Final = {
 
 
 def status_of_reset(code: ErrorCode) -> Status:
-    """What a call ended with whose stream was reset."""
+    """Return the gRPC status that corresponds to a RST_STREAM error code."""
     return _RESET_STATUSES.get(code, Status.INTERNAL)
 
 
 def status_of(number: str) -> Status:
-    """UNKNOWN for what gRPC does not know."""
+    """Parse a ``grpc-status`` value. Return UNKNOWN if it is not a valid code."""
     try:
         return Status(int(number))
     except ValueError:
         return Status.UNKNOWN
 
 
-# --- request_heads:
-# What the header block of a request says.
+# --- Request headers ------------------------------------------------------------------------------
 
 _REQUIRED: Final = frozenset({":method", ":scheme", ":path"})
 _PSEUDO: Final = _REQUIRED | {":authority"}
@@ -113,9 +110,10 @@ _UNSUPPORTED_MEDIA_TYPE: Final = http_error(415)
 
 
 class RequestHead(NamedTuple):
-    """``timeout_s`` is infinite if the client waits for ever.
+    """The parsed headers of a request.
 
-    ``malformed`` says what breaks HTTP's rules, ``refusal`` is the answer to what is not gRPC.
+    ``timeout_s`` is infinite if there is no deadline. ``malformed`` describes a violation of
+    HTTP/2. ``rejection`` is the header block to send if the request is valid HTTP but not gRPC.
     """
 
     path: str
@@ -126,6 +124,7 @@ class RequestHead(NamedTuple):
 
 
 def read_request(fields: list[Field]) -> RequestHead:
+    """Validate and parse the header fields of a request."""
     headers = dict(fields)
     if len(headers) == len(fields):
         problem = _check_field_names(tuple(headers))
@@ -133,7 +132,7 @@ def read_request(fields: list[Field]) -> RequestHead:
         headers = join_fields(fields)
         problem = _check_field_names(tuple([name for name, _ in fields]))
     if not problem and headers.get("te", "trailers") != "trailers":
-        problem = "te other than trailers (RFC 9113 §8.2.2)"
+        problem = "te must be trailers (RFC 9113 §8.2.2)"
     if problem:
         return RequestHead("", {}, malformed=problem)
     method = headers.pop(":method")
@@ -149,7 +148,7 @@ def read_request(fields: list[Field]) -> RequestHead:
 
 
 def read_timeout(text: str) -> float:
-    """Seconds; what cannot be read is over at once, as nobody would wait for the answer."""
+    """Parse a ``grpc-timeout`` value into seconds. An invalid value expires immediately."""
     number, unit_s = text[:-1], _SECONDS.get(text[-1:])
     if unit_s is None or not number.isdecimal() or len(number) > 8:
         return 0.0
@@ -157,7 +156,7 @@ def read_timeout(text: str) -> float:
 
 
 def write_timeout(timeout_s: float) -> str:
-    """Rounded up to what fits: a server should not give up before its client."""
+    """Format a ``grpc-timeout`` value, rounding up so that the server does not time out first."""
     for unit, per_s in (("n", 1e9), ("u", 1e6), ("m", 1e3), ("S", 1.0), ("M", 1 / 60)):
         number = ceil(timeout_s * per_s)
         if number < 10**8:
@@ -167,22 +166,22 @@ def write_timeout(timeout_s: float) -> str:
 
 @lru_cache(maxsize=256)
 def _check_field_names(names: tuple[str, ...]) -> str:
-    """What is wrong with these fields in this order (§8.2, §8.3), if anything is."""
+    """Return what is wrong with these field names in this order, or "" (RFC 9113 §8.2, §8.3)."""
     pseudo = [name for name in names if name.startswith(":")]
     if not _REQUIRED.issubset(pseudo) or not _PSEUDO.issuperset(pseudo):
-        return "not the pseudo-headers of a request (RFC 9113 §8.3.1)"
+        return "missing or unknown pseudo-headers (RFC 9113 §8.3.1)"
     if len(set(pseudo)) != len(pseudo) or any(name in _PSEUDO for name in names[len(pseudo) :]):
-        return "pseudo-headers twice, or behind others (RFC 9113 §8.3)"
+        return "pseudo-headers repeated or after regular fields (RFC 9113 §8.3)"
     if not _HTTP1_HEADERS.isdisjoint(names):
-        return "a header that only HTTP/1.1 has (RFC 9113 §8.2.2)"
+        return "connection-specific header field (RFC 9113 §8.2.2)"
     return ""
 
 
 def join_fields(fields: list[Field]) -> dict[str, str]:
-    """By name; several values of one in their order, with commas between them.
+    """Return the fields by name, joining the values of a repeated name with commas.
 
-    Raises:
-        ConnectionFailed: They grow too long by that: each may have come as a single byte.
+    Raises ``ConnectionFailed`` if the values are too long in total, which HPACK's one-byte
+    references make cheap for a peer to cause.
     """
     headers = dict(fields)
     if len(headers) == len(fields):
@@ -191,30 +190,33 @@ def join_fields(fields: list[Field]) -> dict[str, str]:
     for name, value in fields:
         values.setdefault(name, []).append(value)
     if sum(len(value) for _, value in fields) > HEADER_BLOCK_BYTES:
-        text = f"headers of more than {HEADER_BLOCK_BYTES} bytes"
+        text = f"headers exceed {HEADER_BLOCK_BYTES} bytes"
         raise ConnectionFailed(ErrorCode.ENHANCE_YOUR_CALM, text)
     return {name: ",".join(each) for name, each in values.items()}
 
 
-# --- server_calls
+# --- Calls ----------------------------------------------------------------------------------------
 
-TOO_MUCH_UNREAD: Final = "too many bytes of answers wait to be read"
+TOO_MUCH_UNREAD: Final = "too many bytes of unread responses on this connection"
 
 _log = logging.getLogger(__name__)
 
-_BEFORE_ID: Final = 5  # bytes of a frame before the stream's number
+_BEFORE_ID: Final = 5  # the offset of the stream ID in a frame header
 _OPENING_START: Final = frames.frame(frames.HEADERS, END_HEADERS, 0, OPENING)[:_BEFORE_ID]
 _SUCCESS_START: Final = frames.frame(frames.HEADERS, END_HEADERS | END_STREAM, 0, SUCCESS)[
     :_BEFORE_ID
 ]
 _SUCCESS: Final = Struct(f">{_BEFORE_ID}sL{len(SUCCESS)}s")
 _RESPONSE: Final = Struct(f">{_BEFORE_ID}sL{len(OPENING)}sxHxxLxL")
-"""HEADERS, then what stands before a message that fits into one DATA: the length of that frame,
-its type and flags (all 0), the stream's number, the flag for compression (0), its own length."""
+"""Everything that precedes a response message that fits in one DATA frame.
+
+This is the HEADERS frame, the DATA frame's header (length, zero type and flags, stream ID), and the
+gRPC prefix (zero compression flag, message length).
+"""
 
 
 class ServerHost(Host, Protocol):
-    """What a call needs of its connection."""
+    """The part of a server connection that its calls use."""
 
     peer: str
     is_tls: bool
@@ -222,11 +224,11 @@ class ServerHost(Host, Protocol):
     tasks: set[asyncio.Task[None]]
 
     def track_deadline(self, call: "ServerCall") -> None:
-        """The client waits only so long from now."""
+        """Start the call's timeout."""
 
 
 class ServerCall(Stream[ServerHost]):
-    """What unary calls and streams have in common."""
+    """The base class of unary and streaming calls. Rejected calls use it directly."""
 
     __slots__ = (
         "_is_cancelled",
@@ -242,9 +244,9 @@ class ServerCall(Stream[ServerHost]):
         super().__init__(connection, stream_id)
         self.head = head
         self.deadline_s = inf
-        self.is_over = False  # answered, or nobody waits any longer
-        self._is_open = False  # its first headers were sent
-        self._is_complete = False  # the client has sent all
+        self.is_over = False  # completed, cancelled or timed out
+        self._is_open = False  # the response headers have been sent
+        self._is_complete = False  # the client has sent END_STREAM
         self._is_cancelled = False
         self._on_end: list[Callable[[], None]] | None = None
 
@@ -290,14 +292,14 @@ class ServerCall(Stream[ServerHost]):
         return self.metadata.get("grpc-encoding", "")
 
     def open(self) -> None:
-        """Send the headers that come before the first message."""
+        """Send the response headers, unless they have been sent."""
         if not self._is_open:
             self._is_open = True
             opening = frames.frame(frames.HEADERS, END_HEADERS, self.stream_id, OPENING)
             self.connection.outgoing.add(opening)
 
     def finish(self, block: bytes) -> None:
-        """End with these trailers, after what still waits to be sent."""
+        """End the call with the trailers ``block``, after any queued messages."""
         self.is_over = True
         end = frames.header_frames(self.stream_id, block, end_stream=True)
         if self.waiting:
@@ -311,40 +313,40 @@ class ServerCall(Stream[ServerHost]):
             self.close()
 
     def close(self) -> None:
-        """All was sent. A client that still sends is told to stop (RFC 9113 §8.1)."""
+        """Remove the finished stream. Reset it if the client is still sending (RFC 9113 §8.1)."""
         if not self._is_complete:
             self.connection.abandon(self.stream_id, ErrorCode.NO_ERROR)
         self.connection.streams.pop(self.stream_id, None)
         self.release()
 
-    def ended(self, code: ErrorCode | None) -> None:  # noqa: ARG002 - clients want it
+    def ended(self, code: ErrorCode | None) -> None:  # noqa: ARG002 - only client calls use it
         if not self.is_over:
             self.is_over = True
             self.notify_cancelled()
 
     def expire(self) -> None:
-        """The client's deadline has passed."""
+        """Fail the call because its deadline has passed."""
         self.fail(Status.DEADLINE_EXCEEDED, "deadline exceeded")
         self.notify_cancelled()
 
     def notify_cancelled(self) -> None:
-        """Tell those who work on it."""
+        """Run the callbacks that were registered with :meth:`on_end`."""
         self._is_cancelled = True
         callbacks, self._on_end = self._on_end or (), None
         for callback in callbacks:
             try:
                 callback()
-            except Exception:  # noqa: BLE001 - the others must learn of it, too
-                _log.exception("Giving up a call of %s failed", self.path)
+            except Exception:  # noqa: BLE001 - the other callbacks must still run
+                _log.exception("a cancellation callback for %s failed", self.path)
 
     def fail_internal(self) -> None:
-        """The handler raised something unexpected, which is being handled."""
-        _log.exception("A call of %s failed", self.path)
+        """Log the exception that is being handled, and fail the call with INTERNAL."""
+        _log.exception("the handler for %s failed", self.path)
         self.fail(Status.INTERNAL, "internal error")
 
 
 class UnaryServerCall(ServerCall):
-    """A :class:`~kvorum.http2.calls.UnaryCall`."""
+    """The HTTP/2 implementation of :class:`~kvorum.http2.calls.UnaryCall`."""
 
     __slots__ = ("_handler", "_request")
 
@@ -364,7 +366,7 @@ class UnaryServerCall(ServerCall):
         return self.connection.outgoing
 
     def data(self, payload: bytes, frame_bytes: int, *, end_stream: bool) -> None:
-        """A request that comes in a single frame, as nearly all do, is not gathered."""
+        """Handle a DATA payload, with a fast path for a request that is a single frame."""
         size = len(payload) - PREFIX_BYTES
         if (
             end_stream
@@ -389,7 +391,7 @@ class UnaryServerCall(ServerCall):
     def remote_ended(self) -> None:
         self._is_complete = True
         if self._request is None or (self._reader is not None and len(self._reader)):
-            self.fail(Status.INTERNAL, "a unary call without a whole message")
+            self.fail(Status.INTERNAL, "the request message is missing or incomplete")
             return
         message, self._request = self._request, None
         self.account()
@@ -400,7 +402,7 @@ class UnaryServerCall(ServerCall):
             self._handler(self, message)
         except CallFailed as failed:
             self.call_failed(failed)
-        except Exception:  # noqa: BLE001 - logged, and one call's affair
+        except Exception:  # noqa: BLE001 - logged; only this call fails
             self.fail_internal()
         if self.head.timeout_s < inf and not self.is_over:
             self.connection.track_deadline(self)
@@ -427,26 +429,25 @@ class UnaryServerCall(ServerCall):
                 _SUCCESS.pack(_SUCCESS_START, stream_id, SUCCESS),
             )
             self.connection.streams.pop(stream_id, None)
-            if self._held_bytes:  # by long headers
+            if self._held_bytes:  # large request headers
                 self.release()
             if not outgoing.awake:
                 outgoing.flush_soon()
             return
         waiting_bytes_max = self.connection.limits.waiting_bytes_max * CUT_OFF_FACTOR
         if size > FRAME_BYTES and outgoing.waiting_bytes > waiting_bytes_max:
-            self.fail(Status.UNAVAILABLE, TOO_MUCH_UNREAD)  # if it wrote, the outcome is unknown
+            self.fail(Status.UNAVAILABLE, TOO_MUCH_UNREAD)  # a write's outcome is unknown
             return
         self.open()
         outgoing.send(self, message)
         self.finish(SUCCESS)
 
 
-# --- server_streams:
-# Calls with messages in both directions: a coroutine for each.
-
-
 class StreamServerCall(ServerCall):
-    """A :class:`~kvorum.http2.calls.StreamCall`. One task at a time may receive."""
+    """The HTTP/2 implementation of :class:`~kvorum.http2.calls.StreamCall`.
+
+    Only one task may receive at a time.
+    """
 
     __slots__ = (
         "_consume",
@@ -482,7 +483,7 @@ class StreamServerCall(ServerCall):
         except asyncio.CancelledError:
             self.fail(Status.CANCELLED, "the call was cancelled")
             raise
-        except Exception:  # noqa: BLE001 - logged, and one call's affair
+        except Exception:  # noqa: BLE001 - logged; only this call fails
             self.fail_internal()
         else:
             if not self.is_over:
@@ -496,9 +497,9 @@ class StreamServerCall(ServerCall):
         return message
 
     async def receive_all(self, consume: Callable[[bytes], None]) -> None:
-        """Have ``take`` called with each message as soon as it is there, until the last one.
+        """Call ``consume`` with each message as it arrives, until the client's last one.
 
-        That spares turns of the event loop. What ``take`` raises is raised here.
+        This avoids a loop iteration per message. An exception from ``consume`` is raised here.
         """
         while self._messages.unread_bytes:
             consume(await self._messages.get() or b"")
@@ -510,7 +511,7 @@ class StreamServerCall(ServerCall):
 
     async def send(self, message: bytes) -> None:
         if self.is_over:
-            raise CallFailed(Status.CANCELLED, "nobody waits for this message any longer")
+            raise CallFailed(Status.CANCELLED, "the call has already ended")
         self.open()
         if not self.connection.outgoing.send(self, message):
             await self._drain_waiters.wait()
@@ -521,7 +522,7 @@ class StreamServerCall(ServerCall):
         elif self._consume_error is None and not self.is_over:
             try:
                 self._consume(message)
-            except Exception as error:  # noqa: BLE001 - whoever waits for the end gets it
+            except Exception as error:  # noqa: BLE001 - receive_all raises it
                 self._consume_error = error
                 self._messages.end()
 
@@ -537,7 +538,7 @@ class StreamServerCall(ServerCall):
         super().sent()
 
     def fail(self, status: Status, text: str, metadata: Metadata = ()) -> None:
-        """Also from outside: then the handler is cancelled."""
+        """End the call with an error, and cancel the handler unless it is the caller."""
         if not self.is_over:
             self.failed_with = status
         super().fail(status, text, metadata)

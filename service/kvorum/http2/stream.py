@@ -1,4 +1,13 @@
-"""One call's stream: what both sides of it do alike."""
+"""The parts of a stream that servers and clients share: message framing and flow control.
+
+gRPC sends each message in DATA frames as a compression flag, a four-byte length and the payload.
+
+Receiving: :class:`Stream` reassembles messages, and replenishes the stream's window only after they
+have been read. That bounds the memory that a slow reader holds.
+
+Sending: :class:`Outgoing` collects the frames of all streams and writes them once per loop
+iteration. A message that does not fit the peer's window is queued on its stream.
+"""
 
 import asyncio
 import zlib
@@ -22,22 +31,21 @@ from kvorum.http2.frames import (
     window_update,
 )
 
-# --- messages:
-# Messages as gRPC puts them into DATA: a flag, the length, the bytes.
+# --- Message framing ------------------------------------------------------------------------------
 
 PREFIX_BYTES: Final = 5
 SHORT_BYTES: Final = 4096
 GZIP: Final = "gzip"
-"""What ``grpc-encoding`` says of compressed messages that can be read."""
+"""The only ``grpc-encoding`` that can be decompressed."""
 _GZIP_FORMAT: Final = 16 + zlib.MAX_WBITS
 _BYTES_PER_EFFORT: Final = 4096
-"""Unpacked for what a PING costs; a few bytes may become a thousand times as many."""
+"""Decompressing this much costs as much effort as a PING. gzip can expand data a thousandfold."""
 _USUAL_RATIO: Final = 16
-"""Of what is unpacked to what was sent: so much is free."""
+"""Decompression costs no effort up to this compression ratio."""
 
 
 def prefix(message: bytes) -> bytes:
-    """What stands before it: no compression, its length."""
+    """Return the five-byte prefix of an uncompressed gRPC message."""
     return b"\0" + NUMBER.pack(len(message))
 
 
@@ -46,20 +54,21 @@ def framed(message: bytes) -> bytes:
 
 
 class MessageReader:
-    """Puts the messages of one stream together. Its length: bytes of one that has not ended."""
+    """Reassembles one stream's messages. ``len()`` is the size of the incomplete message so far."""
 
     __slots__ = ("_bytes_max", "_encoding", "_held_bytes", "_left", "_parts", "_prefix", "_spend")
 
     def __init__(self, encoding: str, bytes_max: int, spend: Callable[[int], None]) -> None:
-        """``encoding``: what ``grpc-encoding`` said; each message says whether it uses it.
+        """Create a reader for a stream whose ``grpc-encoding`` header is ``encoding``.
 
-        ``spend`` is told what unpacking has cost.
+        Each message has a flag that says whether it is compressed. ``spend`` is called with the
+        effort of each decompression.
         """
         self._bytes_max = bytes_max
         self._encoding = encoding
         self._spend = spend
         self._prefix = b""
-        self._left = 0  # bytes that the message still lacks, once its prefix is whole
+        self._left = 0  # bytes missing from the message, once its prefix is complete
         self._parts: list[bytes | bytearray] = []
         self._held_bytes = 0
 
@@ -67,15 +76,14 @@ class MessageReader:
         return self._held_bytes
 
     def feed(self, data: bytes) -> list[bytes]:
-        """The messages that end with ``data``.
+        """Add a DATA payload, and return the messages that it completes.
 
-        Raises:
-            CallFailed: One is too long, or compressed in a way that cannot be read.
+        Raises ``CallFailed`` if a message is too large or cannot be decompressed.
         """
         if not self._prefix and data[:1] == b"\0" and len(data) >= PREFIX_BYTES:
             (size,) = NUMBER.unpack_from(data, 1)
             if size == len(data) - PREFIX_BYTES and size <= self._bytes_max:
-                return [data[PREFIX_BYTES:]]  # as nearly all come
+                return [data[PREFIX_BYTES:]]  # the usual case: exactly one whole message
         messages = []
         at = 0
         while at < len(data):
@@ -99,7 +107,7 @@ class MessageReader:
         return messages
 
     def _keep(self, part: bytes) -> None:
-        """Short ones grow together: each object takes memory of its own."""
+        """Store part of a message. Short parts are merged to limit the per-object overhead."""
         last = self._parts[-1] if self._parts else b""
         if isinstance(last, bytearray) and len(last) < FRAME_BYTES:
             last += part
@@ -109,7 +117,7 @@ class MessageReader:
             self._parts.append(part)
 
     def _decompress(self, message: bytes) -> bytes:
-        size = self._bytes_max  # as much may have been unpacked in vain
+        size = self._bytes_max  # charge the maximum if decompression fails
         try:
             whole = gunzip(message, self._bytes_max)
             size = len(whole)
@@ -129,9 +137,9 @@ class MessageReader:
 
 
 def gunzip(message: bytes, bytes_max: int) -> bytes:
-    """What ``message`` was before gzip; of one that is too long, no more than that is unpacked.
+    """Decompress a message. Raise ``CallFailed`` if it is corrupt or exceeds ``bytes_max``.
 
-    Raises ``CallFailed``.
+    Decompression stops at the limit.
     """
     decompressor = zlib.decompressobj(_GZIP_FORMAT)
     try:
@@ -142,7 +150,7 @@ def gunzip(message: bytes, bytes_max: int) -> bytes:
         text = f"grpc: received message after decompression larger than max {bytes_max}"
         raise CallFailed(Status.RESOURCE_EXHAUSTED, text)
     if not decompressor.eof or decompressor.unused_data:
-        raise _decompression_error("it does not end where its gzip data ends")
+        raise _decompression_error("the gzip data is truncated or has trailing bytes")
     return whole
 
 
@@ -152,7 +160,7 @@ def _decompression_error(reason: str) -> CallFailed:
 
 
 def _unsupported_encoding(encoding: str) -> CallFailed:
-    """Why a message with the flag for compression is refused."""
+    """Return the error for a compressed message on a stream that does not use gzip."""
     if encoding in {"", "identity"}:
         text = "grpc: compressed flag set with identity or empty encoding"
         return CallFailed(Status.INTERNAL, text)
@@ -160,54 +168,54 @@ def _unsupported_encoding(encoding: str) -> CallFailed:
     return CallFailed(Status.UNIMPLEMENTED, text)
 
 
-# --- outgoing:
-# What one side of a connection sends: frames at the end of a turn, messages as windows allow.
+# --- Sending --------------------------------------------------------------------------------------
 
 FLUSH_BYTES_MAX: Final = 256 << 10
-"""Of waiting messages in one turn: others want the event loop too."""
+"""The message bytes to send per loop iteration, so that one connection cannot block the others."""
 COPIED_BYTES: Final = 32 << 10
-"""Of messages in one turn that are copied together: a single write costs less than its parts."""
+"""Up to this many message bytes are joined into one buffer, which is cheaper to write."""
 
 Part = bytes | memoryview
 
 
 class Sender:
-    """The sending half of one stream."""
+    """The sending half of a stream."""
 
     __slots__ = ("credit_bytes", "stream_id", "tail", "waiting")
 
     def __init__(self, stream_id: int) -> None:
         self.stream_id = stream_id
-        self.credit_bytes = 0  # its window, beside what each stream has at first
-        self.waiting: deque[memoryview] | None = None  # until windows allow it
-        self.tail = b""  # frames that end the stream once nothing waits
+        self.credit_bytes = 0  # the initial window of each stream
+        self.waiting: deque[memoryview] | None = None  # queued until the windows allow it
+        self.tail = b""  # closing frames, sent after the queued data
 
     def sent(self) -> None:
-        """Nothing waits any longer."""
+        """Handle the last queued message having been sent."""
 
 
 class Outgoing:
-    """``frames`` leave at the end of this turn of the event loop, by one call of ``wake``.
+    """The send buffer and the send windows of one connection.
 
-    Whoever adds to them calls :meth:`flush_soon`. What the windows of the other side do not allow
-    yet, or a transport that is full, waits at its stream; streams take turns, a frame each.
+    Code that appends to ``frames`` must call :meth:`flush_soon`, which calls ``wake`` once to
+    schedule a write. Messages are queued on their streams while a window is closed or the transport
+    is full. Streams with queued data are served round-robin, one frame each.
     """
 
     def __init__(self, wake: Callable[[], None]) -> None:
         self.frames: list[Part] = []
-        self.awake = False  # somebody will send what is in `frames`
-        self.is_writable = True  # the transport takes more
+        self.awake = False  # a write of `frames` is scheduled
+        self.is_writable = True  # the transport's buffer has room
         self.window_bytes = WINDOW_BYTES
-        self.stream_window_bytes = WINDOW_BYTES  # what each stream has at first
+        self.stream_window_bytes = WINDOW_BYTES  # the initial window of each stream
         self.frame_bytes = FRAME_BYTES
         self.waiting_bytes = 0
         self.can_stall = True
         self.building_bytes = 0  # reserved by handlers for responses that are not complete yet
-        self.dequeued_bytes = 0  # of what had to wait
-        self._budget_bytes = FLUSH_BYTES_MAX  # that may still be sent in this turn
+        self.dequeued_bytes = 0  # the total of queued bytes that have been sent
+        self._budget_bytes = FLUSH_BYTES_MAX  # what is left for this loop iteration
         self._wake = wake
         self._waiting: dict[Sender, None] = {}
-        self._ready: dict[Sender, None] = {}  # those whose own windows are open, by turn
+        self._ready: dict[Sender, None] = {}  # senders with an open window, in sending order
 
     def flush_soon(self) -> None:
         if not self.awake:
@@ -215,7 +223,7 @@ class Outgoing:
             self._wake()
 
     def lost(self) -> None:
-        """Nobody is to be woken any more, nor kept in memory for that."""
+        """Drop the reference to ``wake``, so that the closed connection can be freed."""
         self._wake = _noop
 
     def add(self, data: bytes) -> None:
@@ -223,7 +231,7 @@ class Outgoing:
         self.flush_soon()
 
     def send(self, sender: Sender, message: bytes, *, end_stream: bool = False) -> bool:
-        """Whether all of it has left; else :meth:`Sender.sent` will say so."""
+        """Send or queue a message. If queued, return False and call :meth:`Sender.sent` later."""
         size = PREFIX_BYTES + len(message)
         if (
             size <= FRAME_BYTES
@@ -254,7 +262,7 @@ class Outgoing:
         return False
 
     def discard(self, sender: Sender) -> None:
-        """Its stream has ended: what waits there will not be sent."""
+        """Drop the queued messages of a stream that has ended."""
         if sender.waiting:
             self.waiting_bytes -= sum(map(len, sender.waiting))
             sender.waiting = None
@@ -262,37 +270,37 @@ class Outgoing:
             self._ready.pop(sender, None)
 
     def increase_window(self, sender: Sender | None, size: int) -> None:
-        """The other side takes more, of this stream or (None) of all (RFC 9113 §6.9)."""
+        """Apply a WINDOW_UPDATE to a stream, or to the connection if None (RFC 9113 §6.9)."""
         if sender is None:
             self.window_bytes += size
             if self.window_bytes > WINDOW_BYTES_MAX:
-                raise ConnectionFailed(ErrorCode.FLOW_CONTROL_ERROR, "a window above 2³¹-1")
+                raise ConnectionFailed(ErrorCode.FLOW_CONTROL_ERROR, "window exceeds 2^31-1")
         else:
             sender.credit_bytes += size
             if self.stream_window_bytes + sender.credit_bytes > WINDOW_BYTES_MAX:
-                raise StreamFailed(ErrorCode.FLOW_CONTROL_ERROR, "a window above 2³¹-1")
+                raise StreamFailed(ErrorCode.FLOW_CONTROL_ERROR, "window exceeds 2^31-1")
             if sender.waiting:
                 self._ready[sender] = None
         if self._ready:
             self.flush_soon()
 
     def set_stream_window(self, size: int) -> None:
-        """It changes for the streams that there are, too, and may become negative (§6.9.2)."""
+        """Set the initial stream window. Windows of open streams can become negative (§6.9.2)."""
         if size > WINDOW_BYTES_MAX:
-            raise ConnectionFailed(ErrorCode.FLOW_CONTROL_ERROR, "a window above 2³¹-1")
+            raise ConnectionFailed(ErrorCode.FLOW_CONTROL_ERROR, "window exceeds 2^31-1")
         self.stream_window_bytes = size
         self._ready.update(self._waiting)
         self.flush_soon()
 
     @property
     def has_more(self) -> bool:
-        """Whether something waits that may leave."""
+        """Whether there is queued data that can be sent now."""
         return bool(self._ready) and self.window_bytes > 0 and self.is_writable
 
     def take(self) -> bytes | list[Part]:
-        """All that is to leave in this turn: then the next one begins.
+        """Return the bytes to write in this loop iteration, and reset the budget for the next.
 
-        Much of it comes in parts, which need not be copied.
+        A large amount is returned as a list of buffers, to avoid copying it.
         """
         if self._ready:
             self._fill()
@@ -307,7 +315,7 @@ class Outgoing:
         return data
 
     def _fill(self) -> None:
-        """Add what waits and may leave now."""
+        """Move queued data into ``frames``, as far as the windows and the budget allow."""
         while self.has_more and self._budget_bytes > 0:
             sender = next(iter(self._ready))
             del self._ready[sender]
@@ -347,14 +355,14 @@ class Outgoing:
 
 
 def _noop() -> None:
-    """The connection is gone."""
+    """Do nothing."""
 
 
-# --- stream
+# --- Receiving ------------------------------------------------------------------------------------
 
 
 class Host(Protocol):
-    """What a stream needs of its connection."""
+    """The part of a connection that its streams use."""
 
     limits: Limits
     stream_window_bytes: int
@@ -362,28 +370,20 @@ class Host(Protocol):
     streams: "dict[int, Stream[Any]]"
 
     def hold(self, more: int) -> None:
-        """The stream holds so many bytes more of what came.
-
-        Raises:
-            CallFailed: That is too much.
-        """
+        """Account for ``more`` buffered bytes. Raise ``CallFailed`` if that exceeds the limit."""
 
     def spend(self, effort: int) -> None:
-        """Something cost more work than its bytes tell.
-
-        Raises:
-            ConnectionFailed: That was too much in a second.
-        """
+        """Charge work to the effort budget. Raise ``ConnectionFailed`` if it runs out."""
 
     def abandon(self, stream_id: int, code: ErrorCode) -> None:
-        """Tell the other side to stop sending; what is under way is ignored (RFC 9113 §5.1)."""
+        """Send RST_STREAM, and ignore the frames that are already in flight (RFC 9113 §5.1)."""
 
 
 HostT = TypeVar("HostT", bound=Host)
 
 
 class Stream(Sender, Generic[HostT]):
-    """Takes DATA apart into messages and gives its room back once they are read."""
+    """A stream that splits DATA into messages, and reopens its window once they are read."""
 
     __slots__ = ("_consumed_bytes", "_head_bytes", "_held_bytes", "_reader", "connection")
 
@@ -395,47 +395,44 @@ class Stream(Sender, Generic[HostT]):
         self._held_bytes = 0
         self._consumed_bytes = 0  # since the last WINDOW_UPDATE
 
-    # What a kind of call does with what comes.
+    # Hooks that each kind of call implements.
 
     def encoding(self) -> str:
-        """What ``grpc-encoding`` said."""
+        """Return the value of the peer's ``grpc-encoding`` header."""
         raise NotImplementedError
 
     def message(self, message: bytes) -> None:
+        """Handle a complete message."""
         raise NotImplementedError
 
     def remote_ended(self) -> None:
-        """It has sent all it wants to send."""
+        """Handle END_STREAM from the peer."""
         raise NotImplementedError
 
     def call_failed(self, failed: CallFailed) -> None:
-        """What came cannot be taken."""
+        """End the call, because the received data is invalid or exceeds a limit."""
         raise NotImplementedError
 
     def ended(self, code: ErrorCode | None) -> None:
-        """The other side ended it (RST_STREAM), or is gone (None)."""
+        """Handle a stream reset with ``code``, or the loss of the connection if it is None."""
         raise NotImplementedError
 
     def unread_bytes(self) -> int:
-        """Of messages that nobody has received yet."""
+        """Return the size of the messages that the application has not received yet."""
         return 0
 
-    # What happens to all of them.
+    # Behaviour that all calls share.
 
     def hold_head(self, size: int) -> None:
-        """Its headers are so long that they count.
-
-        Raises:
-            CallFailed: The connection holds too much.
-        """
+        """Count large headers toward the buffer limit. Raise ``CallFailed`` if it is exceeded."""
         self._head_bytes = size
         self.account()
 
     def data(self, payload: bytes, frame_bytes: int, *, end_stream: bool) -> None:
-        """DATA came; ``frame_bytes`` counts its padding as well."""
+        """Handle a DATA payload. ``frame_bytes`` is its size including padding."""
         self._consumed_bytes += frame_bytes
         if self._consumed_bytes > self.connection.stream_window_bytes:
-            raise StreamFailed(ErrorCode.FLOW_CONTROL_ERROR, "more than the stream's window")
+            raise StreamFailed(ErrorCode.FLOW_CONTROL_ERROR, "DATA exceeds the stream's window")
         if self._reader is None:
             bytes_max = self.connection.limits.message_bytes_max
             self._reader = MessageReader(self.encoding(), bytes_max, self.connection.spend)
@@ -450,10 +447,9 @@ class Stream(Sender, Generic[HostT]):
             self.remote_ended()
 
     def account(self) -> None:
-        """Tell the connection what is held here, and the other side what may be sent again.
+        """Report the buffered bytes to the connection, and send a WINDOW_UPDATE if one is due.
 
-        Raises:
-            CallFailed: The connection holds too much.
+        Raises ``CallFailed`` if the connection's buffer limit is exceeded.
         """
         unread = self.unread_bytes()
         held = self._head_bytes + unread
@@ -467,24 +463,21 @@ class Stream(Sender, Generic[HostT]):
             self._consumed_bytes = 0
 
     def release(self) -> None:
-        """The stream is over: give up what it holds."""
+        """Free the buffers of a stream that has ended."""
         self.connection.outgoing.discard(self)
         self.connection.hold(-self._held_bytes)
         self._held_bytes = 0
         self._reader = None
 
 
-# --- message_queue:
-# Where the two ends of a stream wait: for messages to come, and for messages to leave.
-
 OBJECT_BYTES: Final = 64
-"""What a message takes beside its own bytes: it may have none."""
+"""The memory overhead of a queued message. It makes empty messages count too."""
 
 
 class MessageQueue:
-    """What came and was not received yet. One task at a time may receive.
+    """Received messages that the application has not read yet. Only one task may read at a time.
 
-    The other side's window bounds it: nothing is given back while messages wait here.
+    Flow control bounds the queue: the stream's window is not replenished until it is empty.
     """
 
     __slots__ = ("_arrived", "_has_ended", "_messages", "unread_bytes")
@@ -501,7 +494,7 @@ class MessageQueue:
         self._wake_receiver()
 
     def end(self) -> None:
-        """Nothing more will come."""
+        """Mark the end of the stream."""
         self._has_ended = True
         self._wake_receiver()
 
@@ -510,7 +503,7 @@ class MessageQueue:
             self._arrived.set_result(None)
 
     async def get(self) -> bytes | None:
-        """The next one, None after the last."""
+        """Return the next message, or None after the last one."""
         while not self._messages:
             if self._has_ended:
                 return None
@@ -526,7 +519,7 @@ class MessageQueue:
 
 
 class DrainWaiters:
-    """Tells all who wait that nothing of a stream waits to be sent any longer."""
+    """The tasks that wait for a stream's queued messages to be sent."""
 
     __slots__ = ("_waiters",)
 

@@ -79,7 +79,7 @@ async def test_a_client_hears_why_it_is_cut_off(server: Running) -> None:
         *_, goodbye = split(await reader.read())
         assert goodbye.kind == frames.GOAWAY
         assert goodbye.payload[4:8] == ErrorCode.FRAME_SIZE_ERROR.to_bytes(4)
-        assert goodbye.payload[8:] == b"PING of 5 bytes, not 8"
+        assert goodbye.payload[8:].startswith(b"PING has 5 bytes")
 
 
 async def test_many_calls_at_once_take_several_turns(server: Running) -> None:

@@ -16,8 +16,6 @@ from tests.unit.etcd.fake_calls import FakeStreamCall, FakeUnaryCall, ask
 from tests.unit.etcd.test_kv import Client
 from tests.unit.rest.fake_service import FakeService
 
-# --- test_methods
-
 
 def granted(ttl: int) -> bytes:
     return pb.LeaseGrantResponse(TTL=ttl).SerializeToString()
@@ -80,7 +78,7 @@ async def test_bytes_that_are_no_message_are_refused() -> None:
     def never(_call: UnaryCall, _request: pb.PutRequest) -> None:
         raise AssertionError("there is no request")
 
-    with pytest.raises(CallFailed, match="the request is no PutRequest"):
+    with pytest.raises(CallFailed, match="cannot decode PutRequest"):
         unary(pb.PutRequest, never)(FakeUnaryCall(), b"\xff")
 
 
@@ -108,9 +106,6 @@ async def test_a_stream_receives_until_the_client_has_sent_its_last() -> None:
         await stream(pb.LeaseKeepAliveRequest, keep_alive)(call)
     assert [answer.ID for answer in call.sent(pb.LeaseKeepAliveResponse)] == [1, 2]
 
-
-# --- test_quick_answers:
-# Frequent requests are answered as the same ones are that take the long way.
 
 LONG = b"k" * 200
 NEVER = 1 << 40  # a revision

@@ -11,15 +11,8 @@ from prometheus_client import CollectorRegistry
 
 from kvorum.errors import InvalidRequest, NoLeader
 from kvorum.etcd.api import METHODS
-from kvorum.etcd.gateway import (
-    NAMES,
-    ROUTES,
-    EtcdAliasRegistry,
-    EtcdHttp,
-    Scope,
-    stream_error,
-    to_json,
-)
+from kvorum.etcd.gateway import ROUTES, EtcdHttp, Scope, stream_error, to_json
+from kvorum.etcd.metrics import NAMES, EtcdAliasRegistry
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed, Handlers, Status, StreamCall
 from kvorum.mvcc.commands import Put
@@ -30,8 +23,6 @@ from tests.unit.etcd.asgi_client import Client
 from tests.unit.etcd.node_services import node_services
 from tests.unit.rest.fake_guard import guarding
 from tests.unit.rest.fake_service import FakeService
-
-# --- test_app
 
 HISTORY_AGE_S = 3600
 """After which the node forgets."""
@@ -269,7 +260,7 @@ async def test_a_request_is_carried_out_before_the_next_one_is_read() -> None:
     serve = app(FakeService(), Handlers({}, {METHODS["LeaseKeepAlive"].path: keep_alive}))
     await serve(client.scope, client.receive, client.send)
     assert got == [5]
-    assert "the body is no such request" in client.body.decode()
+    assert "invalid request body" in client.body.decode()
 
 
 async def test_more_objects_than_anybody_needs_are_not_read() -> None:
@@ -302,9 +293,6 @@ async def test_a_quiet_watch_hears_only_of_changes() -> None:
     await serving
     assert client.body.count(b"\n") == 1
 
-
-# --- test_json_messages:
-# Answers as JSON.
 
 _PAIRS = [
     pb.KeyValue(key=b"%d" % number, value="ü".encode(), version=number) for number in range(1000)

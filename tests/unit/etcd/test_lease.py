@@ -81,7 +81,7 @@ async def test_what_is_no_request_ends_the_renewals_after_those_before_it() -> N
     await grant(node, 60, 7)
     call.request(pb.LeaseKeepAliveRequest(ID=7))
     call.request_bytes(b"\xff")
-    with pytest.raises(CallFailed, match="the request is no LeaseKeepAliveRequest"):
+    with pytest.raises(CallFailed, match="cannot decode LeaseKeepAliveRequest"):
         await node_services(node).stream[f"{PATH}LeaseKeepAlive"](call)
     assert [answer.TTL for answer in call.sent(pb.LeaseKeepAliveResponse)] == [60]
 
