@@ -1,30 +1,26 @@
-"""Peers over gRPC: the ``Peers`` port of the node, and the server that peers and clients call.
+"""The gRPC transport between nodes, which implements the node's ``Peers`` port.
 
-Every node dials every peer and sends all its messages for that peer on the one
-stream it dialled; answers come back on the peer's own stream. A link is therefore
-one-way, and either direction may fail or recover alone.
+Every node dials every peer and sends all its messages for that peer on that one stream. Responses
+come back on the stream that the peer dialled. A link is therefore one-way, and each direction fails
+and recovers on its own.
 
-What this package promises to the node: messages between two nodes arrive in the
-order they were sent (bytes of a snapshot may be overtaken), at most once, or not at
-all, and only from whoever may speak for the member that they name. It never buffers for a peer that
-is away (Raft repeats what matters; stale traffic only delays the recovery), never
-blocks the sender, and never ends because of what a peer does.
+Guarantees to the node:
 
-Who that is, ``handshake`` decides: by the node's configuration, by the membership
-(``known_members``), and by the data directories that introduced themselves in the log
-(``known_disks``, ``member_rules``). ``reply_effects`` tells the node, an
-:class:`~kvorum.node.status.OwnFacts`, what follows from a peer's answer: that it
-was given another id or removed, or that the peer's disk is lost.
+- Messages between two nodes arrive in order and at most once. They can be lost, and snapshot chunks
+  can be overtaken by other messages.
+- A message is delivered only if its sender passed the handshake for the member that it names.
+- Nothing is buffered for a disconnected peer. Raft retransmits what matters, and stale traffic
+  would only delay recovery.
+- Sending never blocks, and no behaviour of a peer makes the transport fail.
 
-A connection that begins with the stream of a peer is served by ``kvorum.http2``, which costs less
-than grpcio does. Every other one is carried on to a server of grpcio in this process
-(``grpcio_relay``), which has all the rest: health, reflection, the unary calls, watches.
-``connections`` is the only place that makes a connection, on either side.
+Modules:
 
-Clients get their watches on the same port (``client_watches``); no rule for peers applies to
-them.
-
-Only ``messages`` and the codecs see protobuf types, only ``server``, ``call_counter``,
-``grpcio_context`` and ``peers.unary_calls`` see grpcio;
-``tools/generate_proto.py`` writes ``pb`` from ``proto/*.proto``.
+- ``transport`` assembles the parts, and ``options`` holds their configuration.
+- ``links`` is the sending side, and ``server`` the receiving side. ``connections`` opens the
+  connections of both.
+- ``hello``, ``handshake`` and ``members`` decide which nodes may talk to each other.
+- ``codec`` converts Raft messages to and from protobuf.
+- ``grpcio_bridge`` passes everything except peer streams to grpcio.
+- ``watch`` serves client watches on the same port. The rules for peers do not apply to them.
+- ``pb`` is generated from ``proto/*.proto`` by ``tools/generate_proto.py``.
 """

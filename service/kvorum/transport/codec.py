@@ -1,4 +1,11 @@
-"""What both directions of the protocol share: parsing bytes that may be anything."""
+"""Conversion between Raft messages and protobuf frames (``proto/raft.proto``), and send queues.
+
+The decoder treats its input as untrusted. It validates everything that the Raft core asserts, so
+any message that it returns is safe to step. Messages on the wire name no receiver, and most name no
+sender: both are implied by the stream.
+
+Every message passes through this module, so mypyc compiles it.
+"""
 
 import asyncio
 import re
@@ -34,13 +41,13 @@ from kvorum.telemetry.spans import FrameTraces, Subject, TraceNote, parse_tracep
 from kvorum.transport.options import DropReason
 from kvorum.transport.pb import raft_pb2 as pb
 
-# --- parsing
+# --- Validation -----------------------------------------------------------------------------------
 
 SHOWN_CHARACTERS_MAX = 200
 REASON_CHARACTERS_MAX = 1000
 
 NUMBER_MAX = (1 << 63) - 1
-"""Terms, indexes and sizes beyond this are no work of Raft; it leaves room to add to them."""
+"""The largest valid term, index or size. It leaves room for additions within 64 bits."""
 
 _ENTRY_NUMBER = re.compile("[1-9a-f][0-9a-f]{0,14}")  # hexadecimal, below NUMBER_MAX
 _SHOWN_CHARACTERS = 100
@@ -49,13 +56,13 @@ _Wire = TypeVar("_Wire", bound=ProtobufMessage)
 
 
 def shown(text: str, characters_max: int = SHOWN_CHARACTERS_MAX) -> str:
-    """Text from the wire, fit for a log line: printable and of bounded length."""
+    """Truncate text from the network and replace unprintable characters, so it is safe to log."""
     cut = text[:characters_max]
     return "".join(c if c.isprintable() else "?" for c in cut) + "…" * (len(text) > len(cut))
 
 
 class MalformedMessage(Exception):
-    """Bytes from a peer that no kvorum node would send."""
+    """Received bytes that violate the protocol."""
 
 
 def malformed(what: str) -> NoReturn:
@@ -63,7 +70,7 @@ def malformed(what: str) -> NoReturn:
 
 
 def parse(kind: type[_Wire], raw: bytes) -> _Wire:
-    """Raises MalformedMessage."""
+    """Parse a protobuf message. Raises MalformedMessage."""
     try:
         return kind.FromString(raw)
     except DecodeError as error:
@@ -71,31 +78,30 @@ def parse(kind: type[_Wire], raw: bytes) -> _Wire:
 
 
 def log_index(number: int) -> Index:
-    """Raises MalformedMessage for what cannot be the index of an entry."""
+    """Validate a log index. Raises MalformedMessage."""
     if number > NUMBER_MAX:
         malformed(f"index {number} is out of range")
     return Index(number)
 
 
 def member_id(text: str) -> NodeId:
-    """Raises MalformedMessage for what cannot be a member's id."""
+    """Validate a member id, ``address`` or ``address#hex-index``. Raises MalformedMessage."""
     address, mark, number = text.partition("#")
     if not address or (mark and not _ENTRY_NUMBER.fullmatch(number)):
-        malformed(f"{text[:_SHOWN_CHARACTERS]!r} is no member id")
+        malformed(f"{text[:_SHOWN_CHARACTERS]!r} is not a member id")
     return NodeId(text)
 
 
-# --- encoding:
-# Consensus messages → bytes on the wire (``proto/raft.proto``).
+# --- Encoding -------------------------------------------------------------------------------------
 
 _ENTRY_OVERHEAD_BYTES = 24  # term, kind, tags and lengths of one entry on the wire
-_MESSAGE_OVERHEAD_BYTES = 128  # the same for everything of fixed size, but the names
+_MESSAGE_OVERHEAD_BYTES = 128  # all fixed-size fields of a message; excludes names
 _NAME_OVERHEAD_BYTES = 8  # tag and length of one name
 _CHARACTER_BYTES = 4  # at most, in UTF-8
 
 
 def message_bytes(message: Message) -> int:
-    """Upper bound of the encoded size of ``message``, in bytes; cheap."""
+    """Return a cheap upper bound on the encoded size of ``message``."""
     size = _MESSAGE_OVERHEAD_BYTES + _CHARACTER_BYTES * len(message.sender)
     match message:
         case AppendEntries(entries=entries):
@@ -260,12 +266,12 @@ _ENCODERS: dict[type[Any], tuple[str, Callable[[Any], Any]]] = {
 
 
 def encode_batch(messages: Sequence[Message], notes: Sequence[TraceNote] = ()) -> bytes:
-    """One frame with all ``messages``, in order, and ``notes`` about some of them."""
+    """Encode ``messages`` in order, and their trace ``notes``, as one frame."""
     frame = pb.PeerFrame()
     frame.batch.SetInParent()  # an empty batch is still a batch
     add = frame.batch.messages.add
     for message in messages:
-        if type(message) is StatusNote:  # older releases would refuse an unknown message
+        if type(message) is StatusNote:  # older releases reject unknown message kinds
             frame.batch.statusNotes.add(term=message.term, report=message.report)
             continue
         name, encode = _ENCODERS[type(message)]
@@ -280,21 +286,20 @@ def encode_batch(messages: Sequence[Message], notes: Sequence[TraceNote] = ()) -
     return frame.SerializeToString()
 
 
-# --- frame_encoder:
-# Frames for peers. What a leader tells one follower after the other is encoded once.
-
-
 class FrameEncoder:
-    """Used by all links of a node. Keeps the last append that it encoded."""
+    """A frame encoder that caches the last AppendEntries.
+
+    All links of a node share one, so an append that goes to every follower is encoded once.
+    """
 
     def __init__(self, frame_bytes_max: int) -> None:
-        """``frame_bytes_max``: what a receiver takes."""
+        """Create an encoder for receivers that accept frames of up to ``frame_bytes_max``."""
         self._frame_bytes_max = frame_bytes_max
         self._append: AppendEntries | None = None
         self._frame = b""
 
     def encode(self, messages: Sequence[Message], notes: Sequence[TraceNote] = ()) -> bytes:
-        """One frame; without ``notes`` if it would be too long with them."""
+        """Encode one frame. Omit ``notes`` if they would make it too large."""
         if notes:
             frame = encode_batch(messages, notes)
             if len(frame) <= self._frame_bytes_max:
@@ -308,7 +313,7 @@ class FrameEncoder:
 
 
 def _encode_identically(one: AppendEntries, other: AppendEntries) -> bool:
-    """Whether only their receivers differ, who are not in the frame."""
+    """Return whether two appends differ only in the recipient, which is not encoded."""
     return (
         one.prev == other.prev
         and one.commit == other.commit
@@ -319,12 +324,7 @@ def _encode_identically(one: AppendEntries, other: AppendEntries) -> bool:
     )
 
 
-# --- decoding:
-# Bytes from the wire → consensus messages (``proto/raft.proto``).
-#
-# Decoding trusts nothing: whatever comes out can be stepped into the core, which
-# asserts what this module checked. A wire message carries no receiver, and most
-# carry no sender: those are the two ends of the stream it came on.
+# --- Decoding -------------------------------------------------------------------------------------
 
 _SUBJECTS = {subject.value: subject for subject in Subject}
 _KINDS = {kind.value: kind for kind in EntryKind}
@@ -338,7 +338,7 @@ def _term(number: int) -> Term:
 
 
 def _position(term: int, index: int) -> EntryId:
-    """An entry, or what precedes the first one: there both are 0."""
+    """Validate an entry id. Term and index are both 0 for the position before the first entry."""
     if (term == 0) != (index == 0):
         malformed(f"there is no entry {index} of term {term}")
     return EntryId(_term(term), log_index(index))
@@ -350,7 +350,7 @@ def _same_sender(named: str, sender: NodeId) -> None:
 
 
 def _readable(what: str, decode: Callable[[bytes], object], data: bytes) -> None:
-    """What this release cannot read must not reach the log, where it would stop every node."""
+    """Reject data that this release cannot decode. In the log it would stop every node."""
     try:
         decode(data)
     except ValueError as error:
@@ -358,7 +358,7 @@ def _readable(what: str, decode: Callable[[bytes], object], data: bytes) -> None
 
 
 def _decode_entries(wire: pb.AppendEntriesRequest, prev: EntryId) -> tuple[Entry, ...]:
-    """Number the entries on from ``prev``; their terms never decrease (§3.5)."""
+    """Decode the entries that follow ``prev``, and check that terms never decrease (§3.5)."""
     log_index(prev.index + len(wire.entries))
     entries = []
     term = max(prev.term, 1)
@@ -432,7 +432,7 @@ def _decode_append_response(
 def _decode_propose(wire: pb.Propose, sender: NodeId, to: NodeId) -> Propose:
     kind = _PROPOSED.get(wire.kind)
     if kind is None:
-        malformed(f"a proposal of the kind {wire.kind}, which nobody proposes")
+        malformed(f"entries of kind {wire.kind} cannot be proposed")
     if kind is EntryKind.MEMBERSHIP:
         _readable("a proposed change", decode_change, wire.data)
     return Propose(
@@ -480,7 +480,7 @@ def _decode_read_index_response(
 def _snapshot(wire: pb.Snapshot) -> Snapshot:
     last = _position(wire.lastTerm, wire.lastIndex)
     if last == ORIGIN:
-        malformed("a snapshot of nothing")
+        malformed("a snapshot that covers no entries")
     if not 0 < wire.sizeBytes <= NUMBER_MAX:
         malformed(f"a snapshot of {wire.sizeBytes} bytes")
     return Snapshot(last, _membership(wire.membership), wire.sizeBytes, wire.checksum)
@@ -565,7 +565,7 @@ _DECODERS: dict[str, Callable[[Any, NodeId, NodeId], Message]] = {
 
 
 def _decode_notes(notes: Iterable[pb.TraceNote]) -> Iterator[TraceNote]:
-    """Only those that can be understood: a trace is no reason to break off a stream."""
+    """Yield the valid trace notes. Invalid ones are skipped: tracing must not break a stream."""
     for note in notes:
         subject, context = _SUBJECTS.get(note.subject), parse_traceparent(note.traceparent)
         is_plausible = max(note.number, note.term) <= NUMBER_MAX
@@ -576,7 +576,7 @@ def _decode_notes(notes: Iterable[pb.TraceNote]) -> Iterator[TraceNote]:
 def decode_batch(
     raw: bytes, sender: NodeId, to: NodeId, traces: FrameTraces | None = None
 ) -> list[Message]:
-    """Messages of one frame, in order; notes beside them go to ``traces``.
+    """Decode the messages of one frame in order, and pass its trace notes to ``traces``.
 
     Raises MalformedMessage.
     """
@@ -598,29 +598,28 @@ def decode_batch(
 
 
 def decode_vote_request(raw: bytes, to: NodeId) -> RequestVote:
-    """A unary request names its own sender. Raises MalformedMessage."""
+    """Decode a unary vote request, which names its own sender. Raises MalformedMessage."""
     wire = parse(pb.RequestForVoteRequest, raw)
     return _decode_vote_request(wire, NodeId(wire.candidateId), to)
 
 
 def decode_append_request(raw: bytes, to: NodeId) -> AppendEntries:
-    """A unary request names its own sender. Raises MalformedMessage."""
+    """Decode a unary append request, which names its own sender. Raises MalformedMessage."""
     wire = parse(pb.AppendEntriesRequest, raw)
     return _decode_append_request(wire, NodeId(wire.leaderId), to)
 
 
-# --- outbox:
-# What waits for one connected peer: bounded in messages and bytes.
+# --- Send queue -----------------------------------------------------------------------------------
 
 
 class Outbox:
-    """A queue that refuses when closed or full.
+    """The send queue for one peer, bounded in messages and in bytes.
 
-    Closed while the peer is away, because Raft repeats what matters and traffic
-    from before an outage would only delay what comes after it. Make it inside the event loop.
+    It is closed while the peer is disconnected: Raft retransmits what matters, and messages from
+    before an outage would only delay newer ones. Create it inside the event loop.
 
-    Bytes of a snapshot are many and not urgent: they travel in frames of their own, in turn
-    with everything else that waits, and at most one message of them waits, the newest.
+    Snapshot chunks are large and not urgent. They go into frames of their own, which alternate with
+    other frames, and only the newest chunk is kept.
     """
 
     def __init__(self, *, messages_max: int, bytes_max: int, message_bytes_max: int) -> None:
@@ -633,7 +632,7 @@ class Outbox:
         self._is_snapshot_next = False
         self.is_open = False
         self._loop = asyncio.get_running_loop()
-        self._idle: Future[None] | None = None  # done when the consumer has to look around
+        self._idle: Future[None] | None = None  # completed to wake the consumer
 
     def __len__(self) -> int:
         return len(self._waiting) + (self._snapshot is not None)
@@ -642,7 +641,7 @@ class Outbox:
         self.is_open = True
 
     def close(self) -> int:
-        """Refuse from now on; the number of messages thrown away."""
+        """Discard the queue and reject further messages. Return the number discarded."""
         dropped = len(self)
         self.is_open = False
         self._waiting.clear()
@@ -651,7 +650,7 @@ class Outbox:
         return dropped
 
     def offer(self, message: Message) -> DropReason | None:
-        """Queue ``message``, or say why not. The newest is dropped, so order holds."""
+        """Queue ``message`` or return why it was dropped. A full queue drops the new message."""
         if not self.is_open:
             return DropReason.DISCONNECTED
         size = message_bytes(message)
@@ -666,13 +665,13 @@ class Outbox:
         return None
 
     def _offer_snapshot(self, message: InstallSnapshot) -> DropReason | None:
-        """It replaces one that still waits: whoever asks again has no use for that."""
+        """Queue a snapshot chunk. It supersedes a chunk that is still queued."""
         replaced = self._snapshot is not None
         self._snapshot = message
         return DropReason.QUEUE_FULL if replaced else None
 
     def take(self, bytes_max: int) -> list[Message]:
-        """The oldest messages, up to ``bytes_max`` together but at least one if any waits."""
+        """Remove and return the oldest messages, up to ``bytes_max`` but at least one if any."""
         snapshot = self._snapshot
         if snapshot is not None and (self._is_snapshot_next or not self._waiting):
             self._snapshot, self._is_snapshot_next = None, False
@@ -689,12 +688,12 @@ class Outbox:
         return taken
 
     async def wait(self) -> None:
-        """Until ``wake``; not at all if something waits."""
+        """Wait until ``wake`` is called. Return at once if messages are queued."""
         if not self._waiting and self._snapshot is None:
             self._idle = self._loop.create_future()
             await self._idle
 
     def wake(self) -> None:
-        """End a ``wait``: the consumer should look around."""
+        """Wake the consumer from ``wait``."""
         if self._idle is not None and not self._idle.done():
             self._idle.set_result(None)

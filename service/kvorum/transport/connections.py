@@ -41,17 +41,19 @@ from kvorum.errors import StartError
 from kvorum.tls.certificates import Certificates
 from kvorum.tls.connection import Gate, dial
 
-# --- connections
 
 SCHEME: Final = "http"
 _BACKLOG: Final = 2048
-"""All clients of a node that died come at once."""
+"""Large, because the clients of a failed node all reconnect at once."""
 
 ProtocolT = TypeVar("ProtocolT", bound=BaseProtocol)
 
 
 class PeerTls(NamedTuple):
-    """``gate`` is for those who call. Unless it ``is_required``, plain text is spoken, too."""
+    """The TLS configuration for peers. Plaintext is allowed too, unless ``is_required``.
+
+    ``gate`` performs the TLS handshake on incoming connections.
+    """
 
     certificates: Certificates
     gate: Gate
@@ -59,22 +61,22 @@ class PeerTls(NamedTuple):
 
 
 class PeerConnector:
-    """Plain text, or TLS with certificates on both sides."""
+    """The factory for all connections between nodes, in plaintext or with mutual TLS."""
 
     def __init__(self, tls: PeerTls | None = None) -> None:
         self._tls = tls
 
     @property
     def allows_plaintext(self) -> bool:
-        """Whether a node that cannot be reached one way may be reached another."""
+        """Whether TLS is configured but optional, so that a dial can fall back to plaintext."""
         return self._tls is not None and not self._tls.is_required
 
     async def connect(
         self, make: Callable[[], ProtocolT], host: str, port: int, *, name: str, plain: bool = False
     ) -> ProtocolT:
-        """To the node that is called ``name``, at ``host``, an IP address. Raises OSError.
+        """Connect to the IP address ``host``, and verify its certificate against ``name``.
 
-        ``plain``: without TLS, if there is a choice.
+        ``plain`` skips TLS if it is optional. Raises OSError.
         """
         if self._tls is not None and not (plain and self.allows_plaintext):
             context = self._tls.certificates.client_context
@@ -85,7 +87,7 @@ class PeerConnector:
     async def listen(
         self, make: Callable[[], BaseProtocol], sockets: Sequence[socket.socket]
     ) -> list[asyncio.Server]:
-        """Take connections of nodes and clients."""
+        """Accept connections from peers and clients on the bound ``sockets``."""
         loop = asyncio.get_running_loop()
         if self._tls is not None:
             gate, served = self._tls.gate, make
@@ -93,13 +95,12 @@ class PeerConnector:
         return [await loop.create_server(make, sock=bound, backlog=_BACKLOG) for bound in sockets]
 
     def close(self) -> None:
-        """Those who have said nothing yet are not waited for."""
+        """Close incoming connections that have not completed a TLS handshake or sent data yet."""
         if self._tls is not None:
             self._tls.gate.close()
 
 
-# --- binding:
-# The sockets that LISTEN_ADDRESS stands for.
+# --- Dialling -------------------------------------------------------------------------------------
 
 Place = tuple[int, tuple[Any, ...]]
 """Family and socket address."""
@@ -179,7 +180,10 @@ ALIAS_ONLY_S = 3.0
 
 
 class Dialler:
-    """Has one look-up of the name under way at most, however long name servers are silent."""
+    """The choice of address, and of TLS or plaintext, for each attempt to reach one peer.
+
+    At most one DNS lookup is in flight, however long the name servers take.
+    """
 
     def __init__(
         self,
@@ -189,15 +193,15 @@ class Dialler:
         alias: str = "",
         lookup_delay_s: float = 0.0,
     ) -> None:
-        """In ``alias``, {} stands for the first label of the peer's name."""
+        """Create a dialler. In ``alias``, {} stands for the first label of the peer's name."""
         self._host, self._port = split_address(address)
         label = self._host.partition(".")[0]
         self._alias = "" if _is_ip_address(self._host) else alias.replace("{}", label)
         self._uses_alias = bool(self._alias)
         self._alias_fails_since_s: float | None = None
         self._connector = connector
-        self._is_plain = False  # while there is a choice
-        self._was_unreachable = False  # nobody was there to choose for
+        self._is_plain = False  # the next attempt skips optional TLS
+        self._was_unreachable = False  # nothing responded to the last attempt
         self._found: Future[list[str]] | None = None
         self._lookup_delay_s = lookup_delay_s
         self._hint = ""
@@ -208,7 +212,7 @@ class Dialler:
         self.is_hinted = False
         """Whether the current or last attempt used a hint instead of DNS."""
         self.certificate_error = ""
-        """Why the last attempt by TLS found a certificate that is not trusted; "" if it did not."""
+        """Why the peer's certificate failed verification in the last TLS attempt, or ""."""
 
     @property
     def hint(self) -> str:
@@ -258,9 +262,10 @@ class Dialler:
         raise failure
 
     def learn(self, *, has_responded: bool) -> None:
-        """Whether the peer talked: if not, the other way comes next, as long as there are two.
+        """Record the outcome of an attempt, and choose how to make the next one.
 
-        One that is away is tried by TLS until it is back.
+        If TLS is optional, failed attempts alternate between TLS and plaintext. A peer that is
+        unreachable is always retried with TLS.
         """
         is_settled = has_responded or self._was_unreachable or self._is_plain
         self._is_plain = not is_settled and self._connector.allows_plaintext
@@ -299,7 +304,7 @@ class Dialler:
             self._found = _resolve_name(self._host, self._port, alias)
         found = self._found
         try:
-            await asyncio.wait((found,))  # it goes on if nobody waits any longer
+            await asyncio.wait((found,))  # the lookup continues if this wait is cancelled
         finally:
             if found.done():
                 self._found = None
@@ -327,16 +332,16 @@ def _is_ip_address(host: str) -> bool:
 
 
 def _is_unreachable(error: OSError) -> bool:
-    """Whether nobody was there: a node without TLS is not silent, but ends the handshake."""
+    """Return whether nothing responded. A node without TLS does: it aborts the handshake."""
     was_there = isinstance(error, ssl.SSLError | ConnectionError)
     return not was_there or isinstance(error, ConnectionRefusedError)
 
 
 def _resolve_name(host: str, port: int, alias: str) -> "Future[list[str]]":
-    """In a thread that nobody waits for: a node must be able to stop meanwhile."""
+    """Resolve ``alias``, or else ``host``, in a daemon thread that cannot delay shutdown."""
     loop = asyncio.get_running_loop()
     found: Future[list[str]] = loop.create_future()
-    found.add_done_callback(Future.exception)  # nobody may want to know by then
+    found.add_done_callback(Future.exception)  # avoids "exception was never retrieved"
 
     def resolve() -> list[str]:
         if alias:
@@ -352,7 +357,7 @@ def _resolve_name(host: str, port: int, alias: str) -> "Future[list[str]]":
         with suppress(RuntimeError):  # the event loop has ended
             loop.call_soon_threadsafe(response)
 
-    Thread(target=look_up, name=f"look-up of {host}", daemon=True).start()
+    Thread(target=look_up, name=f"lookup of {host}", daemon=True).start()
     return found
 
 

@@ -1,4 +1,10 @@
-"""Connections that are carried on, byte by byte, to grpcio's server in this process."""
+"""The bridge from the peer port to a grpcio server in the same process.
+
+``kvorum.http2`` serves connections that start with a peer stream, because it is much cheaper per
+message than grpcio. Every other connection (health checks, reflection, unary calls, watches) is
+relayed byte for byte to grpcio over a Unix socket. This module contains the relay, and an
+interceptor that records metrics for grpcio's calls.
+"""
 
 import asyncio
 import inspect
@@ -20,31 +26,31 @@ from kvorum.http2.server import RejectingProtocol, format_peer
 from kvorum.tls.peer_certificate import PeerCertificate, certificate_of
 from kvorum.transport.options import CallObserver
 
-# --- grpcio_relay
+# --- Relay ----------------------------------------------------------------------------------------
 
 _QUEUE_FULL_S: Final = 0.01
 _PEER: Final = "unix-abstract:"
 
 
 class Relays:
-    """A factory of protocols that take clients over from another server.
+    """A protocol factory that relays each connection to grpcio.
 
-    Each client needs three file descriptors: its own, and both ends of the connection to grpcio.
+    Each client uses three file descriptors: its own, and both ends of the connection to grpcio.
     """
 
     def __init__(self, clients_max: int, on_rejected: Callable[[], None] = lambda: None) -> None:
-        """Beyond ``clients_max`` they are sent away, and ``refused`` is called."""
+        """Create the factory. It rejects clients beyond ``clients_max``, calling ``on_rejected``."""
         self._clients_max = clients_max
         self._on_rejected = on_rejected
         self._descriptor: int | None = None
         self.open: set[Relay] = set()
-        self.by_peer: dict[str, Relay] = {}  # as grpcio calls those that it serves
+        self.by_peer: dict[str, Relay] = {}  # keyed by grpcio's context.peer()
         self._are_closed = asyncio.Event()
 
     def bind(self, listen: Callable[[str], object]) -> None:
-        """``listen`` has a server listen at a path.
+        """Call ``listen`` with a temporary path at which grpcio must create its Unix socket.
 
-        The path is gone afterwards: nobody else can get there, and a crash leaves no file.
+        The path is then deleted, so other processes cannot connect and a crash leaves no file.
         """
         with _directory() as directory:
             path = Path(directory) / "grpc"
@@ -59,16 +65,16 @@ class Relays:
 
     @property
     def path(self) -> str:
-        """To connect to, from within this process."""
+        """The path at which this process can connect to grpcio's socket."""
         return f"/proc/self/fd/{self._descriptor}"
 
     def address_of(self, peer: str) -> str:
-        """``host:port`` of the client whom grpcio calls ``peer``."""
+        """Return the real ``host:port`` of the client that grpcio identifies as ``peer``."""
         relay = self.by_peer.get(peer)
         return peer if relay is None else relay.address
 
     def certificate_of(self, peer: str) -> PeerCertificate | None:
-        """What it has shown by TLS."""
+        """Return the TLS certificate of the client that grpcio identifies as ``peer``, if any."""
         relay = self.by_peer.get(peer)
         return None if relay is None else certificate_of(relay.transport)
 
@@ -79,7 +85,7 @@ class Relays:
             self._are_closed.set()
 
     async def close(self, *, grace_s: float) -> None:
-        """Once the server has said its last: clients have ``grace_s`` to take that."""
+        """Close all relays, after giving clients ``grace_s`` to read grpcio's final bytes."""
         if self.open:
             self._are_closed.clear()
             with suppress(TimeoutError):
@@ -95,25 +101,25 @@ class Relays:
 def _directory() -> tempfile.TemporaryDirectory[str]:
     try:
         return tempfile.TemporaryDirectory(prefix="kvorum-")
-    except OSError:  # a container whose files are read-only, without /tmp
+    except OSError:  # a read-only container without /tmp
         try:
             return tempfile.TemporaryDirectory(prefix="kvorum-", dir="/dev/shm")
         except OSError as error:
-            raise StartError(f"no place for a socket: {error}; set TMPDIR") from error
+            raise StartError(f"cannot create a temporary directory: {error}; set TMPDIR") from error
 
 
 class _End(asyncio.Protocol):
-    """One end of a connection that is carried on: what comes here leaves at the other one."""
+    """One end of a relayed connection. It writes what it receives to the other end."""
 
     def __init__(self) -> None:
-        self.transport = cast("asyncio.Transport", None)  # until there is one
+        self.transport = cast("asyncio.Transport", None)  # set by connection_made()
         self.other: _End | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = cast("asyncio.Transport", transport)
 
     def data_received(self, data: bytes) -> None:
-        assert self.other is not None, "read only once there is one"
+        assert self.other is not None, "reading starts once both ends exist"
         if not self.other.transport.is_closing():
             self.other.transport.write(data)
 
@@ -131,7 +137,7 @@ class _End(asyncio.Protocol):
 
 
 class Relay(_End):
-    """The client's end. It is not read before there is another one."""
+    """The client's end of a relayed connection. Reading is paused until grpcio is connected."""
 
     def __init__(self, relays: Relays) -> None:
         super().__init__()
@@ -156,7 +162,7 @@ class Relay(_End):
         try:
             connection = await self._reach()
             await asyncio.get_running_loop().create_unix_connection(lambda: end, sock=connection)
-        except OSError:  # the server stops, or there are no descriptors left
+        except OSError:  # the server is stopping, or file descriptors ran out
             self.transport.abort()
             return
         end.transport.write(self._buffered)
@@ -167,7 +173,7 @@ class Relay(_End):
             self.transport.resume_reading()
 
     async def _reach(self) -> socket.socket:
-        """Under a name that the kernel gives: by that grpcio knows whom it serves."""
+        """Connect to grpcio from a kernel-assigned address, which identifies the client there."""
         connection = socket.socket(socket.AF_UNIX)
         try:
             connection.setblocking(False)
@@ -177,7 +183,7 @@ class Relay(_End):
             while True:
                 try:
                     connection.connect(self._relays.path)
-                except BlockingIOError:  # more come at once than the server's queue holds
+                except BlockingIOError:  # the listen backlog is full
                     await asyncio.sleep(_QUEUE_FULL_S)
                 else:
                     return connection
@@ -186,7 +192,7 @@ class Relay(_End):
             raise
 
     def data_received(self, data: bytes) -> None:
-        if self.other is None:  # what came before, or was read already
+        if self.other is None:  # bytes that were read before grpcio was connected
             self._buffered += data
         else:
             super().data_received(data)
@@ -196,31 +202,29 @@ class Relay(_End):
         self._relays.forget(self)
 
 
-# --- grpcio_context:
-# What grpcio says of a call, in the terms of ``kvorum.http2``.
+# --- Call context ---------------------------------------------------------------------------------
 
 Context = aio.ServicerContext[bytes, bytes]
 
 CODES = {code.value[0]: code for code in grpc.StatusCode}
-"""By their numbers."""
+"""grpcio's status codes by number."""
 
 
 def metadata_of(context: Context) -> dict[str, str]:
-    """But for binary ones."""
+    """Return the call's metadata, without binary values."""
     found = context.invocation_metadata() or ()
     return {name: value for name, value in found if isinstance(value, str)}
 
 
-# --- call_counter:
-# Counts the calls of the gRPC server, around the handlers: nothing per message of a stream.
+# --- Metrics --------------------------------------------------------------------------------------
 
-Handler: TypeAlias = "grpc.RpcMethodHandler[Any, Any]"  # no generic type at run time
+Handler: TypeAlias = "grpc.RpcMethodHandler[Any, Any]"  # not generic at run time
 Continuation = Callable[[grpc.HandlerCallDetails], Awaitable["Handler | None"]]
 Behaviour = Callable[[Any, Any], Any]
 
 
 class CallCounter(aio.ServerInterceptor):
-    """Wraps every handler; ``observer`` hears when a call begins and ends, and how."""
+    """An interceptor that reports the start and end of each call, at no cost per message."""
 
     def __init__(self, observer: CallObserver) -> None:
         self._observer = observer
@@ -245,7 +249,7 @@ class CallCounter(aio.ServerInterceptor):
         made, behaviour = grpc.stream_stream_rpc_method_handler, handler.stream_stream
         if handler.unary_stream is not None:
             made, behaviour = grpc.unary_stream_rpc_method_handler, handler.unary_stream
-        assert behaviour is not None, "the server has no calls that stream requests only"
+        assert behaviour is not None, "the server has no client-streaming methods"
         generates = inspect.isasyncgenfunction(behaviour)
         wrap = self._open_generator if generates else self._open_coroutine
         return made(
@@ -280,14 +284,14 @@ class CallCounter(aio.ServerInterceptor):
         return opened
 
     def _counted(self, method: str, context: Any) -> AbstractContextManager[None]:
-        """A stream, from its beginning to its end."""
+        """Record a stream as opened, and return a context that records it as closed."""
         self._observer.opened(method)
         return _ending(context, partial(self._observer.closed, method))
 
 
 @contextmanager
 def _ending(context: Any, report: Callable[[str], None]) -> Iterator[None]:
-    """Tells how a call ended: by itself, by ``abort``, by its caller, or by a bug."""
+    """Report a call's status code, whether it returns, aborts, is cancelled or raises."""
     code = grpc.StatusCode.OK
     try:
         yield
@@ -296,7 +300,7 @@ def _ending(context: Any, report: Callable[[str], None]) -> Iterator[None]:
         code = grpc.StatusCode.CANCELLED if has_left else grpc.StatusCode.UNKNOWN
         raise
     finally:
-        explicit = context.code()  # as it was set, else 0
+        explicit = context.code()  # 0 unless the handler set one
         if explicit:
             code = (
                 CODES.get(explicit, grpc.StatusCode.UNKNOWN)

@@ -1,9 +1,37 @@
-"""Who may talk to this node: the rules, without any I/O.
+"""The handshake that decides whether two nodes may exchange Raft messages. It performs no I/O.
 
-The caller introduces itself (:class:`~kvorum.transport.hello.Hello`), the receiver
-judges and answers. The rules catch mistakes before they can hurt: a node of another cluster,
-two nodes with one identity, two spellings of one address, a lost disk. They are no
-protection against malice.
+Raft assumes that every message comes from the member it names, and that members keep their disks.
+The handshake enforces both against operator mistakes: a node from another cluster, two nodes with
+one identity, two spellings of one address, a lost disk. It does not protect against attackers. That
+is the job of ``hello.PeerAuthenticator``, which runs first.
+
+A node has four identifiers: its address, its SELF_ID (a name for operators), its member id in the
+log, and the ``uid`` of its data directory. Each stream starts with one round trip:
+
+1. The caller sends a ``Hello`` with its identifiers, its cluster id, its view of the membership,
+   and the member id that it expects to reach.
+2. The receiver applies the rules in ``Handshake.check_caller``, in order. Its ``HelloReply`` names
+   the first rule that failed, if any, and includes its own identifiers.
+3. The caller checks the reply in ``Handshake.check_reply``, and sends messages only if both sides
+   accept. Otherwise it retries later.
+
+A node that is behind may not know a new member or leader yet. It accepts such a caller as a
+*guest*, since it could not catch up otherwise. Open streams are checked again as the log advances
+(``Handshake.recheck``).
+
+Rejections also drive membership changes, through ``ReplyEffects``:
+
+- A new node starts with its address as its member id. ASSIGNED (when it calls) or RENAMED (when it
+  is called) gives it the id under which it was added, and it restarts with that id. This is safe
+  because its log is empty.
+- A node that dials a member and finds a different, empty data directory reports a lost disk, and
+  the leader replaces the member. The empty node gets LOST_DISK and stays silent until it is
+  assigned the replacement's id.
+- A node that gets REMOVED stops serving, or starts over if its address was added again.
+- An empty node that finds an existing cluster among its initial members excludes itself, so that
+  several empty nodes cannot form a second cluster.
+
+The rules about members and data directories are in ``members``.
 """
 
 from msgspec.structs import replace
@@ -26,8 +54,6 @@ from kvorum.transport.members import (
 )
 from kvorum.transport.options import PROTOCOL_VERSION, TransportOptions
 
-# --- reply_effects:
-# What follows for this node from how others answer it, and from whom they look for here.
 
 _PERSISTENT = frozenset(
     {
@@ -42,14 +68,17 @@ _PERSISTENT = frozenset(
         RejectionKind.DUPLICATE_ID,
     }
 )
-"""Refusals that somebody has to know about, if they leave this node without a leader."""
+"""Rejections that are reported to operators if they leave this node without a leader."""
 _NOT_ADDED = (RejectionKind.STRANGER, RejectionKind.OTHER_CLUSTER)
 _REPORT_NOT_READY_AFTER_S = 10.0
-"""After so long without a leader, a peer that is not ready is worth telling, too."""
+"""After this long without a leader, NOT_READY is reported too."""
 
 
 class ReplyEffects:
-    """Tells the node; may do so again and again, as long as it is so."""
+    """The changes to this node's state that follow from handshakes.
+
+    The node is notified again on every handshake for as long as a condition holds.
+    """
 
     def __init__(
         self, options: TransportOptions, known: KnownMembers, own_node: OwnFacts, disks: KnownDisks
@@ -61,7 +90,7 @@ class ReplyEffects:
         self._pause_reason = ""
 
     def apply_reply(self, peer: NodeId, reply: HelloReply) -> None:
-        """Tell the node what follows for it from an answer of ``peer``, whatever it was."""
+        """Notify the node of what a reply from ``peer`` implies, whether it accepts or rejects."""
         if reply.protocol_version != PROTOCOL_VERSION:
             return
         has_empty_log = self._own_node.has_empty_log()
@@ -88,34 +117,32 @@ class ReplyEffects:
                 self._pause_until_added(peer, reply)
 
     def apply_call(self, hello: Hello, rejection: Rejection) -> None:
-        """A caller that was refused may have told of a cluster that this node knows nothing of.
+        """Handle a rejected caller that reveals a cluster unknown to this node.
 
-        If it looks for a later member here, this node has lost its disk, or comes back after it
-        was removed. Its own first members need not hear of that from anybody else: they may all
-        be as empty as this node, and would be a majority of the cluster that once was.
+        If the caller expects a later member at this address, this node has lost its disk or is
+        returning after a removal. It may not learn that any other way: its initial members may all
+        be empty too, and together they would form a majority of the original cluster.
         """
         own, sought = self._options, hello.receiver_member
-        if (
-            rejection.kind is RejectionKind.RENAMED
-        ):  # it takes the id once the caller has its answer
+        if rejection.kind is RejectionKind.RENAMED:  # the id is taken after the reply is sent
             self._exclude_until_restart(sought)
         is_empty = self._own_node.has_empty_log() and not hello.has_empty_log
         if not is_empty or not is_successor(sought, own.member_id):
             return
-        told = (
-            f"{name(hello)} of cluster {shown(hello.cluster_id)} looks for its member "
+        found = (
+            f"{name(hello)} of cluster {shown(hello.cluster_id)} expects its member "
             f"{shown(sought)} here"
         )
         if rejection.kind is RejectionKind.WRONG_RECEIVER:
             self._pause(
-                f"{own.node_id} ({own.self_address}) forms no cluster {own.cluster_id}: {told}. "
-                "This node takes another id as soon as the cluster has decided upon it"
+                f"{own.node_id} ({own.self_address}) will not form cluster {own.cluster_id}: "
+                f"{found}. This node takes its new id once that is committed"
             )
         addresses = ", ".join(map(address_of, map(NodeId, hello.members)))
         self._own_node.on_refused(
-            f"{told}. If this node lost its disk and is not taken in within seconds, let "
-            f"OTHER_NODES name members of that cluster ({shown(addresses)}), empty DATA_DIR and "
-            "start the node again"
+            f"{found}. If this node lost its disk and does not rejoin within seconds, set "
+            f"OTHER_NODES to members of that cluster ({shown(addresses)}), empty DATA_DIR and "
+            "restart the node"
         )
 
     def _rejection_text(self, peer: NodeId, reply: HelloReply, *, has_empty_log: bool) -> str:
@@ -123,8 +150,8 @@ class ReplyEffects:
             address = self._options.self_address
             if self._options.asks_to_join:
                 return (
-                    f"this read replica has asked {peer} to add it, and waits for that; if its "
-                    f"certificate is for this node alone, run `kvorum member add {address}`"
+                    f"this read replica is waiting for {peer} to add it; if its certificate is "
+                    f"valid only for its own host, run `kvorum member add {address}`"
                 )
             advice = how_to_join(address, reply.members)
             if address in reply.members:
@@ -133,54 +160,54 @@ class ReplyEffects:
                     f"that cluster; check OTHER_NODES on both, or {advice}"
                 )
             return (
-                f"nobody added this node to the cluster of {peer}; {advice}, or check OTHER_NODES "
-                "on both"
+                f"this node has not been added to the cluster of {peer}; {advice}, or check "
+                "OTHER_NODES on both"
             )
         return f"{peer} refuses this node: {shown(reply.reason, REASON_CHARACTERS_MAX)}"
 
     def _prevent_second_cluster(self, peer: NodeId, reply: HelloReply) -> None:
-        """A cluster lives where this node's own was to be: a second one must not form there.
+        """Exclude this node because one of its initial members belongs to another cluster.
 
-        Such is the case if the others were emptied after `kvorum recover`, or if a cluster of
-        one is to grow and the new nodes are started before they are added.
+        This happens if the other nodes were emptied after `kvorum recover`, or if the new nodes for
+        a single-node cluster are started before they are added.
         """
         own = self._options
         if address_of(peer) not in map(address_of, own.members) or self._known.exclusion:
             return
         self._known.exclude(
-            f"{own.node_id} ({own.self_address}) forms no cluster {own.cluster_id}: {peer}, which "
-            f"was to be in it, belongs to cluster {shown(reply.cluster_id)} already. To let it "
-            f"join that one, {how_to_join(own.self_address, reply.members)}; otherwise check "
-            "OTHER_NODES on both and start it again"
+            f"{own.node_id} ({own.self_address}) will not form cluster {own.cluster_id}: its "
+            f"initial member {peer} already belongs to cluster {shown(reply.cluster_id)}. To join "
+            f"that cluster, {how_to_join(own.self_address, reply.members)}; otherwise check "
+            "OTHER_NODES on both and restart this node"
         )
 
     def _pause_until_added(self, peer: NodeId, reply: HelloReply) -> None:
-        """The cluster that this node was to form exists, and does without it.
+        """Exclude this node because the cluster that it would form already exists without it.
 
-        So it is if a first member was removed and comes back with an empty directory: two of them
-        that met each other would be a majority of the three that once were. REMOVED: for good, as
-        that is decided. A peer that accepts this node then has yet to hear of it, and the two of
-        them with another one like this would be such a majority, too.
+        This happens when a removed initial member returns with an empty data directory. Two such
+        nodes would form a majority of the original three. After REMOVED the exclusion is permanent,
+        because the removal is committed. A peer that accepts this node later has only missed the
+        removal, and could be part of such a majority too.
         """
         own = self._options
         if reply.has_empty_log:
-            return  # it knows as little as this node
+            return  # the peer knows no more than this node
         self._pause(
-            f"{own.node_id} ({own.self_address}) forms no cluster {own.cluster_id}: {peer} "
-            f"knows that it exists, without this node. To let it join, run `kvorum member add "
+            f"{own.node_id} ({own.self_address}) will not form cluster {own.cluster_id}: {peer} "
+            "reports that it already exists without this node. To join it, run `kvorum member add "
             f"{own.self_address}`"
         )
         if reply.refusal == RejectionKind.REMOVED:
             self._pause_reason = ""
 
     def _pause(self, why: str) -> None:
-        """Take no part until the cluster turns out to have this node."""
+        """Exclude this node until a peer confirms that it is a member."""
         if not self._known.exclusion:
             self._pause_reason = why
             self._known.exclude(why)
 
     def _resume(self) -> None:
-        """It belongs to the cluster after all: a removal that was not decided has been undone."""
+        """End a pause: an uncommitted removal was rolled back, so this node is still a member."""
         if self._pause_reason and self._known.exclusion == self._pause_reason:
             self._pause_reason = ""
             self._known.include()
@@ -188,24 +215,27 @@ class ReplyEffects:
     def _accept_assignment(self, reply: HelloReply) -> None:
         assigned, own = _assigned(reply), self._options
         if assigned is None:
-            return  # the refusal is told anyway
+            return  # the rejection is still logged
         if address_of(assigned) == own.self_address and assigned != own.member_id:
             self.take_id(assigned, reply.cluster_id)
 
     def take_id(self, member: NodeId, cluster_id: str) -> None:
-        """Start anew as ``member``; what this node has stored by then would be lost."""
+        """Restart as ``member`` if the log is still empty. Any stored entries would be lost."""
         self._exclude_until_restart(member)
         if self._own_node.has_empty_log():
             self._own_node.on_assigned(Assignment(member, cluster_id))
-        else:  # a moment ago it was
+        else:  # entries arrived since the check
             self._known.include()
 
     def _exclude_until_restart(self, member: NodeId) -> None:
-        """Say nothing and elect nobody, until the process has stopped."""
-        self._known.exclude(f"{self._options.node_id} starts anew as member {member}")
+        """Stop sending and voting until this node restarts as ``member``."""
+        self._known.exclude(f"{self._options.node_id} is restarting as member {member}")
 
     def _handle_removal(self, reply: HelloReply) -> None:
-        """Removed for good; and added anew, perhaps: see :meth:`MemberRules._added_anew`."""
+        """Report this node's removal, or start over if its address was added again.
+
+        :meth:`MemberRules._added_again` explains why starting over is safe.
+        """
         own, assigned = self._options.member_id, _assigned(reply)
         if assigned is None or not is_successor(assigned, own):
             self._own_node.on_removed(shown(reply.reason, REASON_CHARACTERS_MAX))
@@ -214,16 +244,16 @@ class ReplyEffects:
             self._own_node.on_assigned(assignment)
 
     def _is_member_after(self, index: Index) -> bool:
-        """By its own log this node still is a member behind the entry ``index``."""
+        """Return whether this node's own log lists it as a member after entry ``index``."""
         known = self._known
         return self._options.member_id in known.members and known.index > index
 
     def _shows_lost_disk(self, peer: NodeId, reply: HelloReply, *, is_ours: bool) -> bool:
-        """Where ``peer`` should be is a node with an empty log that was meant for this cluster.
+        """Return whether the reply shows that ``peer`` now has a different, empty data directory.
 
-        Its own first members may be older than this node: whom it names beside itself only has to
-        be a member now. Only what was dialled counts, not what a caller says of itself: a mistake
-        in somebody's SELF_ADDRESS must not cost a member its place.
+        The responding node must be configured for this cluster. Its initial members may predate
+        this node, so it is enough that one of them is a current member. Only replies count, never a
+        caller's hello: a wrong SELF_ADDRESS on some node must not get a member replaced.
         """
         if not reply.has_empty_log or self._known.at(address_of(peer)) != peer:
             return False
@@ -235,31 +265,29 @@ class ReplyEffects:
 
 
 def _assigned(reply: HelloReply) -> NodeId | None:
-    """The id that the caller has to take, if the answer names one."""
+    """Return the member id that the reply assigns to the caller, or None."""
     try:
         return member_id(reply.assigned)
     except MalformedMessage:
         return None
 
 
-# --- handshake
-
 _MAY_JOIN = (RejectionKind.OTHER_CLUSTER, RejectionKind.STRANGER, RejectionKind.REMOVED)
-"""Refusals that end once a caller has been added."""
+"""Rejections that stop once the caller has been added to the cluster."""
 _LEFT_OVER = (
-    "a node left over from before `kvorum recover` or a restore gets an empty DATA_DIR (on "
-    "Kubernetes: delete its claim and its pod) and joins with `kvorum member add`; nodes restored "
-    "from one backup were to get the same `--restore-id`: those that did not are restored again, "
-    "into an empty DATA_DIR"
+    "if a node predates `kvorum recover` or a restore, empty its DATA_DIR (on Kubernetes, delete "
+    "its PVC and pod) and add it with `kvorum member add`; if the nodes were restored from one "
+    "backup with different values of `--restore-id`, restore them again with the same value, into "
+    "an empty DATA_DIR"
 )
 _NEVER_FORMED = (
-    "neither has ever had a leader, and each keeps the OTHER_NODES of its first start: if these "
-    "were wrong, correct them, empty DATA_DIR of both and start them again"
+    "neither node has ever had a leader, and each keeps the OTHER_NODES of its first start: if "
+    "that was wrong, correct it, empty DATA_DIR on both and restart them"
 )
 
 
 class Handshake:
-    """Introduces this node and judges others, by its options and by who is known."""
+    """Both sides of the handshake for one node. Each check returns None if it passes."""
 
     def __init__(self, options: TransportOptions, own_node: OwnFacts) -> None:
         self.options = options
@@ -275,7 +303,7 @@ class Handshake:
         return self.options.asks_to_join and not self.own_node.was_led()
 
     def hello(self, receiver: NodeId, address: str) -> Hello:
-        """What to say when dialling the member ``receiver`` at ``address``."""
+        """Build the hello for dialling member ``receiver`` at ``address``."""
         options, known = self.options, self.known
         return Hello(
             protocol_version=PROTOCOL_VERSION,
@@ -316,10 +344,10 @@ class Handshake:
         )
 
     def check_caller(self, hello: Hello, *, streaming_as: str | None) -> Rejection | None:
-        """None if the caller may talk to us; otherwise the first rule that it breaks.
+        """Return the first rule that the caller violates, or None to accept it.
 
-        ``streaming_as`` is the SELF_ID under which a stream from the caller's
-        address is open now, if one is.
+        ``streaming_as`` is the SELF_ID of the stream that is already open from the caller's
+        address, if there is one.
         """
         rejection = self._first_violation(hello, streaming_as)
         if rejection is None:
@@ -327,16 +355,16 @@ class Handshake:
         self._reply_effects.apply_call(hello, rejection)
         if hello.asks_to_join and rejection.kind in _MAY_JOIN and self._rules.request_join(hello):
             return replace(rejection, is_joining=True)
-        # Its members know this node already, and it does not know its cluster yet.
+        # The caller's cluster has added this node, which has not learned of that yet.
         is_host = rejection.kind is RejectionKind.OTHER_CLUSTER and not hello.has_empty_log
         if is_host and self._asks_to_join and self.own_node.has_empty_log():
             return replace(rejection, is_joining=True)
         return rejection
 
     def check_unverified_caller(self, hello: Hello, *, streaming_as: str | None) -> Rejection:
-        """A caller that proves no more than its address, of which no member has told.
+        """Reject a caller whose certificate proves only its address, and that no member lists.
 
-        It does not get in, and has nobody join anything.
+        Such a caller can neither add itself to the cluster nor assign this node an id.
         """
         own = self.options
         restricted = replace(hello, receiver_vacant=False, asks_to_join=False)
@@ -344,17 +372,17 @@ class Handshake:
         if rejection is None:
             return Rejection(
                 RejectionKind.NOT_READY,
-                f"{own.node_id} has yet to hear from a member that {name(hello)} is one. If it "
-                "knows none of the present members, name them in its OTHER_NODES and start it "
-                "again",
+                f"no member has confirmed to {own.node_id} that {name(hello)} is a member. If "
+                f"{own.node_id} knows none of the current members, add them to its OTHER_NODES and "
+                "restart it",
             )
         if not hello.asks_to_join:
             return rejection
         host = split_address(own.self_address)[0]
         return replace(
             rejection,
-            text=f"{name(hello)} cannot add itself, because its certificate is not valid for "
-            f"{host}, too: {rejection.text}",
+            text=f"{name(hello)} cannot add itself, because its certificate is not also valid for "
+            f"{host}: {rejection.text}",
         )
 
     def _first_violation(self, hello: Hello, streaming_as: str | None) -> Rejection | None:
@@ -367,28 +395,25 @@ class Handshake:
             or rules.check_renamed(hello)
             or self._check_cluster(hello)
             or self._check_level(name(hello), hello.level_max)
-            or rules.check_member(hello)  # first: who was removed has to hear of it
+            or rules.check_member(hello)  # first, so that a removed node is notified
             or rules.check_target(hello)
             or self._check_executed_key(hello)
             or self._check_caller_id(hello, streaming_as)
         )
 
     def take_id(self, hello: Hello, rejection: Rejection) -> None:
-        """After a caller has got its answer: if that says so, this node is another member."""
+        """Take the new member id from a RENAMED rejection. Call it after the reply was sent."""
         if rejection.kind is RejectionKind.RENAMED and rejection.assigned is not None:
             self._reply_effects.take_id(rejection.assigned, hello.cluster_id)
 
     def recheck(self, hello: Hello) -> Rejection | None:
-        """An accepted caller, by what is known by now; its log need not be empty any more."""
+        """Check an accepted caller against the current state. Its log may no longer be empty."""
         return self._check_level(name(hello), hello.level_max) or self._rules.check_member(
             replace(hello, has_empty_log=False)
         )
 
     def check_reply(self, peer: NodeId, reply: HelloReply) -> Rejection | None:
-        """What the dialler of ``peer`` makes of its answer; None: they can talk.
-
-        Whatever the answer means for this node is told to it on the way.
-        """
+        """Check the reply from ``peer`` and apply its effects. Return None if both sides accept."""
         self._reply_effects.apply_reply(peer, reply)
         if not reply.accepted:
             return self._rejected_by(peer, reply)
@@ -398,7 +423,7 @@ class Handshake:
         return Rejection(rejection.kind, f"this node refuses peer {peer}: {rejection.text}")
 
     def _check_receiver(self, peer: NodeId, reply: HelloReply) -> Rejection | None:
-        """What the dialler of ``peer`` holds against an acceptance, if anything."""
+        """Check the identity of a peer that has accepted this node."""
         if reply.cluster_id != self.options.cluster_id:
             return Rejection(
                 RejectionKind.OTHER_CLUSTER,
@@ -413,7 +438,9 @@ class Handshake:
 
     def _rejected_by(self, peer: NodeId, reply: HelloReply) -> Rejection:
         if reply.has_empty_log and reply.member != peer and not self.own_node.has_empty_log():
-            return Rejection(RejectionKind.RENAMED, f"the node there has yet to become {peer}")
+            return Rejection(
+                RejectionKind.RENAMED, f"the node at that address has not taken the id {peer} yet"
+            )
         is_ours = reply.cluster_id == self.options.cluster_id
         if is_ours and is_successor(reply.member, peer):
             return Rejection(RejectionKind.RENAMED, f"{shown(reply.member)} has replaced it")
@@ -421,7 +448,7 @@ class Handshake:
         try:
             kind = RejectionKind(reply.refusal)
         except ValueError:
-            kind = RejectionKind.STRANGER  # a kind that only a later release knows
+            kind = RejectionKind.STRANGER  # a kind from a later release
         may_join = kind in _MAY_JOIN and (is_ours or self.own_node.has_empty_log())
         return Rejection(
             kind,
@@ -435,21 +462,23 @@ class Handshake:
             return None
         return Rejection(
             RejectionKind.PROTOCOL_VERSION,
-            f"protocol version {hello.protocol_version} is not supported here: "
-            f"{ours.node_id} ({ours.self_address}) speaks {PROTOCOL_VERSION}; "
-            "run the same release on all nodes",
+            f"protocol version {hello.protocol_version} is not supported: {ours.node_id} "
+            f"({ours.self_address}) uses version {PROTOCOL_VERSION}; run the same release on all "
+            "nodes",
         )
 
     def _check_level(self, who: str, level_max: int) -> Rejection | None:
-        """The kind is one that the first release knows: a node of it tells its operator why."""
+        """Reject a node that does not support the cluster's format version.
+
+        The kind is PROTOCOL_VERSION because every release recognises it and reports the reason.
+        """
         level = self.own_node.level()
         if level <= level_max:
             return None
         return Rejection(
             RejectionKind.PROTOCOL_VERSION,
-            f"{who} runs a release that knows format levels up to {level_max}, but the cluster "
-            f"has been at level {level} since all its members knew that; start the node with "
-            "the release that the others run",
+            f"{who} runs a release that supports format versions up to {level_max}, but the "
+            f"cluster uses version {level}; run the same release as the other nodes",
         )
 
     def _check_cluster(self, hello: Hello) -> Rejection | None:
@@ -457,7 +486,7 @@ class Handshake:
         if hello.cluster_id == ours.cluster_id:
             return None
         if hello.has_empty_log and not self.known.members:
-            return self._rules.not_ready()  # it joins a cluster, and has yet to hear from that
+            return self._rules.not_ready()  # this node is joining and knows no members yet
         theirs = shown(", ".join(hello.members))
         if not hello.has_empty_log:
             advice = _LEFT_OVER
@@ -518,14 +547,14 @@ class Handshake:
         if known_as not in (None, node_id):
             return Rejection(
                 RejectionKind.DUPLICATE_ID,
-                f"{member} calls itself {shown(node_id)}, but was {known_as} until now; a node "
-                "keeps its SELF_ID and its data directory: set SELF_ID back",
+                f"{member} changed its SELF_ID from {known_as} to {shown(node_id)}; a node must "
+                "keep its SELF_ID, so change it back",
             )
         if self.names.may_use(member, node_id):
             return None
         return Rejection(
             RejectionKind.DUPLICATE_ID,
             f"{member} uses the id {shown(node_id)}, which already belongs to "
-            f"{self.names.member_of(node_id)}; give each node its own SELF_ID, then restart those "
-            "that still say this",
+            f"{self.names.member_of(node_id)}; give each node its own SELF_ID, then restart the "
+            "nodes that still report this",
         )

@@ -1,4 +1,8 @@
-"""What two nodes tell each other before anything else, and why one may be refused."""
+"""The handshake's messages, their encoding, and peer authentication.
+
+The structs have the same fields as ``Hello`` and ``HelloReply`` in ``proto/raft.proto``, which
+documents each field. ``handshake`` explains how they are used.
+"""
 
 from collections.abc import Mapping
 from enum import StrEnum
@@ -14,18 +18,17 @@ from kvorum.tls.peer_certificate import PeerCertificate
 from kvorum.transport.codec import log_index, malformed, parse, shown
 from kvorum.transport.pb import raft_pb2 as pb
 
-# --- hello
-
 
 class Hello(Struct, frozen=True, kw_only=True, rename="camel"):
-    """Who is calling, and whom it believes to call.
+    """The first frame of a peer stream: who is calling, and which member it expects to reach.
 
-    ``uid`` is as old as the caller's data directory; ``has_empty_log``: it has no entries.
-    ``membership_index`` is the log entry that ``members`` come from.
-    ``receiver_vacant``: ``receiver_member`` is an id that a node with an empty data directory
-    may take. ``level_max``: the newest format level that the caller's program knows.
-    ``asks_to_join``: it is a read replica, and would like to be added if it is no member.
-    ``direct_host``: the caller's IP address on this connection if it accepts peers there, or "".
+    Attributes:
+        uid: The random id of the caller's data directory.
+        receiver_vacant: Whether a node with an empty data directory may take ``receiver_member``.
+        membership_index: The log entry that ``members`` comes from.
+        level_max: The newest format version that the caller supports.
+        asks_to_join: Whether the caller is a read replica that asks to be added.
+        direct_host: The caller's IP address on this connection if it accepts peers there, or "".
     """
 
     protocol_version: int
@@ -47,12 +50,15 @@ class Hello(Struct, frozen=True, kw_only=True, rename="camel"):
 
 
 class HelloReply(Struct, frozen=True, kw_only=True, rename="camel"):
-    """The verdict, and who gave it.
+    """The receiver's decision on a ``Hello``, and its own identity.
 
-    ``reason`` explains a refusal to people, ``refusal`` (a :class:`RejectionKind`, or one of a
-    later release) to programs. ``assigned`` is the id that the caller has to take, or "".
-    ``etcd_address``: where its giver serves etcd's API, or "". ``release``: of its program, ""
-    if that is too old to say so. ``member_hosts``: IP addresses of other members, by member id.
+    Attributes:
+        reason: The explanation of a rejection, for operators.
+        refusal: A :class:`RejectionKind`, or a kind that a later release added.
+        assigned: The member id that the caller must take, or "".
+        etcd_address: Where the receiver serves etcd's API, or "".
+        release: The receiver's release, or "" if it is too old to report it.
+        member_hosts: The IP addresses of other members, by member id.
     """
 
     accepted: bool
@@ -74,31 +80,33 @@ class HelloReply(Struct, frozen=True, kw_only=True, rename="camel"):
 
 
 class RejectionKind(StrEnum):
-    """Which rule was broken."""
+    """The rule that a handshake violated. The values are sent to peers and used as metric labels."""
 
     PROTOCOL_VERSION = "protocol-version"
     BAD_IDENTITY = "bad-identity"
     OTHER_CLUSTER = "other-cluster"
-    NOT_READY = "not-ready"  # the judge has yet to learn what is decided
+    NOT_READY = "not-ready"  # the receiver has not applied all committed entries
     WRONG_RECEIVER = "wrong-receiver"
     STRANGER = "stranger"
     REMOVED = "removed"
-    ASSIGNED = "assigned"  # the caller has to take another id
-    RENAMED = "renamed"  # the receiver has to
-    LOST_DISK = "lost-disk"  # of the caller
-    DISOWNED = "disowned"  # the receiver takes no part itself
+    ASSIGNED = "assigned"  # the caller must take another member id
+    RENAMED = "renamed"  # the receiver must take another member id
+    LOST_DISK = "lost-disk"  # the caller lost its data directory
+    DISOWNED = "disowned"  # the receiver has excluded itself from the cluster
     OTHER_DATA = "other-data"
     TOO_MANY_GUESTS = "too-many-guests"
     OTHER_EXECUTED_KEY = "other-executed-key"
     DUPLICATE_ID = "duplicate-id"
-    BAD_CERTIFICATE = "bad-certificate"  # of the caller: none, or another host's
+    BAD_CERTIFICATE = "bad-certificate"  # the caller has none, or one for another host
     BAD_SECRET = "bad-secret"
 
 
 class Rejection(Struct, frozen=True):
-    """``assigned``: with ASSIGNED, RENAMED and (if there is one) REMOVED, the id to be taken.
+    """The reason why a handshake failed.
 
-    ``is_joining``: a part of how a node joins, which ends by itself if all goes well.
+    ``is_joining`` marks a normal step of joining a cluster, which resolves by itself. ``assigned``
+    is the member id to take. It is set for ASSIGNED and RENAMED, and for REMOVED if the address was
+    added again.
     """
 
     kind: RejectionKind
@@ -110,8 +118,7 @@ class Rejection(Struct, frozen=True):
 STREAM_METHOD = "/raft_protocol.RaftService/Stream"
 
 
-# --- hello_codec:
-# The handshake ↔ bytes on the wire: the same fields, whose names protobuf spells in camel case.
+# --- Encoding -------------------------------------------------------------------------------------
 
 HELLO_BYTES_MAX = 64 << 10
 
@@ -123,10 +130,10 @@ def encode_hello(hello: Hello) -> bytes:
 
 
 def decode_hello(raw: bytes) -> Hello:
-    """The first frame of a stream. Raises MalformedMessage.
+    """Decode the first frame of a stream. Raises MalformedMessage.
 
-    Member ids are taken as they come: another version's may look different, and that is for
-    the handshake to tell.
+    Member ids are not validated here. Another protocol version may format them differently, and the
+    handshake should report the version mismatch instead.
     """
     if len(raw) > HELLO_BYTES_MAX:
         malformed(f"a first frame of {len(raw)} bytes")
@@ -141,12 +148,12 @@ def encode_reply(reply: HelloReply) -> bytes:
 
 
 def decode_reply(raw: bytes) -> HelloReply:
-    """The answer to a hello. Raises MalformedMessage."""
+    """Decode the response to a hello. Raises MalformedMessage."""
     if len(raw) > HELLO_BYTES_MAX:
-        malformed(f"an answer of {len(raw)} bytes to the hello")
+        malformed(f"a reply of {len(raw)} bytes to the hello")
     reply = parse(pb.StreamReply, raw)
     if reply.WhichOneof("reply") != "hello":
-        malformed("the first reply must answer the hello")
+        malformed("the first reply must be a hello reply")
     return _from_protobuf(HelloReply, reply.hello)
 
 
@@ -159,18 +166,18 @@ def _from_protobuf(kind: type[_Handshake], wire: pb.Hello | pb.HelloReply) -> _H
     return convert(found, kind)
 
 
-# --- admission:
-# Who may speak to a node as a node at all: before anything that it says is believed.
+# --- Authentication -------------------------------------------------------------------------------
 
 SECRET_METADATA: Final = "kvorum-cluster-secret"
 WITHOUT_SECRET: Final = "-"
-"""As a secret that is taken: callers that send none are let in."""
+"""A placeholder in the list of secrets that accepts callers without a secret."""
 
 
 class PeerAuthenticator:
-    """``secrets``: the first is sent to others, each is taken from them; none: nobody is asked.
+    """Authentication of peers by certificate or cluster secret, before the handshake's rules apply.
 
-    A caller that comes by TLS proves more than a secret does, and needs none.
+    The first of ``secrets`` is sent to peers, and any of them is accepted. If there are none, no
+    secret is required. A caller with a valid certificate needs no secret.
     """
 
     def __init__(self, secrets: tuple[str, ...] = (), *, needs_certificate: bool = False) -> None:
@@ -179,12 +186,12 @@ class PeerAuthenticator:
 
     @property
     def is_open(self) -> bool:
-        """Whether a stranger who proves nothing is let in."""
+        """Whether a caller without credentials is accepted."""
         return not self.needs_certificate and (not self._secrets or WITHOUT_SECRET in self._secrets)
 
     @property
     def metadata(self) -> tuple[tuple[str, str], ...]:
-        """What calls to others carry."""
+        """The gRPC metadata that authenticates this node's outgoing calls."""
         if not self._secrets or self._secrets[0] == WITHOUT_SECRET:
             return ()
         return ((SECRET_METADATA, self._secrets[0]),)
@@ -192,28 +199,29 @@ class PeerAuthenticator:
     def check(
         self, certificate: PeerCertificate | None, metadata: Mapping[str, str], address: str
     ) -> Rejection | None:
-        """Whether a caller may be the node at ``address``. None: yes."""
+        """Authenticate a caller as the node at ``address``. Return None on success."""
         if certificate is not None:
             rejection = _check_certificate(certificate, address)
             if rejection is None or self.needs_certificate:
-                return rejection  # else it counts as little as none
+                return rejection  # otherwise the certificate is ignored
         if self.needs_certificate:
-            text = "nodes have to show a certificate here (PEER_TLS_MODE=required)"
+            text = "peers must present a certificate (PEER_TLS_MODE=required)"
             return Rejection(RejectionKind.BAD_CERTIFICATE, text)
         if self._secrets and not self._accepts(metadata.get(SECRET_METADATA, WITHOUT_SECRET)):
-            text = f"{shown(address)} does not know the secret of this cluster's nodes"
+            text = f"{shown(address)} did not send a valid cluster secret"
             return Rejection(RejectionKind.BAD_SECRET, f"{text} (CLUSTER_SECRET_FILE)")
         return None
 
     def verifies_node(self, certificate: PeerCertificate | None, own_address: str) -> bool:
-        """Whether a caller that :meth:`judge` lets in is a node of this cluster for certain.
+        """Return whether a caller that passed :meth:`check` can be trusted as a cluster node.
 
-        By a certificate for its own host alone it may be anything that the authority knows.
+        A certificate that is valid only for the caller's own host is not enough, because the CA may
+        also issue certificates to other services. It must be valid for this node's host too.
         """
         return self.is_open or certificate is None or _is_for(certificate, own_address)
 
     def _accepts(self, secret: str) -> bool:
-        """Takes as long for wrong ones."""
+        """Compare ``secret`` with every accepted secret in constant time."""
         matches = [compare_digest(secret.encode(), each.encode()) for each in self._secrets]
         return any(matches)
 
@@ -228,6 +236,6 @@ def _is_for(certificate: PeerCertificate, address: str) -> bool:
 def _check_certificate(certificate: PeerCertificate, address: str) -> Rejection | None:
     if _is_for(certificate, address):
         return None
-    names = ", ".join(certificate.names) or "nobody"
-    text = f"the certificate is for {shown(names)}, and not for {shown(address)}"
+    names = ", ".join(certificate.names) or "no host"
+    text = f"the certificate is for {shown(names)}, not for {shown(address)}"
     return Rejection(RejectionKind.BAD_CERTIFICATE, text)

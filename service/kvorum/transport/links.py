@@ -1,4 +1,9 @@
-"""The outgoing half of a peering: dial, introduce ourselves, send, dial again."""
+"""Outgoing links: the sending side of the transport.
+
+A link dials its peer, performs the handshake, sends frames until the stream ends, and redials with
+backoff. While the connection keeps up, ``OutgoingLink.push`` writes frames directly, without a task
+switch. The link's task takes over only under back-pressure.
+"""
 
 import asyncio
 import logging
@@ -37,14 +42,11 @@ from kvorum.transport.hello import (
 )
 from kvorum.transport.options import DropReason, TransportObserver, keepalive_config, stream_limits
 
-# --- backoff:
-# How long to wait before the next attempt.
-
 
 class Backoff:
-    """Exponential from ``min_s`` to ``max_s``; the upper half of each step is random.
+    """Exponential backoff from ``min_s`` to ``max_s``, with each delay reduced by up to half.
 
-    The jitter keeps nodes that lost the same peer from dialling it in step.
+    The jitter keeps nodes that lost the same peer from redialling it at the same time.
     """
 
     def __init__(self, *, min_s: float, max_s: float, random: Random) -> None:
@@ -54,26 +56,23 @@ class Backoff:
         self._step_s = min_s
 
     def next_s(self) -> float:
-        """The next delay, in seconds."""
+        """Return the next delay in seconds."""
         step_s = self._step_s
         self._step_s = min(step_s * 2, self._max_s)
         return step_s * self._random.uniform(0.5, 1.0)
 
     def reset(self) -> None:
-        """Start over: the last attempt was worth it."""
+        """Go back to the shortest delay."""
         self._step_s = self._min_s
 
-
-# --- repeated_warnings:
-# Warnings about a lasting problem: said at once, repeated seldom.
 
 QUIET_S = 30.0
 
 
 class RepeatedWarnings:
-    """Logs a warning per key at most once in ``quiet_s``, sooner if its text changes.
+    """A rate limiter that logs one warning per key every ``quiet_s``, or when its text changes.
 
-    Keys come from a bounded set (members, kinds of refusal), never from the wire.
+    Keys must come from a bounded set, such as members or rejection kinds, never from the network.
     """
 
     def __init__(
@@ -84,10 +83,13 @@ class RepeatedWarnings:
         self._quiet_s = quiet_s
         self._logged: dict[Hashable, tuple[str, float]] = {}
         self.lasting = Lasting(clock)
-        """For what is worth a warning only if it goes on for long."""
+        """Tracks problems that deserve a warning only if they persist."""
 
     def warn(self, key: Hashable, text: str, *, repeat_if_changed: bool = True) -> None:
-        """``repeat_if_changed`` is for texts that a stranger cannot vary at will."""
+        """Log ``text`` unless ``key`` was logged recently.
+
+        Pass ``repeat_if_changed=False`` if a remote caller can vary the text.
+        """
         now = self._clock()
         last_text, last_s = self._logged.get(key, ("", now - self._quiet_s))
         if now - last_s < self._quiet_s and not (repeat_if_changed and text != last_text):
@@ -96,31 +98,29 @@ class RepeatedWarnings:
         self._logger.warning("%s", text)
 
     def clear(self, key: Hashable) -> None:
-        """The problem is over: its next occurrence is news again."""
+        """Mark a problem as resolved, so that its next occurrence is logged at once."""
         self._logged.pop(key, None)
 
 
-# --- outgoing_link
-
 Flush = Callable[[], None]
 
-_TRANSIENT = (RejectionKind.RENAMED, RejectionKind.NOT_READY)  # refusals for a moment only
+_TRANSIENT = (RejectionKind.RENAMED, RejectionKind.NOT_READY)  # these resolve by themselves
 
 _PROBLEMS = ("dial", "unreachable", "lost", "too-large", "plain")
 
-_FAILURES_BEFORE_WARNING = 8  # some seconds, with the back-off between them
+_FAILURES_BEFORE_WARNING = 8  # a few seconds, including backoff
 
 
 class _Ended(Exception):
-    """The stream is over; the message says why."""
+    """The connection failed or the stream ended. The message gives the reason."""
 
 
 class _NotYet(_Ended):
-    """The peer has answered, and will agree in a moment."""
+    """The peer responded with a transient rejection."""
 
 
 class _Rejected(Exception):
-    """One side will not talk to the other."""
+    """One side rejected the handshake."""
 
     def __init__(self, rejection: Rejection) -> None:
         super().__init__(rejection.text)
@@ -128,9 +128,10 @@ class _Rejected(Exception):
 
 
 class OutgoingLink:
-    """Everything this node sends to ``peer``. Runs until it is retired or cancelled.
+    """The stream that carries this node's messages to one peer.
 
-    Each attempt makes a new connection, to an address that the :class:`Dialler` chooses.
+    It runs until it is retired or cancelled. Each attempt opens a new connection, to an address
+    that the :class:`Dialler` chooses.
     """
 
     def __init__(
@@ -148,9 +149,10 @@ class OutgoingLink:
         metadata: Metadata = (),
         traces: FrameTraces | None = None,
     ) -> None:
-        """``metadata`` goes with the call, and may prove who this is.
+        """Create a disconnected link.
 
-        ``on_member_hosts`` receives the peer's hints for other members after each handshake.
+        ``metadata`` is sent with the call and can hold the cluster secret. ``on_member_hosts``
+        receives the peer's hints for other members after each handshake.
         """
         self._peer = peer
         self._address = address_of(peer)
@@ -173,14 +175,14 @@ class OutgoingLink:
         self._failures = 0  # attempts since the last connection
         self._is_retired = False
         self._call: ClientCall | None = None
-        self._idle_call: tuple[ClientCall, Flush] | None = None  # all has left: more may follow
-        self._uid: str | None = None  # of the data directory that was met
+        self._idle_call: tuple[ClientCall, Flush] | None = None  # set while push() may write
+        self._uid: str | None = None  # the connected peer's data directory
         self.level_max = 0
-        """Newest format level that the peer's program knows; 0 while there is no connection."""
+        """The newest format version that the peer supports, or 0 while disconnected."""
         self.etcd_address = ""
-        """Where the peer serves etcd's API, as it said last."""
+        """Where the peer serves etcd's API, according to the last handshake."""
         self.release = ""
-        """Of the peer's program, as it said last; "" if that is too old to say so."""
+        """The peer's release at the last handshake, or "" if it is too old to report it."""
         self._retry = asyncio.Event()
         self._backoff = Backoff(
             min_s=options.reconnect_min_ms / 1000,
@@ -194,7 +196,7 @@ class OutgoingLink:
         )
 
     def send(self, message: Message) -> None:
-        """Queue ``message`` for the next :meth:`push`, or drop it; never blocks."""
+        """Queue ``message`` for the next :meth:`push`, or drop it. Never blocks."""
         reason = self._outbox.offer(message)
         if reason is not None:
             self._dropped(1, reason)
@@ -209,21 +211,21 @@ class OutgoingLink:
         return self._dialler.hint
 
     def retry_soon(self, hint: str) -> None:
-        """The peer is up: skip the back-off, and dial the IP address ``hint``, or DNS if ""."""
+        """Skip the backoff because the peer is up. Dial the IP address ``hint``, or DNS if ""."""
         self._dialler.set_hint(hint)
         self._retry.set()
 
     def retire(self) -> bool:
-        """End when what waits has left; False if nothing can leave, so that it may end now."""
+        """Close the link once its queue is sent. Return False if it is disconnected already."""
         self._is_retired = True
         self._retry.set()
         self._outbox.wake()
         return self._outbox.is_open
 
     def expect(self, uid: str | None) -> None:
-        """The data directory that ``peer`` is known by: another one is not talked to."""
+        """Disconnect if the peer's data directory differs from ``uid``, the one in the log."""
         if self._call is not None and self._uid is not None and uid not in (None, self._uid):
-            self._call.cancel()  # the next handshake tells both sides why
+            self._call.cancel()  # the next handshake reports the reason on both sides
 
     async def run(self) -> None:
         try:
@@ -237,7 +239,7 @@ class OutgoingLink:
 
     async def _pause(self, *, is_rejected: bool) -> None:
         delay_s = self._backoff.next_s()
-        if is_rejected:  # by a mistake of configuration: do not hurry
+        if is_rejected:  # probably a configuration error, so retry slowly
             delay_s = self._options.rejected_retry_ms / 1000
         try:
             async with asyncio.timeout(delay_s):
@@ -247,7 +249,7 @@ class OutgoingLink:
         self._retry.clear()
 
     async def _session(self) -> bool:
-        """One attempt, from the dial to the end of the stream; whether it was refused."""
+        """Dial, shake hands, and send until the stream ends. Return whether it was rejected."""
         self._observer.dialled(self._peer)
         try:
             async with self._dialled() as (call, client):
@@ -264,7 +266,7 @@ class OutgoingLink:
         return False
 
     def _log_rejection(self, rejection: Rejection) -> None:
-        """Whoever joins is refused by everybody at first."""
+        """Log a rejection. Those that are a normal part of joining are logged if they persist."""
         lasting, key = self._warnings.lasting, ("dial", self._peer)
         if rejection.is_joining and self._options.asks_to_join:
             if lasting.is_new("joining"):
@@ -274,17 +276,17 @@ class OutgoingLink:
             self._warnings.warn(key, rejection.text)
 
     def _unreachable(self, error: Exception) -> None:
-        """Said once it lasts: at a common start some nodes are always the first."""
+        """Record a failed attempt. Warn only after several, as nodes never start all at once."""
         self._failures += 1
         self._dialler.learn(has_responded=isinstance(error, _NotYet))
-        why = str(error) or "no answer"
+        why = str(error) or "no response"
         self._logger.debug("cannot reach peer %s: %s", self._peer, why)
         if self._failures >= _FAILURES_BEFORE_WARNING and not self._is_expected_later():
             text = f"cannot reach peer {self._peer_name()}, still trying: {why}"
             self._warnings.warn(("unreachable", self._peer), text, repeat_if_changed=False)
 
     def _is_expected_later(self) -> bool:
-        """A new member starts again under its id; a machine for it may still be on its way."""
+        """Return whether the peer is a new learner that may still be provisioning or restarting."""
         is_long = self._warnings.lasting.is_long(("unreachable", self._peer))
         is_new = self._names.id_of(self._peer) is None
         return is_new and not is_long and self._handshake.own_node.is_learner(self._peer)
@@ -315,7 +317,7 @@ class OutgoingLink:
             await client.close()
 
     async def _shake_hands(self, call: ClientCall, local_host: str) -> None:
-        """Handshake: returns when both sides agree. Raises _Refused, _Ended, TimeoutError."""
+        """Perform the handshake. Raises _Rejected, _Ended or TimeoutError unless both accept."""
         options = self._options
         hello = replace(
             self._handshake.hello(self._peer, self._address),
@@ -343,7 +345,7 @@ class OutgoingLink:
         return reply.member == self._peer and uid in (None, reply.uid)
 
     async def _serve(self, call: ClientCall, flush: Flush) -> None:
-        """Send until the stream ends."""
+        """Open the send queue and send messages until the stream ends."""
         began_s = time.monotonic()
         self._failures = 0
         self._dialler.learn(has_responded=True)
@@ -366,21 +368,21 @@ class OutgoingLink:
             self._backoff.reset()
 
     def _warn_if_untrusted(self) -> None:
-        """Plain text hides it, and TLS alone would part the two."""
+        """Warn if the link fell back to plaintext because the peer's certificate is untrusted."""
         if not self._dialler.certificate_error:
             self._warnings.clear(("plain", self._peer))
             return
         text = (
             f"speaking plain text with peer {self._peer_name()}, whose certificate is not trusted: "
-            f"{self._dialler.certificate_error}. Mend that before PEER_TLS_MODE=required, which would part "
-            "the two nodes"
+            f"{self._dialler.certificate_error}. Fix this before you set PEER_TLS_MODE=required, "
+            "which would disconnect the two nodes"
         )
         self._warnings.warn(("plain", self._peer), text)
 
     async def _pump(self, call: ClientCall, flush: Flush) -> None:
-        """Send whatever :meth:`push` leaves over. Raises _Ended; returns when retired."""
+        """Send what :meth:`push` could not. Return when retired; otherwise raise _Ended."""
         while not call.is_over:
-            if call.waiting:  # the peer does not read
+            if call.waiting:  # back-pressure from the peer
                 flush()
                 await call.drain()
             elif self._outbox:
@@ -398,15 +400,15 @@ class OutgoingLink:
         raise _Ended("the peer ended the stream")
 
     def push(self) -> None:
-        """Send what waits, in the turn that made it: one frame, one write.
+        """Send queued messages now, as one frame in one write.
 
-        What the peer does not take at once is left to a task.
+        Anything that the connection cannot take at once is left to the link's task.
         """
         if self._idle_call is None:
             return
         call, flush = self._idle_call
         if self._outbox and not call.waiting and not call.is_over:
-            call.connection.outgoing.awake = True  # what is written leaves below
+            call.connection.outgoing.awake = True  # flushed below, so schedule no flush
             self._send_frame(call)
             flush()
         if self._outbox or call.waiting:
@@ -425,8 +427,8 @@ class OutgoingLink:
         if reason is DropReason.TOO_LARGE:
             self._warnings.warn(
                 ("too-large", self._peer),
-                f"dropped a message to {self._peer} of more than "
-                f"{self._options.message_bytes_max} bytes, the limit of a peer's message",
+                f"dropped a message to {self._peer}: it exceeds the limit of "
+                f"{self._options.message_bytes_max} bytes for peer messages",
             )
 
     def _peer_name(self) -> str:
@@ -436,7 +438,7 @@ class OutgoingLink:
 
 @contextmanager
 def _ending() -> Iterator[None]:
-    """What ends the call ends the session. Raises _Ended."""
+    """Convert CallFailed into _Ended."""
     try:
         yield
     except CallFailed as failed:
@@ -444,7 +446,7 @@ def _ending() -> Iterator[None]:
 
 
 async def _read(call: ClientCall) -> bytes:
-    """Raises _Ended if the call is over."""
+    """Receive the next message. Raises _Ended if the call has ended."""
     with _ending():
         raw = await call.receive()
     if raw is None:
@@ -453,29 +455,25 @@ async def _read(call: ClientCall) -> bytes:
 
 
 async def _end_of(call: ClientCall) -> None:
-    """Wait until the peer ends the call. Raises _Ended if it does so by an error."""
+    """Wait until the peer ends the call. Raises _Ended if the call failed."""
     with _ending():
         while await call.receive() is not None:
             pass
 
 
-# --- link_set:
-# The links of one node: one for each member it keeps in touch with, as these change.
-
-
 class LinkSet:
-    """``by_member`` is what a message finds its link by; do not change it."""
+    """The outgoing links of a node, one per peer. Callers must not modify ``by_member``."""
 
     def __init__(self, dial: Callable[[NodeId], OutgoingLink], *, linger_s: float) -> None:
-        """``linger_s``: how long a link that ends may still send what waits."""
+        """Create an empty set. A retired link gets ``linger_s`` to send its queued messages."""
         self._dial = dial
         self._linger_s = linger_s
         self._group: TaskGroup | None = None
-        self._tasks: dict[NodeId, Task[None]] = {}  # some of them ending
+        self._tasks: dict[NodeId, Task[None]] = {}  # includes retired links
         self.by_member: dict[NodeId, OutgoingLink] = {}
 
     def keep(self, members: Collection[NodeId]) -> None:
-        """Have a link to each of ``members``, and to nobody else."""
+        """Start links to new ``members``, and retire the links to all others."""
         for member in [each for each in self.by_member if each not in members]:
             self._end(member)
         for member in members:
@@ -484,7 +482,7 @@ class LinkSet:
                 self._start(member)
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Run the links until cancelled."""
         async with TaskGroup() as group:
             self._group = group
             try:
@@ -517,7 +515,10 @@ class LinkSet:
 
 
 async def _run_after(predecessor: Task[None] | None, link: OutgoingLink) -> None:
-    """Two links to one member would be taken for two processes with its identity."""
+    """Run ``link`` after the previous link to the same peer has ended.
+
+    The peer would mistake two concurrent streams for two processes with the same identity.
+    """
     if predecessor is not None:
         await asyncio.wait([predecessor])
     await link.run()

@@ -1,4 +1,14 @@
-"""Who belongs to the cluster, as far as this node knows at the moment."""
+"""This node's view of the other members, and the handshake rules that depend on it.
+
+A member's votes and acknowledgements are promises that only its disk records (thesis §3.8). A
+member id therefore belongs permanently to the data directory (``uid``) that registered with it in
+the log:
+
+- A node that returns with an empty data directory is rejected as the old member, and the leader
+  replaces that member with a new one.
+- A removed member stays out. If its address is added again, it can start over under the new id.
+- An empty data directory is only given an id that has never voted.
+"""
 
 from collections.abc import Collection, Sequence
 from typing import Final
@@ -10,23 +20,21 @@ from kvorum.transport.codec import SHOWN_CHARACTERS_MAX, MalformedMessage, membe
 from kvorum.transport.hello import Hello, HelloReply, Rejection, RejectionKind
 from kvorum.transport.options import TransportOptions
 
-# --- known_members
-
 
 def generation(member: NodeId) -> Index:
-    """The log entry that added this member; 0 for one of the first members.
+    """Return the index of the log entry that added ``member``, or 0 for an initial member.
 
-    ``member`` must be well-formed: see :func:`kvorum.transport.codec.member_id`.
+    ``member`` must have passed :func:`kvorum.transport.codec.member_id`.
     """
     number = member.partition("#")[2]
     return Index(int(number, 16) if number else 0)
 
 
 def how_to_join(address: str, members: Collection[str]) -> str:
-    """What lets a node with an empty data directory into the cluster of ``members``.
+    """Return instructions for adding a node with an empty data directory to a cluster.
 
-    If it is one of the first members there, as in a cluster that was restored without it, its
-    address cannot be added a second time.
+    If its address is already an initial member, as in a cluster that was restored without this
+    node, it must be removed before it can be added.
     """
     if address not in members:
         return f"run `kvorum member add {address}`"
@@ -38,39 +46,41 @@ def how_to_join(address: str, members: Collection[str]) -> str:
 
 
 class KnownMembers:
-    """The membership, and those whom it no longer names but who may still have to be heard.
+    """The current membership, plus removed members that must still be reachable.
 
-    A membership is in force before it is committed (§4.1). Until then a leader that it does
-    not name goes on leading (§4.2.2), and it may yet be undone; so whoever leaves stays in
-    touch until it is committed, and for a moment longer, in which the news reaches it.
+    A membership takes effect before it is committed (§4.1). Until then a leader that it excludes
+    keeps leading (§4.2.2), and the change can still be rolled back. A removed member therefore
+    stays connected until the change is committed, and briefly afterwards so that it learns of it.
     """
 
     def __init__(self, options: TransportOptions, own_node: OwnFacts) -> None:
         self._options = options
         self._own_node = own_node
-        self._leaving: dict[NodeId, float | None] = {}  # until when, once that is known
+        self._leaving: dict[NodeId, float | None] = {}  # deadline; None until committed
         self.is_loaded = False
-        """Whether the node has said what its disk remembers."""
+        """Whether the node has reported the membership that it recovered from disk."""
         self.index = Index(0)
         self.members = options.members
         self.exclusion = ""
-        """Why this node must not take part: it lost its disk, and what it promised with it, or
-        is about to form a cluster beside the one that its peers belong to."""
+        """Why this node must not participate in the cluster, or "".
+
+        For example, it lost its disk, or it would form a second cluster beside that of its peers.
+        """
 
     def exclude(self, why: str) -> None:
-        """This node says nothing to others from now on, and elects nobody, itself neither."""
+        """Stop this node from sending messages, voting and campaigning."""
         self.exclusion = why
         self._own_node.on_excluded(is_excluded=True)
 
     def include(self) -> None:
-        """It turned out that this node may take part."""
+        """Undo :meth:`exclude`."""
         self.exclusion = ""
         self._own_node.on_excluded(is_excluded=False)
 
     def set(self, index: Index, members: Sequence[NodeId]) -> None:
-        """``members`` are those of the log's entry ``index``; 0: the first ones.
+        """Record the membership in log entry ``index``. Index 0 is the initial membership.
 
-        The first call says what the disk remembers: nobody leaves by it.
+        The first call passes the membership recovered from disk, and marks no member as leaving.
         """
         gone = [member for member in self.members if member not in members and self.is_loaded]
         self.is_loaded = True
@@ -79,7 +89,7 @@ class KnownMembers:
         self._leaving = {each: end for each, end in leaving.items() if each not in self.members}
 
     def release(self, now_s: float) -> None:
-        """Let go of those who left long enough ago."""
+        """Forget removed members whose grace period has expired."""
         if not self._leaving or not self._is_committed:
             return
         last_s = now_s + self._options.leave_grace_ms / 1000
@@ -88,9 +98,9 @@ class KnownMembers:
 
     @property
     def peers(self) -> tuple[NodeId, ...]:
-        """Everyone this node keeps in touch with for the membership's sake.
+        """The current and leaving members to keep links to.
 
-        Not the member that it replaces, which has the same address.
+        This node's own address is excluded, and with it a member that this node replaces.
         """
         own = self._options.self_address
         return tuple(each for each in (*self.members, *self._leaving) if address_of(each) != own)
@@ -100,23 +110,23 @@ class KnownMembers:
         return self.index <= self._own_node.commit_index()
 
     def knows(self, member: NodeId) -> bool:
-        """A member, or one that is about to leave."""
+        """Return whether ``member`` is a current or leaving member."""
         return member in self.members or member in self._leaving
 
     def at(self, address: str) -> NodeId | None:
-        """The latest member with this address: a replacement is there beside the replaced."""
+        """Return the newest member at ``address``. There are two while one replaces the other."""
         there = (member for member in self.members if address_of(member) == address)
         return max(there, key=generation, default=None)
 
     def is_committed(self, member: NodeId) -> bool:
-        """Whether this node knows what became of the entry that was to add ``member``."""
+        """Return whether the log is committed up to the index at which ``member`` was added."""
         return generation(member) <= self._own_node.commit_index()
 
     def is_gone(self, member: NodeId, index: Index) -> bool:
-        """Certainly no member (any more); ``index``: of the membership that it knows.
+        """Return whether ``member``, whose own membership is from ``index``, is surely no member.
 
-        Ids never come back, so what a decided membership does not name is gone, unless this
-        node is behind: with nobody to name (it is joining), or an older membership.
+        Ids are never reused, so an id that a committed membership omits is gone for good. This node
+        cannot conclude that if it is still joining, or if its membership is older than ``index``.
         """
         behind = not self.members or index > self.index
         return not (
@@ -124,16 +134,12 @@ class KnownMembers:
         )
 
 
-# --- known_names:
-# Who is who: member id ↔ SELF_ID, as learned from handshakes.
-
-
 class KnownNames:
-    """One SELF_ID per member and one member per SELF_ID, as long as both are around.
+    """The mapping between member ids and SELF_IDs, learned from handshakes.
 
-    Two nodes that share a SELF_ID cannot be told apart by people reading ``leaderId``, so it
-    never moves to another address while its owner is a peer. At the same address it may
-    move: that is a member that was replaced.
+    Operators could not tell two nodes with the same SELF_ID apart in ``leaderId``, so a SELF_ID
+    cannot move to another address while its owner is a peer. It can move to a member that replaces
+    its owner at the same address.
     """
 
     def __init__(self, self_member: NodeId, self_id: str) -> None:
@@ -142,52 +148,50 @@ class KnownNames:
         self._members = {self_id: self_member}
 
     def id_of(self, member: str) -> str | None:
-        """SELF_ID of ``member``; None if it was never met."""
+        """Return the SELF_ID of ``member``, or None if it has not completed a handshake."""
         return self._ids.get(NodeId(member))
 
     def member_of(self, node_id: str) -> NodeId | None:
-        """The member that uses ``node_id``; None if nobody does."""
+        """Return the member whose SELF_ID is ``node_id``, or None."""
         return self._members.get(node_id)
 
     def may_use(self, member: NodeId, node_id: str) -> bool:
-        """Whether ``node_id`` is free for ``member``."""
+        """Return whether ``node_id`` is unused, or used only at the address of ``member``."""
         owner = self._members.get(node_id)
         return owner is None or address_of(owner) == address_of(member)
 
     def learn(self, member: NodeId, node_id: str) -> None:
-        """Record a completed handshake."""
-        assert self.may_use(member, node_id), "the handshake refuses an id in use elsewhere"
-        assert self.id_of(member) in (None, node_id), "and another id of a member"
+        """Record the SELF_ID that ``member`` gave in a successful handshake."""
+        assert self.may_use(member, node_id), "the handshake rejects a SELF_ID in use"
+        assert self.id_of(member) in (None, node_id), "the handshake rejects a changed SELF_ID"
         self._ids[member] = node_id
         self._members[node_id] = member
 
     def keep(self, peers: Collection[NodeId]) -> None:
-        """Forget everyone but ``peers`` and this node: their ids are free again."""
+        """Forget all members except ``peers`` and this node, which frees their SELF_IDs."""
         for member in self._ids.keys() - {*peers, self._self_member}:
             node_id = self._ids.pop(member)
-            if self._members.get(node_id) == member:  # another one had it since, perhaps
+            if self._members.get(node_id) == member:  # a replacement may have taken it over
                 del self._members[node_id]
 
 
-# --- known_disks:
-# What this node knows of other nodes' data directories.
-#
-# A node whose own log is empty knows nobody's data directory and judges none; nor does one that
-# has yet to apply what it knows to be decided.
-
-
 class KnownDisks:
-    """By what the node knows at this moment."""
+    """What the log records about the data directories of other members.
+
+    A node with an empty log knows no data directories and rejects none. A node that has not applied
+    all committed entries cannot decide yet.
+    """
 
     def __init__(self, known: KnownMembers, own_node: OwnFacts) -> None:
         self._known = known
         self._own_node = own_node
 
     def can_check(self, member: NodeId, uid: str) -> bool:
-        """Whether this node can tell an empty data directory from one that was lost.
+        """Return whether this node can tell a new node from a member that lost its data.
 
-        Not while another introduction of ``member`` is undecided: let in meanwhile, the empty
-        directory would get entries, belong to nobody once that is decided, and be empty no more.
+        It cannot while another data directory's registration for ``member`` is pending. If the
+        empty directory were accepted, it would receive entries. Once the other registration was
+        applied, it would belong to no member and no longer be empty.
         """
         own_node = self._own_node
         if own_node.has_empty_log():
@@ -197,15 +201,15 @@ class KnownDisks:
         return all(each == uid for each in own_node.undecided_uids(member))
 
     def is_other(self, member: NodeId, uid: str) -> bool:
-        """``member`` introduced itself with another data directory than ``uid``."""
+        """Return whether ``member`` is registered with a data directory other than ``uid``."""
         own_node = self._own_node
         return own_node.uid_of(member) not in (None, uid) and not own_node.has_empty_log()
 
     def is_vacant(self, member: NodeId) -> bool:
-        """Whether an empty data directory at its address may take this id.
+        """Return whether an empty data directory at the member's address may take its id.
 
-        It has to be decided, as it may vanish otherwise, and a learner's that nobody
-        introduced himself with: a voter would forget what it voted.
+        The id must be committed, or it could be rolled back. It must belong to a learner with no
+        registered data directory, because a voter would forget its votes.
         """
         known, own_node = self._known, self._own_node
         return (
@@ -218,21 +222,16 @@ class KnownDisks:
         )
 
 
-# --- member_rules:
-# Which data directory may speak for which member.
-#
-# A member's votes and acknowledgements are promises that only its disk remembers (§3.8). So an
-# id belongs for ever to the data directory (``uid``) that introduced itself with it in the log.
-# A node that comes back with an empty directory is not let in as the old member, but replaced by a
-# new one; a removed one stays out, and may begin anew if its address was added again. An empty data
-# directory is only given an id that never voted.
-
 _FORMING_S: Final = 60.0
-"""So long the first members of a cluster may take to start."""
+"""How long the initial members of a cluster may take to start."""
 
 
 class MemberRules:
-    """Judges by what the node knows at this moment; an open stream may be judged again."""
+    """The handshake rules about membership and data directories.
+
+    Each check uses the node's current state and returns None if it passes. Open streams are checked
+    again periodically.
+    """
 
     def __init__(
         self, options: TransportOptions, known: KnownMembers, own_node: OwnFacts, disks: KnownDisks
@@ -246,10 +245,10 @@ class MemberRules:
     def _has_empty_log(self) -> bool:
         return self._own_node.has_empty_log()
 
-    # --- callers -----------------------------------------------------------------------
+    # --- Checks of callers ------------------------------------------------------------------------
 
     def check_identity(self, hello: Hello) -> Rejection | None:
-        """What every node of this version says of itself; all of it is fit for a log line."""
+        """Reject a caller whose member id or uid is malformed, or whose id is unsafe to log."""
         try:
             member_id(hello.member)
             fits = address_of(hello.member) == hello.sender_address
@@ -260,15 +259,15 @@ class MemberRules:
             return None
         return Rejection(
             RejectionKind.BAD_IDENTITY,
-            f"{name(hello)} calls itself member {shown(hello.member)!r} with the data directory "
-            f"{shown(hello.uid)!r}, which no kvorum node does; run the same release on all nodes",
+            f"{name(hello)} sent the invalid member id {shown(hello.member)!r} or data directory "
+            f"id {shown(hello.uid)!r}; run the same release on all nodes",
         )
 
     def check_empty_caller(self, hello: Hello) -> Rejection | None:
-        """A caller with an empty log from a member's address: another id, or a lost disk.
+        """Check whether a caller with an empty log has lost its disk or must take another id.
 
-        Its cluster id does not count: it follows from its first configuration, which may be
-        younger than the cluster.
+        Its cluster id is ignored. That id is derived from its initial configuration, which may be
+        newer than the cluster.
         """
         if not hello.has_empty_log:
             return None
@@ -276,20 +275,20 @@ class MemberRules:
         if not self._disks.can_check(member or hello.member, hello.uid):
             return self.not_ready()
         if member is None or not self._known.is_committed(hello.member):
-            return None  # nobody's address, or it knows a later entry than this node
+            return None  # not a member's address, or the caller's log is ahead of ours
         if self._disks.is_other(member, hello.uid):
             return self._lost(member)
         if member == hello.member or not self._was_added(member):
             return None
-        # Whoever votes under an id has introduced itself, so this is another directory.
+        # Every voter has registered its data directory, so this must be a different one.
         is_learner = self._own_node.is_learner(member)
         return self._assigned(hello, member) if is_learner else self._lost(member)
 
     def _assigned(self, hello: Hello, member: NodeId) -> Rejection:
         return Rejection(
             RejectionKind.ASSIGNED,
-            f"{hello.sender_address} is member {member} of cluster {self._options.cluster_id}: "
-            "the node there takes that id by itself",
+            f"{hello.sender_address} is member {member} of cluster {self._options.cluster_id}; the "
+            "node takes that id automatically",
             is_joining=True,
             assigned=member,
         )
@@ -297,46 +296,46 @@ class MemberRules:
     def not_ready(self) -> Rejection:
         return Rejection(
             RejectionKind.NOT_READY,
-            f"{self._options.node_id} is not ready to judge who comes with an empty data "
-            "directory: it has yet to apply what is decided; try again shortly",
+            f"{self._options.node_id} cannot check a node with an empty data directory until it "
+            "has applied all committed entries; try again shortly",
         )
 
     def check_renamed(self, hello: Hello) -> Rejection | None:
-        """Whether this node was given an id by the caller's cluster."""
+        """Reject the call with RENAMED if the caller's cluster has assigned this node a new id."""
         sought = hello.receiver_member
         if not self._is_renamed(hello):
             return None
         return Rejection(
             RejectionKind.RENAMED,
-            f"{self._options.member_id} takes its new id {sought} and will be back in a moment",
+            f"{self._options.member_id} is restarting with its new id {sought}",
             is_joining=True,
             assigned=sought,
         )
 
     def check_target(self, hello: Hello) -> Rejection | None:
-        """Whether the caller looks for this node or for another one at its address."""
+        """Reject a caller that expects a different member at this address."""
         own, sought = self._options.member_id, hello.receiver_member
         if sought == own:
             return None
         return Rejection(
             RejectionKind.WRONG_RECEIVER,
-            f"{name(hello)} looks for the member {shown(sought)}, but at this address is "
-            f"{own}; {self._target_advice(sought)}",
+            f"{name(hello)} expects member {shown(sought)}, but this address belongs to {own}; "
+            f"{self._target_advice(sought)}",
         )
 
     def _target_advice(self, sought: NodeId) -> str:
         own = self._options.member_id
         if is_successor(own, sought):
-            return "the caller has yet to hear that the one replaced the other"
+            return "the caller has not learned of the replacement yet"
         if self._has_empty_log:
-            return "it takes another id as soon as the cluster has decided upon it"
+            return "this node takes its new id once that is committed"
         return (
-            f"if {own} was removed, it begins anew as that one when a member tells it so, unless "
-            "another data directory has taken that place"
+            f"if {own} was removed, it starts over with the new id when a member notifies it, "
+            "unless another data directory has taken that id"
         )
 
     def check_member(self, hello: Hello) -> Rejection | None:
-        """Whether the caller is a member, or may be one of whom this node has not heard yet."""
+        """Accept a caller that is a member, or that may be one in entries this node lacks."""
         known, member = self._known, hello.member
         if known.exclusion:
             return Rejection(RejectionKind.DISOWNED, known.exclusion)
@@ -357,31 +356,29 @@ class MemberRules:
         )
         member = known.at(hello.sender_address)
         if member is None:
-            advice = (
-                f"Stop it; or, to take it in again, run `kvorum member add {hello.sender_address}`"
-            )
+            advice = f"Stop it, or add it again with `kvorum member add {hello.sender_address}`"
         elif self._disks.is_vacant(member):
             return self._added_again(removed, member)
         else:
             advice = (
-                f"Another data directory has taken its place, as member {member}: start it with "
-                "that one, or with an empty DATA_DIR, and it is replaced once more"
+                f"Another data directory has taken its place, as member {member}: start the node "
+                "with that directory, or with an empty DATA_DIR to have it replaced again"
             )
         return Rejection(RejectionKind.REMOVED, f"{removed}. {advice}")
 
     def _added_again(self, removed: str, member: NodeId) -> Rejection:
-        """The caller may begin anew as ``member``, which is as safe as an empty directory.
+        """Build the rejection that lets a removed caller start over as ``member``.
 
-        Its own id is out of a membership that is decided, and never comes back: nobody will ask
-        for what it promised under it (§3.8). The other id belongs to a learner that never voted
-        and that no data directory has introduced itself with; it can only be younger than the
-        removal, since there is one member at an address.
+        This is as safe as an empty data directory. A committed membership omits the old id, and ids
+        are never reused, so its promises no longer matter (§3.8). The new id belongs to a learner
+        that has never voted and has no registered data directory. It must be newer than the
+        removal, because an address has only one member.
         """
         return Rejection(
             RejectionKind.REMOVED,
-            f"{removed}. Its address was added anew, as member {member}: the node there puts its "
-            "data aside and begins anew by itself; a release that cannot has to be stopped, and "
-            "started with an empty DATA_DIR",
+            f"{removed}. Its address was added again, as member {member}: the node moves its data "
+            "aside and starts over automatically. If its release is too old for that, stop it and "
+            "start it with an empty DATA_DIR",
             is_joining=True,
             assigned=member,
         )
@@ -389,7 +386,9 @@ class MemberRules:
     def _not_a_member(self, hello: Hello) -> Rejection:
         expected = self._known.at(hello.sender_address)
         if expected is not None:
-            advice = f"it will be member {expected} as soon as that is decided; it need only wait"
+            advice = (
+                f"it becomes member {expected} once that change is committed; no action is needed"
+            )
         else:
             advice = (
                 f"run `kvorum member add {hello.sender_address}` to add it, or check "
@@ -402,9 +401,9 @@ class MemberRules:
         )
 
     def request_join(self, hello: Hello) -> bool:
-        """A read replica that is no member asks to be added.
+        """Ask the node to add the calling read replica, unless its address is already a member's.
 
-        False: it may not be, since it has another cluster's data.
+        Return False if it cannot join because it holds another cluster's data.
         """
         if not hello.has_empty_log and hello.cluster_id != self._options.cluster_id:
             return False
@@ -412,10 +411,10 @@ class MemberRules:
             self._own_node.on_asked_to_join(hello.sender_address)
         return True
 
-    # --- receivers ---------------------------------------------------------------------
+    # --- Checks of dialled peers ------------------------------------------------------------------
 
     def check_receiver(self, peer: NodeId, reply: HelloReply) -> Rejection | None:
-        """Who answered at the address of ``peer``, and accepted us."""
+        """Check that the node that accepted this node's hello really is ``peer``."""
         if reply.member != peer:
             return Rejection(
                 RejectionKind.WRONG_RECEIVER,
@@ -425,7 +424,7 @@ class MemberRules:
             return self.not_ready()
         return self._check_data_directory(peer, reply.uid, has_empty_log=reply.has_empty_log)
 
-    # --- both --------------------------------------------------------------------------
+    # --- Shared checks ----------------------------------------------------------------------------
 
     def _check_data_directory(
         self, member: NodeId, uid: str, *, has_empty_log: bool
@@ -436,30 +435,30 @@ class MemberRules:
             return self._lost(member)
         return Rejection(
             RejectionKind.OTHER_DATA,
-            f"{member} uses another data directory than the one with which it joined; if two "
-            "processes run under its address, stop the wrong one. Give it its own directory "
-            "back, or, if that is lost, an empty one: then it is replaced",
+            f"{member} uses a different data directory than the one it joined with. If two "
+            "processes use its address, stop the wrong one. Otherwise start it with its original "
+            "directory or, if that is lost, with an empty one to have it replaced",
         )
 
     def _lost(self, member: NodeId) -> Rejection:
         return Rejection(
             RejectionKind.LOST_DISK,
-            f"{member} has lost its data: an empty data directory is where it was. The leader "
-            "lets a new member take its place; wait, or give it back the right DATA_DIR. If "
-            "no majority of the voters has its data, nothing can be decided: see `kvorum recover`",
+            f"{member} has lost its data: its data directory is empty. Wait for the leader to "
+            "replace it with a new member, or start it with the correct DATA_DIR. If a majority "
+            "of the voters lost their data, the cluster has no quorum: see `kvorum recover`",
         )
 
     def _was_added(self, member: NodeId) -> bool:
-        """First members have their ids from the start; and what is not decided may vanish."""
+        """Return whether ``member`` was added by a committed entry, not as an initial member."""
         return generation(member) > 0 and self._known.is_committed(member)
 
     def _is_renamed(self, hello: Hello) -> bool:
-        """The cluster knows a later id for this node than it has.
+        """Return whether this node should take the newer member id that the caller expects.
 
-        Its own cluster id does not count if it follows from its first configuration, as that of a
-        caller in :meth:`judge_newcomer`. But it may be about to form that cluster, at an address
-        that another one was given by mistake: then somebody whom both name has to be there, or
-        nobody has led this node for a minute.
+        As in :meth:`check_empty_caller`, a cluster id derived from the initial configuration is
+        ignored. But this node may be about to form its own cluster, at an address that another
+        cluster added by mistake. So the two must have another member in common, or this node must
+        have had no leader for a minute.
         """
         own = self._options
         return (
@@ -479,7 +478,7 @@ class MemberRules:
 
 
 def is_successor(member: str, of: NodeId) -> bool:
-    """Whether ``member``, which may be anything, came later to the same address."""
+    """Return whether the unvalidated id ``member`` is a later member at the address of ``of``."""
     try:
         later = member_id(member)
     except MalformedMessage:
@@ -488,5 +487,5 @@ def is_successor(member: str, of: NodeId) -> bool:
 
 
 def name(hello: Hello) -> str:
-    """A caller, for people."""
+    """Format the caller's SELF_ID and address for a message."""
     return f"{shown(hello.node_id)} ({shown(hello.sender_address)})"

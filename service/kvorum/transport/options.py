@@ -1,4 +1,4 @@
-"""What a transport has to know, and its limits."""
+"""The transport's configuration, and the observer interfaces through which it reports metrics."""
 
 from enum import StrEnum
 from typing import Protocol
@@ -10,31 +10,39 @@ from kvorum.mvcc.format_level import NEWEST_LEVEL
 from kvorum.node.options import COMMAND_BYTES_MAX
 from kvorum.raft.types import NodeId
 
-# --- options
 
 PROTOCOL_VERSION = 2
-"""Raised by a change of ``proto/raft.proto`` that an older node would misunderstand."""
+"""Incremented for any change to ``proto/raft.proto`` that an older node would misinterpret."""
 
 
 class TransportOptions(Struct, frozen=True, kw_only=True):
-    """Identity, addresses and limits of one node's transport.
+    """The identity, addresses and limits of one node's transport.
 
-    ``node_id`` is SELF_ID, for people; ``member_id`` this node's id in the log; ``uid`` as
-    old as its data directory. ``members`` are the first members, this node included, or
-    nobody if it was told to join: ``Transport.set_members`` tells of others. ``other_nodes``:
-    addresses whose nodes are believed, even if this node knows no member yet. ``level_max``: the
-    newest format level that this program knows. ``etcd_address``: where it serves etcd's API;
-    ``release``: of the program. ``asks_to_join``: it is a read replica that asks to be added.
-    A message that is larger than ``message_bytes_max`` is dropped, because the
-    receiver would refuse it; one that is larger than ``frame_bytes_max`` travels
-    alone. ``connections_max``: so many clients may be connected to grpcio, at three file
-    descriptors each, and so many others besides. ``queue_*`` bound what waits for one connected
-    peer; ``guests_max`` those callers of which this node, being behind, does not know whether they
-    are members; ``watch_streams_max`` clients that watch, beyond the ``concurrent_rpcs_max`` other
-    calls. Whoever left is served for another ``leave_grace_ms``. Links ping their peers at
-    ``keepalive_interval_ms``; callers are pinged at ``caller_keepalive_ms`` only, since clients
-    that watch are many. A lost peer is redialled at its last IP address for ``lookup_delay_ms``
-    before its name is resolved again; ``peer_alias`` is PEER_ALIAS (see ``peers.dialler``).
+    Attributes:
+        node_id: SELF_ID, the name shown to operators.
+        member_id: This node's id in the log.
+        uid: The random id of this node's data directory.
+        members: The initial members, including this node. Empty if it joins an existing cluster.
+            ``Transport.set_members`` reports later changes.
+        other_nodes: Addresses whose nodes are trusted even before this node knows any member.
+        level_max: The newest format version that this release supports.
+        etcd_address: Where this node serves etcd's API.
+        asks_to_join: Whether this node is a read replica that asks to be added.
+        peer_alias: PEER_ALIAS; see ``connections``.
+        message_bytes_max: Larger messages are dropped, because the receiver would reject them.
+        frame_bytes_max: A larger message is sent in a frame of its own.
+        queue_messages_max, queue_bytes_max: The limits of one connected peer's send queue.
+        watch_streams_max: The limit on client watches, in addition to ``concurrent_rpcs_max``.
+        connections_max: The limit on connections relayed to grpcio, which use three file
+            descriptors each. The same limit applies separately to all other connections.
+        guests_max: The limit on callers whose membership this node cannot confirm because its log
+            is behind.
+        lookup_delay_ms: How long a lost peer is redialled at its last IP address before its name is
+            resolved again.
+        keepalive_interval_ms: How often outgoing links ping their peers.
+        caller_keepalive_ms: How often incoming connections are pinged. It is long because there can
+            be many watch clients.
+        leave_grace_ms: How long a removed member is still served.
     """
 
     self_address: str
@@ -77,12 +85,12 @@ class TransportOptions(Struct, frozen=True, kw_only=True):
 
     @property
     def rpcs_max(self) -> int:
-        """Calls of everybody at once."""
+        """The limit on concurrent calls of all kinds."""
         return self.concurrent_rpcs_max + self.watch_streams_max
 
 
 def stream_limits(options: TransportOptions) -> Limits:
-    """Of a connection that carries the stream of a peer."""
+    """Return the HTTP/2 limits for a connection that carries a peer stream."""
     return Limits(
         streams_max=options.guests_max,
         message_bytes_max=options.message_bytes_max,
@@ -92,32 +100,30 @@ def stream_limits(options: TransportOptions) -> Limits:
 
 
 def keepalive_config(options: TransportOptions, interval_ms: int) -> KeepaliveConfig:
-    """With the other side of a stream."""
     return KeepaliveConfig(interval_ms / 1000, options.keepalive_timeout_ms / 1000)
 
 
 def server_arguments(options: TransportOptions) -> list[tuple[str, int]]:
-    """Of grpcio's server. Callers that ping often are welcome."""
+    """Return the options for the grpcio server. It accepts frequent pings from callers."""
     return [
         ("grpc.max_send_message_length", options.message_bytes_max),
         ("grpc.max_receive_message_length", options.message_bytes_max),
         ("grpc.keepalive_time_ms", options.caller_keepalive_ms),
         ("grpc.keepalive_timeout_ms", options.keepalive_timeout_ms),
-        # Otherwise gRPC waits a minute for the answer to a ping.
+        # By default gRPC waits a minute for a ping's acknowledgement.
         ("grpc.http2.ping_timeout_ms", options.keepalive_timeout_ms),
         ("grpc.keepalive_permit_without_calls", 1),
         # gRPC would stop pinging a silent peer after two pings without data.
         ("grpc.http2.max_pings_without_data", 0),
         ("grpc.http2.min_ping_interval_without_data_ms", options.keepalive_interval_ms // 2),
         ("grpc.http2.max_ping_strikes", 0),
-        # All clients of a node that died come at once; gRPC would turn them away at random.
+        # When a node dies, its clients all arrive at once. By default gRPC rejects some of them.
         ("grpc.server.max_pending_requests", options.rpcs_max),
         ("grpc.server.max_pending_requests_hard_limit", options.rpcs_max),
     ]
 
 
-# --- observer:
-# What a transport tells whoever counts: a port, so that no metric is global.
+# --- Observers ------------------------------------------------------------------------------------
 
 
 class DropReason(StrEnum):
@@ -131,44 +137,45 @@ class DropReason(StrEnum):
 
 
 class TransportObserver(Protocol):
-    """Called on the event loop, on the hot path: must be quick and must not raise.
+    """The receiver of peer traffic metrics.
 
-    ``peer`` is a member's id: as many values at a time as there are members and guests.
+    Methods are called on the event loop for every frame, so they must be fast and must not raise.
+    ``peer`` is the id of a member or guest, which bounds the number of label values.
     """
 
     def sent(self, peer: str, messages: int, size_bytes: int) -> None:
-        """One frame was handed to the network."""
+        """Record a frame that was passed to the network."""
 
     def received(self, peer: str, messages: int, size_bytes: int) -> None:
-        """One frame was decoded and delivered."""
+        """Record a frame that was decoded and delivered."""
 
     def dropped(self, peer: str, messages: int, reason: DropReason) -> None:
-        """Messages for ``peer`` were thrown away; "" for a peer that is no member."""
+        """Record messages that were discarded. ``peer`` is "" if it is not a member."""
 
     def connected(self, peer: str, up: bool) -> None:
-        """The outgoing link was accepted, or has ended."""
+        """Record that the outgoing link was accepted or has closed."""
 
     def dialled(self, peer: str) -> None:
-        """A connection to ``peer`` is attempted."""
+        """Record a connection attempt."""
 
     def removed(self, peer: str) -> None:
-        """The link has ended for good: ``peer`` is no member any more, or this node stops."""
+        """Record that the link is closed for good, because the peer left or this node is stopping."""
 
     def rejected(self, kind: str) -> None:
-        """An incoming call was refused or broken off; ``kind`` from a fixed list."""
+        """Record an incoming call that was rejected or aborted. ``kind`` is from a fixed set."""
 
 
 class CallObserver(Protocol):
-    """Told of the calls that the server answers; ``method`` is one that it has."""
+    """The receiver of gRPC call metrics. ``method`` is always one that the server implements."""
 
     def completed(self, method: str, code: str, seconds: float) -> None:
-        """A call that is no stream has ended."""
+        """Record a finished unary call."""
 
     def unknown(self) -> None:
-        """A call of a method that the server does not have."""
+        """Record a call to a method that the server does not implement."""
 
     def opened(self, method: str) -> None:
-        """A stream has begun."""
+        """Record the start of a streaming call."""
 
     def closed(self, method: str, code: str) -> None:
-        """A stream has ended."""
+        """Record the end of a streaming call."""

@@ -1,9 +1,10 @@
-"""The gRPC server: the protocol, clients' watches, health (``grpc.health.v1``), reflection.
+"""The gRPC server on the peer port: the receiving side of the transport.
 
-The streams of peers come first; grpcio serves everybody who begins with something else.
+It serves peer streams, the unary Raft calls, client watches, health (``grpc.health.v1``) and
+reflection. Connections that do not start with a peer stream go to grpcio; see ``grpcio_bridge``.
 
-``""`` is SERVING while the process is up. The other services are SERVING while the
-node says that it is ready; all are NOT_SERVING once it stops.
+The health status of ``""`` is SERVING while the process is up. The named services are SERVING while
+the node is ready. All are NOT_SERVING during shutdown.
 """
 
 import asyncio
@@ -59,21 +60,20 @@ from kvorum.transport.options import (
 from kvorum.transport.pb import raft_pb2 as pb
 from kvorum.transport.watch import WATCH_SERVICE, WatchService
 
-# --- incoming_streams:
-# The incoming half of a peering: judge who calls, then deliver what it says.
+# --- Peer streams ---------------------------------------------------------------------------------
 
 Deliver = Callable[[Sequence[Message]], None]
-"""Takes a frame's messages on the event loop; must neither block nor raise."""
+"""Receives the messages of one frame on the event loop. It must not block or raise."""
 
 
 MALFORMED = "malformed"
 
 MEMBER_LIST_AGE_S_MAX: Final = 10.0
-"""So old may be what a caller has said of the members, while nobody leads this node."""
+"""How old a caller's member list may get while this node has no leader."""
 
 
 class PeerCall(Protocol):
-    """A peer's stream, whoever serves it."""
+    """An incoming peer stream, served by either ``kvorum.http2`` or grpcio."""
 
     @property
     def peer(self) -> str:
@@ -81,25 +81,25 @@ class PeerCall(Protocol):
 
     @property
     def certificate(self) -> PeerCertificate | None:
-        """What it has shown by TLS."""
+        """The caller's TLS certificate, if it presented one."""
 
     @property
     def metadata(self) -> Mapping[str, str]: ...
 
     async def receive(self) -> bytes | None:
-        """The next message; None once the peer has sent its last one."""
+        """Return the next message, or None at the end of the stream."""
 
     async def receive_all(self, take: Callable[[bytes], None]) -> None:
-        """Have ``take`` called with each message until the last one. Raises what it raises."""
+        """Call ``take`` with each message until the stream ends. Its exceptions propagate."""
 
     async def send(self, message: bytes) -> None: ...
 
     def fail(self, status: Status, text: str) -> None:
-        """From outside: the handler is cancelled."""
+        """End the call with an error from outside its handler, which is cancelled."""
 
 
 class _Caller(Struct, eq=False):
-    """One accepted stream; compared by identity. ``cut``: it is being ended from here."""
+    """An accepted stream, compared by identity. ``cut`` is set once this node aborts it."""
 
     hello: Hello
     call: PeerCall
@@ -116,7 +116,7 @@ class _Caller(Struct, eq=False):
 
 
 class IncomingStreams:
-    """Serves ``RaftService.Stream``."""
+    """The handler of ``RaftService.Stream``: it checks each caller and delivers its messages."""
 
     def __init__(
         self,
@@ -130,8 +130,9 @@ class IncomingStreams:
         authenticator: PeerAuthenticator,
         traces: FrameTraces | None = None,
     ) -> None:
-        """``on_caller`` receives each accepted member and its verified IP address, or "".
+        """Create the handler.
 
+        ``on_caller`` receives each accepted member and its verified IP address, or "".
         ``member_hosts`` returns the IP addresses that are passed on to accepted callers.
         """
         self._handshake = handshake
@@ -149,7 +150,7 @@ class IncomingStreams:
 
     @property
     def guests(self) -> tuple[NodeId, ...]:
-        """Callers that may be members of whom this node has not heard yet."""
+        """The accepted callers that are not in this node's membership, which may be out of date."""
         knows = self._known.knows
         return tuple(
             caller.member
@@ -158,7 +159,7 @@ class IncomingStreams:
         )
 
     def review(self) -> None:
-        """End the streams of those who would be refused by now."""
+        """Abort the streams of callers that would no longer pass the handshake."""
         for caller in self._callers.values():
             rejection = None if caller.cut else self._handshake.recheck(caller.hello)
             if rejection is not None:
@@ -166,14 +167,14 @@ class IncomingStreams:
                 caller.call.fail(Status.PERMISSION_DENIED, rejection.text)
 
     async def stream(self, call: PeerCall) -> None:
-        """Serve a peer for as long as it wants. Raises CallFailed."""
+        """Serve a peer's stream until it ends. Raises CallFailed."""
         try:
             await self._receive(call)
         except MalformedMessage as error:
             self._observer.rejected(MALFORMED)
             self._warnings.warn(
                 MALFORMED,
-                f"broke off a stream from {call.peer}: {error}",
+                f"aborted a malformed stream from {call.peer}: {error}",
                 repeat_if_changed=False,
             )
             raise CallFailed(Status.INVALID_ARGUMENT, str(error)) from error
@@ -193,7 +194,7 @@ class IncomingStreams:
                 del self._callers[caller.address]
 
     async def _admit(self, call: PeerCall) -> Hello | None:
-        """Handshake; None if the caller was refused. Raises MalformedMessage."""
+        """Perform the handshake. Return None if the caller is rejected. Raises MalformedMessage."""
         hello = await self._hello(call)
         if hello is None:
             return None
@@ -209,7 +210,7 @@ class IncomingStreams:
             self._log_rejection(hello, rejection)
         try:
             await call.send(encode_reply(reply))
-        finally:  # the caller may have hung up
+        finally:  # the caller may have disconnected
             if rejection is not None:
                 self._handshake.take_id(hello, rejection)
         return hello if rejection is None else None
@@ -228,28 +229,28 @@ class IncomingStreams:
             return None
         return Rejection(
             RejectionKind.TOO_MANY_GUESTS,
-            f"{self._options.node_id} talks to {self._options.guests_max} nodes already of which "
-            "it does not know whether they are members; try again when it has caught up",
+            f"{self._options.node_id} is already connected to {self._options.guests_max} nodes "
+            "whose membership it cannot confirm; try again when it has caught up",
         )
 
     def _is_listed(self, address: str) -> bool:
-        """By this node's own log or variables, or by a node that it listens to."""
+        """Return whether the log, OTHER_NODES or an accepted caller lists ``address``."""
         named = [*self._options.other_nodes, *self._known.peers]
         for caller in self._callers.values():
             named += () if caller.cut else caller.hello.members
         return address in {address_of(NodeId(member)) for member in named}
 
     def _refresh_member_lists(self) -> None:
-        """Have members call again and say who belongs to them: the one refused may lead them."""
+        """Make callers reconnect with current member lists, which may include the new leader."""
         if self._handshake.own_node.leaderless_s() < MEMBER_LIST_AGE_S_MAX:
             return
         for caller in self._callers.values():
             if not caller.cut and time.monotonic() - caller.since_s > MEMBER_LIST_AGE_S_MAX:
                 caller.cut = True
-                caller.call.fail(Status.ABORTED, "call again, and say who the members are")
+                caller.call.fail(Status.ABORTED, "reconnect with a current member list")
 
     async def _hello(self, call: PeerCall) -> Hello | None:
-        """The first frame; None if the caller hung up first. Raises MalformedMessage."""
+        """Read the hello. Return None if the caller disconnects first. Raises MalformedMessage."""
         try:
             async with asyncio.timeout(self._options.handshake_timeout_ms / 1000):
                 raw = await call.receive()
@@ -258,7 +259,7 @@ class IncomingStreams:
         return None if raw is None else decode_hello(raw)
 
     def _take(self, caller: _Caller, raw: bytes) -> None:
-        """A frame that came. Raises MalformedMessage, CallFailed."""
+        """Decode and deliver one frame. Raises MalformedMessage or CallFailed."""
         if self._callers.get(caller.address) is not caller:
             raise CallFailed(
                 Status.ABORTED,
@@ -274,7 +275,7 @@ class IncomingStreams:
     def _log_rejection(self, hello: Hello, rejection: Rejection) -> None:
         self._observer.rejected(rejection.kind)
         if rejection.kind is RejectionKind.NOT_READY:
-            return  # for a moment only, and the caller says so if it lasts
+            return  # transient; the caller reports it if it persists
         if rejection.is_joining and not self._warnings.lasting.is_long(hello.sender_address):
             return
         known = self._known.at(hello.sender_address)
@@ -285,12 +286,7 @@ class IncomingStreams:
         )
 
 
-# --- unary_calls:
-# The unary calls of the protocol: one request, one answer of the core.
-#
-# The core answers by sending a message, as it answers everybody. Whoever sends for
-# the node offers each answer here first: if a unary call waits for one of that kind
-# to that member, the answer is its response and does not travel on the stream.
+# --- Unary calls ----------------------------------------------------------------------------------
 
 CLUSTER_ID_METADATA = "kvorum-cluster-id"
 
@@ -307,14 +303,22 @@ def _awaited_by(request: Request) -> _Key:
 
 
 class UnaryCalls:
-    """Unary calls that wait for the core, in their order."""
+    """The unary calls that are waiting for a response from the Raft core, oldest first.
+
+    The core responds by sending a message, as it does for streams. ``Transport.send`` offers each
+    message here first. If a call from that member is waiting for that type of message, the message
+    becomes its response and is not sent on the stream.
+    """
 
     def __init__(self, calls_max: int) -> None:
         self._calls_max = calls_max
         self.waiting: dict[asyncio.Future[Response], _Key] = {}
 
     def expect(self, request: Request) -> "asyncio.Future[Response] | None":
-        """The answer to ``request``, to be forgotten; None if too many calls wait already."""
+        """Return a future for the response, or None if too many calls are waiting.
+
+        The caller must pass the future to :meth:`forget` afterwards.
+        """
         if len(self.waiting) >= self._calls_max:
             return None
         response: asyncio.Future[Response] = asyncio.get_running_loop().create_future()
@@ -322,11 +326,11 @@ class UnaryCalls:
         return response
 
     def forget(self, response: "asyncio.Future[Response]") -> None:
-        """Its caller has the answer, or has given up."""
+        """Unregister a call that has completed or was abandoned."""
         del self.waiting[response]
 
     def resolve(self, message: Message) -> bool:
-        """True if ``message`` was what a call waited for."""
+        """Complete the oldest call that is waiting for ``message``. Return whether there was one."""
         if not isinstance(message, VoteResponse | AppendResponse):
             return False
         pre = isinstance(message, VoteResponse) and message.pre
@@ -339,7 +343,7 @@ class UnaryCalls:
 
 
 class UnaryService:
-    """Serves ``RequestForVote`` and ``AppendEntries``; raw bytes in and out."""
+    """The handlers of ``RequestForVote`` and ``AppendEntries``, which take and return raw bytes."""
 
     def __init__(
         self,
@@ -351,7 +355,7 @@ class UnaryService:
         authenticator: PeerAuthenticator,
         certificate_of: Callable[[str], PeerCertificate | None],
     ) -> None:
-        """``certificate_of``: what a caller has shown, by what grpcio calls it."""
+        """Create the handlers. ``certificate_of`` maps grpcio's peer name to a certificate."""
         self._authenticator = authenticator
         self._certificate_of = certificate_of
         self._options = handshake.options
@@ -384,7 +388,7 @@ class UnaryService:
         response = self._calls.expect(request)
         if response is None:
             await context.abort(
-                grpc.StatusCode.RESOURCE_EXHAUSTED, "too many unary calls wait; try again later"
+                grpc.StatusCode.RESOURCE_EXHAUSTED, "too many pending unary calls; try again later"
             )
         try:
             self._deliver((request,))
@@ -393,14 +397,14 @@ class UnaryService:
         except TimeoutError:
             await context.abort(
                 grpc.StatusCode.DEADLINE_EXCEEDED,
-                "this node did not answer in time: it is overloaded, or ignores the request "
-                "because it hears from a leader",
+                "this node did not respond in time: it is overloaded, or it ignored the request "
+                "because it has a leader",
             )
         finally:
             self._calls.forget(response)
 
     def _timeout_s(self, context: Context) -> float:
-        """Our limit, or a little less than the caller's, so that it sees our reason."""
+        """Return the timeout. It is shorter than the caller's, so that the caller sees our error."""
         remaining_s: float | None = context.time_remaining()
         limit_s = self._options.unary_timeout_ms / 1000
         return limit_s if remaining_s is None else min(limit_s, remaining_s * 0.9)
@@ -410,12 +414,12 @@ class UnaryService:
         theirs = metadata_of(context).get(CLUSTER_ID_METADATA)
         if theirs == ours:
             return
-        told = "is missing" if theirs is None else f"is {shown(theirs)}"
+        found = "is missing" if theirs is None else f"is {shown(theirs)}"
         await self._reject(
             context,
             grpc.StatusCode.FAILED_PRECONDITION,
             RejectionKind.OTHER_CLUSTER,
-            f"metadata {CLUSTER_ID_METADATA} {told}; this node belongs to cluster {ours}",
+            f"metadata {CLUSTER_ID_METADATA} {found}; this node belongs to cluster {ours}",
         )
 
     def _check(self, sender: NodeId, context: Context) -> Rejection | None:
@@ -427,7 +431,7 @@ class UnaryService:
             return Rejection(RejectionKind.DISOWNED, known.exclusion)
         if sender in known.peers:
             return None
-        text = f"{shown(sender)} is none of this node's peers ({', '.join(known.peers)})"
+        text = f"{shown(sender)} is not one of this node's peers ({', '.join(known.peers)})"
         return Rejection(RejectionKind.STRANGER, text)
 
     async def _reject(
@@ -437,12 +441,14 @@ class UnaryService:
         await context.abort(code, text)
 
 
-# --- grpcio_call:
-# Streams that came to grpcio's server: tools may have asked it something else before.
+# --- Peer streams through grpcio ------------------------------------------------------------------
 
 
 class GrpcioCall:
-    """A :class:`PeerCall`."""
+    """A :class:`PeerCall` served by grpcio.
+
+    A stream arrives there if its connection began with another call, such as reflection.
+    """
 
     def __init__(self, context: Context, relays: Relays) -> None:
         peer = context.peer()
@@ -473,7 +479,7 @@ class GrpcioCall:
 def for_grpcio(
     serve: Callable[[PeerCall], Coroutine[Any, Any, None]], relays: Relays
 ) -> Callable[[object, Context], Coroutine[Any, Any, None]]:
-    """``serve`` as grpcio calls handlers; ``relays`` know whom it serves."""
+    """Adapt the stream handler ``serve`` to grpcio's handler interface."""
 
     async def handle(_requests: object, context: Context) -> None:
         call = GrpcioCall(context, relays)
@@ -489,7 +495,7 @@ def for_grpcio(
     return handle
 
 
-# --- server
+# --- Server ---------------------------------------------------------------------------------------
 
 RAFT_SERVICE = pb.DESCRIPTOR.services_by_name["RaftService"].full_name
 
@@ -502,7 +508,7 @@ _Serve = Callable[[StreamServerCall], Coroutine[Any, Any, None]]
 def _peer_handlers(
     incoming: IncomingStreams, unary: UnaryService, relays: Relays
 ) -> grpc.GenericRpcHandler:
-    """Handlers of raw bytes: what cannot be parsed gets our answer, not a traceback."""
+    """Register raw-byte handlers, so that malformed input gets an error and logs no traceback."""
     return grpc.method_handlers_generic_handler(
         RAFT_SERVICE,
         {
@@ -520,11 +526,11 @@ def _watch_handlers(watches: WatchService) -> grpc.GenericRpcHandler:
 
 
 def _counted(path: str, serve: _Serve, calls: CallObserver) -> StreamHandler:
-    """As :class:`CallCounter` counts what grpcio serves."""
+    """Wrap a stream handler to record the same metrics as :class:`CallCounter`."""
     method = path.removeprefix("/")
 
     async def handle(call: StreamCall) -> None:
-        assert isinstance(call, StreamServerCall), "nobody stands between the server and this"
+        assert isinstance(call, StreamServerCall), "the server passes its calls unwrapped"
         status = Status.OK
         calls.opened(method)
         try:
@@ -542,7 +548,7 @@ def _counted(path: str, serve: _Serve, calls: CallObserver) -> StreamHandler:
 
 
 class PeerServer:
-    """Binds, serves and stops. Must be created inside a running event loop."""
+    """The server on the peer port. Create it inside a running event loop."""
 
     def __init__(
         self,
@@ -570,7 +576,7 @@ class PeerServer:
             keepalive=keepalive_config(options, options.caller_keepalive_ms),
         )
         self.for_clients = {_WATCH_METHOD: _counted(_WATCH_METHOD, watches.stream, calls)}
-        """What a port for clients can serve as well."""
+        """The handlers that a client port can serve too."""
         self._health = health.aio.HealthServicer()
         self._ready = False
         self._ready_changed = asyncio.Event()
@@ -588,7 +594,7 @@ class PeerServer:
         )
 
     async def start(self) -> int:
-        """Bind and serve; the port. Raises StartError if the address cannot be had."""
+        """Start listening and return the port. Raises StartError if the address cannot be bound."""
         sockets = await bind(self._options.listen_address)
         self._relays.bind(lambda path: self._server.add_insecure_port(f"unix:{path}"))
         await self._publish(is_serving=False)
@@ -606,7 +612,7 @@ class PeerServer:
             self._ready_changed.set()
 
     async def report_health(self) -> None:
-        """Publish what ``set_ready`` is told; runs until it is cancelled."""
+        """Publish each ``set_ready`` change to the health service, until cancelled."""
         while True:
             await self._ready_changed.wait()
             self._ready_changed.clear()
@@ -618,7 +624,7 @@ class PeerServer:
             await self._health.set(service, status)
 
     async def stop(self) -> None:
-        """Say NOT_SERVING, end the streams, then close; idempotent."""
+        """Report NOT_SERVING, end the streams and close the listeners. Idempotent."""
         await self._health.enter_graceful_shutdown()
         for listener in self._listeners:
             listener.close()

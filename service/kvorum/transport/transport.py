@@ -1,4 +1,4 @@
-"""The transport of one node, put together: a link per peer and one server."""
+"""The transport of one node: an outgoing link per peer and one server."""
 
 import asyncio
 import logging
@@ -27,12 +27,10 @@ _MEMBER_HOSTS_MAX = 64
 
 
 class Transport:
-    """Implements ``node.ports.Peers``.
+    """The gRPC implementation of ``node.ports.Peers``.
 
-    ``start`` binds and serves; ``run`` keeps the links until ``stop`` (or its own
-    cancellation), and stops the server when it ends. Create it inside the event
-    loop that runs it. ``deliver`` gets each frame's messages, in order; ``open_watch`` is
-    asked for what clients watch. ``traces`` has notes to add to frames, and takes those of others.
+    ``start`` binds the port and starts serving. ``run`` maintains the links until ``stop`` is
+    called or it is cancelled, and then stops the server. Create it in the event loop that runs it.
     """
 
     def __init__(
@@ -50,7 +48,13 @@ class Transport:
         connector: PeerConnector | None = None,
         authenticator: PeerAuthenticator | None = None,
     ) -> None:
-        """Without ``wire`` and ``admission`` nodes speak plain text, and believe each other."""
+        """Create the transport without opening any socket.
+
+        ``deliver`` receives the messages of each frame in order. ``open_watch`` opens a client's
+        watch. ``traces`` supplies the trace context of outgoing frames and receives that of
+        incoming ones. Without ``connector`` and ``authenticator``, peers use plaintext and are not
+        authenticated.
+        """
         self._connector = connector or PeerConnector()
         self._authenticator = authenticator or PeerAuthenticator()
         self._options = options
@@ -96,7 +100,7 @@ class Transport:
         self._stopping = asyncio.Event()
 
     def send(self, messages: Sequence[Message]) -> None:
-        """Send each message to the member it names, or drop it; never blocks, never raises."""
+        """Send each message to its recipient, or drop it. Never blocks or raises."""
         if self._known.exclusion:
             self._observer.dropped("", len(messages), DropReason.DISOWNED)
             return
@@ -115,26 +119,26 @@ class Transport:
             link.push()
 
     def set_members(self, index: Index, members: Sequence[NodeId]) -> None:
-        """Keep links to ``members``, those of the log's entry ``index``, committed or not.
+        """Update the links to the membership in log entry ``index``, committed or not.
 
-        New ones are dialled at once; those who left are let go of a moment after the entry
-        is committed. The first call says what the disk remembers.
+        New members are dialled at once. Links to removed members close shortly after the entry is
+        committed. The first call passes the membership that was recovered from disk.
         """
         self._known.set(index, members)
         self._review()
 
     def level_max_of(self, member: NodeId) -> int:
-        """Newest format level that its program knows; 0 while there is no link to it."""
+        """Return the newest format version that the member supports, or 0 if it is disconnected."""
         link = self._links.by_member.get(member)
         return 0 if link is None else link.level_max
 
     def release_of(self, member: NodeId) -> str:
-        """The release that it runs; "" if that is too old to say so, or it was not met yet."""
+        """Return the member's release, or "" if it has not connected or is too old to report it."""
         link = self._links.by_member.get(member)
         return "" if link is None else link.release
 
     def etcd_address_of(self, member: str) -> str:
-        """Where it serves etcd's API; "" if it does not, or was not met yet."""
+        """Return where the member serves etcd's API, or "" if it does not or has not connected."""
         if member == self._options.member_id:
             return self._options.etcd_address
         link = self._links.by_member.get(NodeId(member))
@@ -142,19 +146,19 @@ class Transport:
 
     @property
     def for_clients(self) -> Mapping[str, StreamHandler]:
-        """Watches, by the path of their method, for another port than that of the nodes."""
+        """The watch handlers by method path, so that a client port can serve them too."""
         return self._server.for_clients
 
     def set_ready(self, ready: bool) -> None:
-        """Health of the Raft service: a leader is known and this node has caught up."""
+        """Set the gRPC health status. Ready means that the node has a leader and has caught up."""
         self._server.set_ready(ready)
 
     async def start(self) -> int:
-        """Bind before any peer is resolved; the port. Raises StartError."""
+        """Start listening and return the port. Resolves no peer's name. Raises StartError."""
         return await self._server.start()
 
     async def run(self) -> None:
-        """Dial the peers, again and again, until ``stop``."""
+        """Dial the peers, and redial them after failures, until ``stop`` is called."""
         try:
             async with asyncio.TaskGroup() as tasks:
                 running = [
@@ -169,14 +173,14 @@ class Transport:
             await self.stop()
 
     async def stop(self) -> None:
-        """End links, streams and server within a bound; idempotent."""
+        """Close the links, streams and server within a bounded time. Idempotent."""
         self._stopping.set()
         await self._server.stop()
 
-    # --- who is a peer -----------------------------------------------------------------
+    # --- Membership -------------------------------------------------------------------------------
 
     async def _sweep(self) -> None:
-        """What the log decides changes who may talk to us; look now and then, not per frame."""
+        """Recheck peers against the log periodically, which is cheaper than once per frame."""
         while True:
             await asyncio.sleep(self._options.sweep_interval_ms / 1000)
             self._review()
@@ -193,7 +197,7 @@ class Transport:
         self._links.keep(dict.fromkeys((*self._known.peers, *self._incoming.guests)))
 
     def _on_caller(self, member: NodeId, hint: str) -> None:
-        """A peer that calls us can be called; a guest gets answers that way."""
+        """Dial a peer that has just called this node. This is also how a guest gets responses."""
         self._keep_links()
         self._links.by_member[member].retry_soon(hint)
 
@@ -211,14 +215,14 @@ class Transport:
             if member in hosts and not link.hint and not link.is_connected:
                 link.retry_soon(hosts[member])
 
-    # --- parts -------------------------------------------------------------------------
+    # --- Callbacks --------------------------------------------------------------------------------
 
     def _warn_connection_limit(self) -> None:
         self._warnings.warn(
             "full",
-            f"{self._options.connections_max} clients are connected to the port of the nodes, and "
-            "others are sent away: this process may open no more files. Raise its limit (ulimit "
-            "-Hn, LimitNOFILE=), or let clients watch at ETCD_ADDRESS or at another node",
+            f"the peer port is rejecting connections: {self._options.connections_max} clients are "
+            "connected, which is all that the open file limit allows. Raise the limit (ulimit "
+            "-Hn, LimitNOFILE=), or move watch clients to ETCD_ADDRESS or to another node",
         )
 
     def _dial(self, peer: NodeId) -> OutgoingLink:

@@ -1,9 +1,9 @@
-"""Watches of clients over gRPC: ``kvorum.v1.Watch``.
+"""The ``kvorum.v1.Watch`` service for clients, and its encoding (``proto/kvorum.proto``).
 
-A client that stops reading stops its stream: a response is written only when the one before
-has left, and what happens meanwhile waits with the watch, which the hub bounds. A full stream
-cannot be broken off from here, so it counts, even if its watch has ended, until the client
-reads on, to be told so, or hangs up.
+A response is written only after the previous one was sent, so a client that stops reading stalls
+its stream. Meanwhile events queue in the watch, whose size the hub limits. A stalled stream cannot
+be aborted from here. Even if its watch is cancelled, it counts against the stream limit until the
+client resumes reading or disconnects.
 """
 
 from collections.abc import Awaitable, Callable, Iterable, Iterator
@@ -30,14 +30,13 @@ from kvorum.transport.codec import NUMBER_MAX, MalformedMessage, malformed, pars
 from kvorum.transport.grpcio_bridge import CODES, Context
 from kvorum.transport.pb import kvorum_pb2 as pb
 
-# --- codec:
-# Watches of clients, to and from protobuf (``proto/kvorum.proto``).
+# --- Encoding -------------------------------------------------------------------------------------
 
 HEARTBEAT_S = 15
 HEARTBEAT_S_MAX = 300
 
 PART_BYTES = 1 << 20
-"""A change of more is sent in several responses, of at least one event each."""
+"""A larger change is split into several responses, each with at least one event."""
 
 _REASONS = {
     "compacted": pb.WatchCancelled.REASON_COMPACTED,
@@ -48,7 +47,7 @@ _REASONS = {
 
 
 class WatchRequest(Struct, frozen=True):
-    """What a client wants to be told; ``from_revision`` None: what comes after the present."""
+    """A validated watch request. If ``from_revision`` is None, only future changes are sent."""
 
     keys: KeyRange
     from_revision: int | None
@@ -59,7 +58,7 @@ class WatchRequest(Struct, frozen=True):
 
 
 def decode_watch_request(raw: bytes) -> WatchRequest:
-    """Raises MalformedMessage, which names the field."""
+    """Decode and validate a request. Raises MalformedMessage, which names the invalid field."""
     request = parse(pb.WatchRequest, raw)
     kinds = set(request.kinds)
     if not kinds <= {pb.EVENT_KIND_PUT, pb.EVENT_KIND_DELETE}:
@@ -81,20 +80,20 @@ def _from_revision(request: pb.WatchRequest) -> int | None:
     if not request.HasField("from_revision"):
         return None
     if not 1 <= request.from_revision <= NUMBER_MAX:
-        malformed("from_revision: revisions begin at 1; leave it out to begin with the present")
+        malformed("from_revision: revisions start at 1; omit it to watch for future changes")
     return request.from_revision
 
 
 def _keys(request: pb.WatchRequest) -> KeyRange:
     selector = request.WhichOneof("selector")
     if selector is None:
-        malformed("no keys: give one of key, prefix and range")
+        malformed("no keys: set one of key, prefix and range")
     if selector == "prefix":
         return prefix_range(request.prefix)
     if selector == "range":
         return _range(request.range)
     if not request.key:
-        malformed("key: it is empty; for all keys watch the empty prefix")
+        malformed("key: must not be empty; to watch all keys, use an empty prefix")
     return single_key(request.key)
 
 
@@ -102,7 +101,7 @@ def _range(keys: pb.KeyRange) -> KeyRange:
     if not keys.HasField("end"):
         return KeyRange(keys.start, None)
     if keys.start >= keys.end:
-        malformed("range: it is empty, because end is not behind start")
+        malformed("range: end must be greater than start")
     return KeyRange(keys.start, keys.end)
 
 
@@ -124,13 +123,13 @@ def encode_cancelled(reason: str, resume_revision: int, detail: str) -> bytes:
 
 
 def encode_change(change: Change, *, previous: bool) -> Iterator[bytes]:
-    """One response, or several if it is large: each is made when it is asked for."""
+    """Yield the responses for a change, encoding each on demand. A large change has several."""
     for events, continued in _parts(change):
         yield _encode_part(change.revision, events, previous=previous, continued=continued)
 
 
 def _parts(change: Change) -> Iterator[tuple[list[Event], bool]]:
-    """The events of each response, and whether another one follows."""
+    """Yield the events of each response, and whether another response follows."""
     part, part_bytes = list[Event](), 0
     for event in change.events:
         size = event_bytes(event)
@@ -167,21 +166,21 @@ def _record(record: Record | None) -> pb.Record | None:
 
 
 class ChangeEncoder:
-    """Encodes a change once for all who watch the same keys, unless it is large."""
+    """A cache that encodes a change once for all watchers of the same keys, unless it is large."""
 
     def __init__(self) -> None:
         self._plain = Frames(lambda change: next(encode_change(change, previous=False)))
         self._with_previous = Frames(lambda change: next(encode_change(change, previous=True)))
 
     def encode(self, change: Change, *, previous: bool) -> Iterable[bytes]:
-        """As :func:`encode_change`."""
+        """Return the same responses as :func:`encode_change`, from the cache if possible."""
         _, continued = next(_parts(change))
         if continued:
             return encode_change(change, previous=previous)
         return ((self._with_previous if previous else self._plain).of(change),)
 
 
-# --- service
+# --- Service --------------------------------------------------------------------------------------
 
 WATCH_SERVICE = pb.DESCRIPTOR.services_by_name["Watch"].full_name
 _AUTHORIZATION = "authorization"
@@ -191,7 +190,7 @@ Send = Callable[[bytes], Awaitable[None]]
 
 
 class OpenWatch(Protocol):
-    """How a watch begins for a caller; raises as a service of the node does."""
+    """A function that opens a watch for a client. It raises the node service's errors."""
 
     async def __call__(
         self,
@@ -205,27 +204,27 @@ class OpenWatch(Protocol):
 
 
 class WatchService:
-    """Serves ``Watch``; raw bytes in and out."""
+    """The handlers of the ``Watch`` RPC, which take and return raw bytes."""
 
     def __init__(
         self, open_watch: OpenWatch, address_of: Callable[[str], str], *, streams_max: int
     ) -> None:
-        """``address_of``: ``host:port`` of a client, by what grpcio calls it."""
+        """Create the service. ``address_of`` maps grpcio's peer name to ``host:port``."""
         self._open_watch = open_watch
         self._address_of = address_of
         self._streams_max = streams_max
         self.streams = 0
-        """How many clients are being served."""
+        """The number of open streams."""
         self._encoder = ChangeEncoder()
 
     async def stream(self, call: StreamCall) -> None:
-        """Handler of the RPC on the port for clients. Raises CallFailed."""
+        """Serve a watch on the client port. Raises CallFailed."""
         credentials = call.metadata.get(_AUTHORIZATION, "").encode("utf-8", "replace")
         caller = Caller(credentials, call.certificate, host_of(call.peer))
         await self._serve(await call.receive() or b"", caller, call.send)
 
     async def watch(self, raw: bytes, context: Context) -> None:
-        """The same for grpcio, on the port of the nodes: no certificate there is a user's."""
+        """Serve a watch through grpcio on the peer port, where certificates identify no user."""
         metadata = context.invocation_metadata() or ()
         sent = [value for name, value in metadata if name == _AUTHORIZATION]
         credentials = ", ".join(map(str, sent)).encode("utf-8", "replace")
@@ -240,7 +239,8 @@ class WatchService:
         if self.streams >= self._streams_max:
             raise CallFailed(
                 Status.RESOURCE_EXHAUSTED,
-                f"this node serves {self._streams_max} streams already; watch at another one",
+                f"this node has reached its limit of {self._streams_max} watch streams; use "
+                "another node",
             )
         self.streams += 1
         try:
@@ -273,7 +273,7 @@ class WatchService:
                 for change in changes:
                     for part in self._encoder.encode(change, previous=request.previous):
                         await send(part)
-                        del part  # the next one may come much later
+                        del part  # free it now: the next change may be far off
                     del change
                 if not changes:
                     await send(encode_heartbeat(watch.progress))
