@@ -38,7 +38,8 @@ def test_members_of_the_released_program_are_named(first_release: Released, tmp_
             assert [finding["kind"] for finding in told["findings"]] == ["versions-differ"]
             for node in cluster.nodes:
                 assert node.request("PUT", "/key/a", json={"value": 1}).status_code == 200
-        assert all("broke off" not in node.log for node in cluster.nodes)
+        for malformed in ("broke off", "malformed stream"):  # as released, and as of today
+            assert all(malformed not in node.log for node in cluster.nodes)
         assert set(told_by_command(today).values()) == {"ok"}
         for node in cluster.nodes:
             told_states = told_by_command(node)

@@ -115,7 +115,7 @@ async def refuse(processes: Processes, released: Released) -> None:
     assert f"format version {NEWEST_LEVEL}, this release knows only up to" in words, words
     processes.move_data(node, former_data(processes))
     processes.start([node])
-    refusal = f"levels up to {released.level}, but the cluster has been at level {NEWEST_LEVEL}"
+    refusal = f"up to {released.level}, but the cluster uses version {NEWEST_LEVEL}"
 
     async def is_told() -> bool:
         return refusal in processes.said(node)

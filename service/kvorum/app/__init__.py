@@ -1,1 +1,1 @@
-"""The composition root: the only place that knows every part."""
+"""The composition root, which assembles a node process from all other packages."""

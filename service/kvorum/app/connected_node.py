@@ -1,4 +1,4 @@
-"""One node with its transport, put together from its parts; nothing here decides anything."""
+"""A Raft member wired to its transport, with the real clocks."""
 
 import asyncio
 import time
@@ -27,27 +27,27 @@ from kvorum.transport.transport import Transport
 
 _READINESS_INTERVAL_S = 0.1
 _READY_INTERVAL_S = 0.5
-"""While it is ready: only probes and watchers of the health service ask."""
+"""The polling interval once the node is ready."""
 _BOOT_TIME: Final[int] = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
-"""Counts suspension, which the monotonic clock does on macOS only, by its manual."""
+"""A clock that counts time spent suspended. On macOS the monotonic clock is documented to."""
 
 
 class SystemClock:
-    """The real clock."""
+    """The system's monotonic clock."""
 
     def monotonic_s(self) -> float:
         return time.monotonic()
 
 
 class BootTimeClock:
-    """Goes on while the machine is suspended."""
+    """A monotonic clock that keeps running while the machine is suspended."""
 
     def monotonic_s(self) -> float:
         return time.clock_gettime(_BOOT_TIME)
 
 
 class Node:
-    """A member of a cluster without its front ends: the member and its transport."""
+    """A cluster member and its transport, without the client-facing servers."""
 
     def __init__(
         self,
@@ -66,17 +66,17 @@ class Node:
         authenticator: PeerAuthenticator | None = None,
         audit: Audit | None = None,
     ) -> None:
-        """Create it inside the event loop that runs it.
+        """Assemble the node. Call this inside the event loop that will run it.
 
-        ``assigned`` is called when the cluster gave this node, which has nothing (yet, or any
-        more), another id: it must start anew under that. ``host`` tells of the machine. ``spans``:
-        without, nothing is traced. ``audit`` hears who did what.
+        ``assigned`` is called when the cluster gives this node another member id, with which it
+        must restart. ``host`` samples the machine's resources. ``spans`` enables tracing, and
+        ``audit`` enables the audit log.
         """
         own_facts = OwnFacts(assigned)
         tracing = None if spans is None else NodeTracing(spans, self._name_of)
         self.transport = Transport(
             transport_options,
-            lambda messages: self.member.deliver(messages),  # noqa: PLW0108 - it is made below
+            lambda messages: self.member.deliver(messages),  # noqa: PLW0108 - created below
             own_facts,
             self._open_watch,
             observer=metrics.peers,
@@ -105,7 +105,7 @@ class Node:
         )
         own_facts.member = self.member
         self.service = self.member.service
-        self.has_been_ready = asyncio.Event()  # as :meth:`report_readiness` saw it
+        self.has_been_ready = asyncio.Event()  # set by report_readiness()
         metrics.peers.name_by(lambda members: labels_of(members, self._name_of))
         show_member(self.member, metrics.member, self._name_of)
 
@@ -117,16 +117,15 @@ class Node:
         return self.transport.etcd_address_of(member) or self.member.machine.etcd_address_of(member)
 
     def announce_stop(self) -> None:
-        """Clients are to go elsewhere from now on; watchers are told where to go on."""
+        """Report not ready, and cancel all watches with the revision at which to resume."""
         self.service.readiness.announce_stop()
         self.transport.set_ready(False)
         self.member.hub.close()
 
     async def report_readiness(self) -> None:
-        """Keep the health service's word on this node true, until cancelled.
+        """Keep the gRPC health status up to date until cancelled.
 
-        Looked at now and then rather than at every change: readiness follows from half a
-        dozen things, and only probes ask for it.
+        Readiness depends on many components and only probes read it, so it is polled.
         """
         while True:
             is_ready, _ = self.service.is_ready()
@@ -134,7 +133,7 @@ class Node:
             if is_ready:
                 self.has_been_ready.set()
             interval_s = _READY_INTERVAL_S if is_ready else _READINESS_INTERVAL_S
-            await asyncio.sleep(interval_s)  # a poll: nothing tells of readiness
+            await asyncio.sleep(interval_s)
 
     async def _open_watch(
         self,
@@ -154,6 +153,6 @@ class Node:
         return service.watch(keys, from_revision=from_revision, puts=puts, deletes=deletes)
 
     def _name_of(self, member: str) -> str:
-        """SELF_ID of a member; its id until it is known."""
+        """Return the member's SELF_ID, or its member id if that is not known yet."""
         known = self.member.machine.members.get(member)
         return known.name if known else self.transport.names.id_of(member) or member

@@ -1,4 +1,4 @@
-"""The server for programs that speak etcd's API, on a port of its own."""
+"""The server for etcd's API, which listens on ETCD_ADDRESS."""
 
 import asyncio
 import socket
@@ -10,7 +10,7 @@ from typing import cast
 from prometheus_client import CollectorRegistry
 
 from kvorum.app.connected_node import Node
-from kvorum.app.options import browser_rules
+from kvorum.app.options import listener_rules
 from kvorum.app.web import WebServer
 from kvorum.etcd.api import METHODS, STREAMS
 from kvorum.etcd.cluster import Promotions
@@ -28,21 +28,21 @@ from kvorum.telemetry.metrics.requests import ClientSample
 from kvorum.tls.connection import Gate
 
 _STOPPED = "etcdserver: server stopped"
-"""Clients go on elsewhere by themselves."""
+"""etcd clients retry on another endpoint when they see this error."""
 _LONG_CALLS = STREAMS | {"Lock", "Campaign"}
 _SHORT_CALLS = frozenset(each.path for name, each in METHODS.items() if name not in _LONG_CALLS)
-"""Some of these are streams to the server, but not to clients."""
+"""The calls that finish quickly. The server implements some of them as streams."""
 _DRAIN_POLL_S = 1.0
 _KEEP_ALIVE = METHODS["LeaseKeepAlive"].path
 
 
 def ttl_s_min(election_timeout_ms: int) -> int:
-    """As in etcd: one and a half election time-outs, and two seconds."""
+    """Return the minimum lease TTL. As in etcd, it is 1.5 election timeouts and at least 2 s."""
     return max(2, ceil(1.5 * election_timeout_ms / 1000))
 
 
 class EtcdServer:
-    """Listens on ``sockets``, which are none if nobody wants it."""
+    """The gRPC and HTTP/1.1 server for etcd clients. ``sockets`` is empty if it is disabled."""
 
     def __init__(
         self,
@@ -55,7 +55,10 @@ class EtcdServer:
         sockets: Sequence[socket.socket],
         connections_max: int,
     ) -> None:
-        """Beyond ``connections_max`` clients are sent away; ``durations`` are those of calls."""
+        """Create the server. It rejects clients above ``connections_max``.
+
+        ``durations`` holds the latency histogram of each method.
+        """
         self._sockets = sockets
         self._listeners: list[asyncio.Server] = []
         guard = node.member.guard
@@ -73,7 +76,7 @@ class EtcdServer:
         if sockets:
             registry.register(self._calls)
         handlers = self._calls.counted(handlers)
-        pages = browser_rules(settings, settings.etcd_address or settings.rest_address)
+        pages = listener_rules(settings, settings.etcd_address or settings.rest_address)
         http = EtcdHttp(
             guard,
             handlers,
@@ -90,7 +93,7 @@ class EtcdServer:
         self._server = Server(Handlers(handlers.unary, streams), http1=self._web.protocol)
         self._connections_max = connections_max
         self._refused = 0
-        self.gate: Gate | None = None  # with one this port speaks TLS
+        self.gate: Gate | None = None  # set to enable TLS
 
     def set_serving(self, state: Serving) -> None:
         """Accept gRPC connections only while the node serves. HTTP/1.1 is always accepted.
@@ -110,7 +113,7 @@ class EtcdServer:
     def _go_away(self, spared: Collection[str]) -> None:
         """Send GOAWAY on established gRPC connections, and end the streams that are not spared."""
         for each in tuple(self._server.connections):
-            if each.connection is not None:  # else its first call may be on its way
+            if each.connection is not None:  # otherwise its first call may be in flight
                 each.stop(_STOPPED, spared)
 
     async def start(self) -> None:
@@ -119,18 +122,18 @@ class EtcdServer:
             self._listeners.append(await loop.create_server(self._protocol, sock=bound))
 
     def free(self) -> int:
-        """How many connections there may still be."""
+        """Return how many more connections can be accepted."""
         return self._connections_max - self.connected()
 
     def connected(self) -> int:
-        """Clients of gRPC, and those that speak HTTP/1.1."""
+        """Return the number of open gRPC and HTTP/1.1 connections."""
         return len(self._server.connections) + self._web.connected()
 
     def sample(self) -> ClientSample:
         return ClientSample(self.connected(), self._connections_max, self._refused)
 
     def ended(self) -> Counter[tuple[str, ...]]:
-        """Calls by method and code, as the node's other gRPC server counts them."""
+        """Return the number of finished calls by method and code, labelled as on the peer port."""
         ended = self._calls.ended()
         return Counter({(path[1:], status.name): count for path, status, count in ended})
 
@@ -144,21 +147,21 @@ class EtcdServer:
         return RejectingProtocol()
 
     async def run(self) -> None:
-        """What clients asked for and is done later, and drains; until cancelled."""
+        """Run deferred learner promotions and redirect clients during drains, until cancelled."""
         async with asyncio.TaskGroup() as tasks:
             tasks.create_task(self._promotions.run(), name="promotions")
             if self._sockets:
                 tasks.create_task(self._redirect_during_drain(), name="drains")
 
     async def _redirect_during_drain(self) -> None:
-        """During a drain clients of gRPC are asked to connect anew; what is under way goes on.
+        """Ask gRPC clients to reconnect during a drain. Calls in progress continue.
 
-        Again and again, as some come back until load balancers have heard of it.
+        This repeats, because clients return until their load balancer has noticed the drain.
         """
         while True:
             if self._is_draining():
                 self._go_away(spared=self._server.handlers.stream)
-            await asyncio.sleep(_DRAIN_POLL_S)  # a poll: a drain also ends by itself
+            await asyncio.sleep(_DRAIN_POLL_S)  # polled, because a drain can also expire
 
     def send_away(self, spared: Collection[str] = _SHORT_CALLS) -> None:
         """Tell all connected clients to reconnect, and end the streams that are not spared."""
@@ -166,11 +169,11 @@ class EtcdServer:
         self._web.send_away()
 
     def send_to_leader(self) -> None:
-        """The same while this node hears of none; but it gives snapshots without one."""
+        """Disconnect clients because there is no leader. Snapshots need none, so they continue."""
         self.send_away(spared=_SHORT_CALLS | {METHODS["Snapshot"].path})
 
     async def stop(self, *, grace_s: float) -> None:
-        """Streams and waits for a lock end at once; other calls have ``grace_s`` to be answered."""
+        """Stop the server. Streams and lock waits end at once; other calls get ``grace_s``."""
         for listener in self._listeners:
             listener.close()
         if self.gate is not None:

@@ -1,4 +1,4 @@
-"""How many clients a port serves at a time: files have to stay free for the log and the peers."""
+"""Protections for the HTTP ports: a connection limit, parse errors, and Upgrade header removal."""
 
 import logging
 import re
@@ -14,15 +14,15 @@ from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 from kvorum.rest.http.asgi import ASGIApp, HTTPScope, Receive, Scope, Send
 from kvorum.rest.http.unread_answers import UnreadAnswers
 
-# --- room
+# --- Connection limit -----------------------------------------------------------------------------
 
 LATE_MAX: Final = 16
-"""Clients beyond the others who are told so, or how the node is."""
+"""The connections reserved for clients above the limit, which get only a 503 or a probe."""
 _WARNING_INTERVAL_S: Final = 30.0
 PROBES: Final = frozenset({"/livez", "/readyz", "/metrics"})
 _REFUSAL: Final = (
     b'{"type":"urn:kvorum:problem:rejected","title":"Rejected","status":503,'
-    b'"detail":"this node has as many clients as it can serve; ask another one, or try later"}'
+    b'"detail":"this node has as many clients as it can serve; use another node or retry later"}'
 )
 _HEADERS: Final = [
     (b"content-type", b"application/problem+json"),
@@ -40,9 +40,10 @@ class Connection(Protocol):
 
 
 class Room:
-    """Whoever comes while there is some is served for as long as they stay.
+    """A limit on open connections, which keeps file descriptors free for the log and peers.
 
-    Whoever comes later is refused, but for probes and scrapes: it shows from outside what is wrong.
+    A connection that is accepted below the limit is served until it closes. Above the limit only
+    probes and metrics are served, so that the overload is visible from outside.
     """
 
     def __init__(self, connections_max: int) -> None:
@@ -54,7 +55,10 @@ class Room:
         self._warned_s = -_WARNING_INTERVAL_S
 
     def enter(self, connection: Connection, connected: int) -> bool:
-        """Whether it is served; ``connected`` counts all there are, with this one."""
+        """Register a new connection, and return whether it is within the limit.
+
+        ``connected`` is the number of open connections, including this one.
+        """
         if connected - len(self._late) <= self.connections_max - self._late_max:
             return True
         if self._late and len(self._late) >= self._late_max:
@@ -69,7 +73,7 @@ class Room:
         self._late.pop(connection, None)
 
     def for_late(self, app: ASGIApp) -> ASGIApp:
-        """``app`` for those who are not served."""
+        """Restrict ``app`` to probes and metrics. All other requests get 503."""
 
         async def serve(scope: Scope, receive: Receive, send: Send) -> None:
             if cast("HTTPScope", scope)["path"] in PROBES:
@@ -86,24 +90,22 @@ class Room:
         if now_s - self._warned_s >= _WARNING_INTERVAL_S:
             self._warned_s = now_s
             _log.warning(
-                "as many clients are connected as the limit on open files allows; others are "
-                "refused. Close idle connections, spread clients over the nodes, or raise the "
-                "limit (ulimit -Hn)",
+                "rejecting new clients: the open file limit allows no more connections. Close "
+                "idle connections, spread clients over the nodes, or raise the limit (ulimit -Hn)",
                 extra={"connections_max": self.connections_max},
             )
 
 
-# --- refusals:
-# What is answered to a client whose request cannot be read as HTTP.
+# --- Invalid requests -----------------------------------------------------------------------------
 
 URL_BYTES_MAX = 65_535
-"""The parser's own limit."""
+"""The limit of the httptools parser."""
 _AFTER_URL = "Expected HTTP/"
-"""What the parser says of a URL with a space in it."""
+"""The parser's error message for a URL that contains a space."""
 
 
 def refusal(status: HTTPStatus, why: str) -> bytes:
-    """The last answer on a connection, in plain text."""
+    """Build a plain-text HTTP error response that closes the connection."""
     body = f"{why}\n".encode("ascii", "backslashreplace")
     return (
         b"HTTP/1.1 %d %b\r\ncontent-type: text/plain; charset=utf-8\r\ncache-control: no-store\r\n"
@@ -112,10 +114,10 @@ def refusal(status: HTTPStatus, why: str) -> bytes:
 
 
 class ExplainingProtocol(HttpToolsProtocol):
-    """uvicorn's, but for one text that it has for all that its parser refuses."""
+    """uvicorn's HTTP protocol, with specific messages instead of one generic parse error."""
 
     def send_400_response(self, msg: str) -> None:
-        """Called while the parser's error is being handled."""
+        """Respond to a parse error. uvicorn calls this while it handles the parser's exception."""
         error = sys.exception()
         if error is not None and error.__context__ is not None:
             error = error.__context__  # it came from one of our callbacks
@@ -127,27 +129,24 @@ def _parse_error_response(error: BaseException | None, url_bytes: int, otherwise
     if isinstance(error, HttpParserInvalidMethodError):
         return refusal(
             HTTPStatus.NOT_IMPLEMENTED,
-            "This method is unknown. Methods are written in capitals: GET, PUT, POST, PATCH, "
-            "DELETE, HEAD, OPTIONS.",
+            "Unknown HTTP method. Methods are upper case: GET, PUT, POST, PATCH, DELETE, HEAD, "
+            "OPTIONS.",
         )
     if url_bytes > URL_BYTES_MAX:
         return refusal(
             HTTPStatus.REQUEST_URI_TOO_LONG,
-            f"The URL has {url_bytes} bytes; at most {URL_BYTES_MAX} are read.",
+            f"The URL has {url_bytes} bytes; the limit is {URL_BYTES_MAX}.",
         )
     if isinstance(error, HttpParserInvalidURLError) or _AFTER_URL in str(error):
         return refusal(
             HTTPStatus.BAD_REQUEST,
-            "The URL has a character that must be percent-encoded: a space is %20, an umlaut as in "
-            "prefix=f%C3%BCr. curl does that by itself with -G --data-urlencode.",
+            "The URL has a character that must be percent-encoded, such as a space (%20) or a "
+            "non-ASCII letter (prefix=f%C3%BCr). With curl, use -G --data-urlencode.",
         )
-    return refusal(HTTPStatus.BAD_REQUEST, f"This is no HTTP/1.1 request: {error or otherwise}.")
+    return refusal(HTTPStatus.BAD_REQUEST, f"Invalid HTTP/1.1 request: {error or otherwise}.")
 
 
-# --- upgrade_offers:
-# Offers to change to another protocol, which are left out of requests (RFC 9110 §7.8).
-#
-# The parser would take whatever follows the head of such a request for that protocol.
+# --- Upgrade headers ------------------------------------------------------------------------------
 
 _NAME: Final = b"upgrade:"
 _LINE: Final = re.compile(rb"^upgrade:[^\n]*\n", re.IGNORECASE | re.MULTILINE)
@@ -156,18 +155,23 @@ _HEAD_ENDS: Final = b"\r\n\r\n"
 
 
 class UpgradeOffers:
-    """Is shown all that comes on a connection, in whatever pieces."""
+    """A filter that removes Upgrade headers from requests, which RFC 9110 §7.8 lets servers ignore.
+
+    The parser would otherwise treat everything after the headers as the other protocol. Pass it all
+    bytes of a connection, in chunks of any size.
+    """
 
     __slots__ = ("_kept", "_passed")
 
     def __init__(self) -> None:
-        self._kept = b""  # the beginning of a line that may be an offer
-        self._passed = b""  # the last bytes before
+        self._kept = b""  # a partial line that may be an Upgrade header
+        self._passed = b""  # the last three bytes that were returned
 
     def without(self, data: bytes, *, in_head: bool, is_new: bool) -> bytes:
-        """The same, but for offers in the first head.
+        """Return ``data`` without the Upgrade headers of the first request in it.
 
-        ``in_head``: it begins within a request's head; ``is_new``: with a request.
+        ``in_head`` means that ``data`` starts within a request's headers, and ``is_new`` that it
+        starts a new request.
         """
         if is_new:
             self._passed = b""
@@ -181,7 +185,7 @@ class UpgradeOffers:
         end = (self._passed + data).find(_HEAD_ENDS)
         behind = len(data) if end < 0 else end + len(_HEAD_ENDS) - len(self._passed)
         head, rest = data[:behind], data[behind:]
-        # Behind the line that was under way; a request's first one is no header either.
+        # Skip the line in progress, or the request line: neither starts a header.
         start = 0 if self._passed.endswith(b"\n") else head.find(b"\n") + 1 or len(head)
         last = max(start, head.rfind(b"\n") + 1)
         if end < 0 and _may_be_offer(head[last:]):
@@ -190,7 +194,7 @@ class UpgradeOffers:
 
 
 def _may_be_offer(line: bytes) -> bool:
-    """Of which more is to come."""
+    """Return whether an incomplete line could be the start of an Upgrade header."""
     if not 0 < len(line) <= _KEPT_BYTES_MAX:
         return False
     beginning = line[: len(_NAME)].lower()

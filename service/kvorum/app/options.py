@@ -1,4 +1,4 @@
-"""Settings into the options of each part."""
+"""Translation of the settings into each component's options, and tracing set-up."""
 
 import hashlib
 import logging
@@ -23,17 +23,15 @@ if TYPE_CHECKING:
     from kvorum.telemetry.otel import Tracing
 
 
-# --- options
-
 _TICKS_PER_HEARTBEAT = 10
 _RECONNECT_MS = (100, 1000)
 
 
 def bootstrap_cluster_id(members: Sequence[str]) -> str:
-    """The same 16 hex digits on every node that was given the same members.
+    """Derive a cluster id of 16 hex digits from the initial members.
 
-    Nodes of one first configuration find each other without talking; those of
-    another one are strangers from the first handshake on.
+    Nodes with the same initial members agree on it without communicating. Nodes with different ones
+    reject each other in the handshake.
     """
     return hashlib.sha256("\n".join(sorted(members)).encode()).hexdigest()[:16]
 
@@ -85,7 +83,7 @@ def node_options(settings: Settings, identity: Identity, *, has_open_peers: bool
 
 
 def _advertised_address(settings: Settings) -> str:
-    """Where others reach this node's API: its peer address tells the host if it listens on all."""
+    """Return ETCD_ADDRESS for clients, with a wildcard host replaced by that of SELF_ADDRESS."""
     if not settings.etcd_address:
         return ""
     host, port = split_address(settings.etcd_address)
@@ -102,9 +100,10 @@ def transport_options(
     *,
     descriptors: int,
 ) -> TransportOptions:
-    """``members``: those of the membership that the node starts with; ``version``: its release.
+    """Build the transport's options.
 
-    ``descriptors``: that connections to the port of the nodes may take.
+    ``members`` is the membership at start-up, ``version`` is this release, and ``descriptors`` is
+    the number of file descriptors that the peer port may use.
     """
     return TransportOptions(
         self_address=settings.self_address,
@@ -127,13 +126,17 @@ def transport_options(
 
 
 def _reconnect_ms(settings: Settings) -> int:
-    """Whoever lost its disk is to hear of its cluster before it would elect itself."""
+    """Return the longest delay between attempts to dial a peer.
+
+    It is below the election timeout, so that a node that lost its disk hears from its cluster
+    before it elects itself.
+    """
     least, most = _RECONNECT_MS
     return min(most, max(least, settings.min_election_timeout_ms * 9 // 10))
 
 
-def browser_rules(settings: Settings, address: str) -> BrowserRules:
-    """What web pages may do where this node listens on ``address``."""
+def listener_rules(settings: Settings, address: str) -> BrowserRules:
+    """Build the Host and Origin rules for the port that listens on ``address``."""
     own = (split_address(settings.self_address)[0], socket.gethostname())
     listens_on = split_address(address)[0]
     return rules(listens_on, own, settings.allowed_hosts, settings.allowed_origins)
@@ -142,15 +145,12 @@ def browser_rules(settings: Settings, address: str) -> BrowserRules:
 def rest_options(settings: Settings, version: str, *, has_open_peers: bool) -> RestOptions:
     return RestOptions(
         version=version,
-        browsers=browser_rules(settings, settings.rest_address),
+        browsers=listener_rules(settings, settings.rest_address),
         has_open_peers=has_open_peers,
         key_bytes_max=settings.key_bytes_max,
         value_bytes_max=settings.value_bytes_max,
     )
 
-
-# --- tracing:
-# Tracing of a node, if its settings want any.
 
 _log = logging.getLogger("kvorum.node")
 
@@ -168,18 +168,19 @@ def tracing_options(settings: Settings, version: str) -> TracingOptions:
 
 
 def open_tracing(settings: Settings, version: str, metrics: SpanMetrics) -> "Tracing | None":
-    """None if it is off: then OpenTelemetry is not even loaded. Log lines tell their traces.
+    """Start tracing, and add trace ids to log lines. Return None if tracing is disabled.
 
-    What only OpenTelemetry reads may be meant for other programs: it keeps no node from starting.
+    OpenTelemetry is imported only if it is enabled. An invalid OTEL_ variable may be meant for
+    another program, so it disables tracing and does not prevent the node from starting.
     """
     if not settings.otel_exporter_otlp_endpoint:
         return None
 
-    from kvorum.telemetry.otel import TraceIds, Tracing  # noqa: PLC0415 - only if it is on
+    from kvorum.telemetry.otel import TraceIds, Tracing  # noqa: PLC0415 - slow to import
 
     try:
         tracing = Tracing(tracing_options(settings, version))
-    except Exception as error:  # noqa: BLE001 - it has many kinds for a value that it cannot read
+    except Exception as error:  # noqa: BLE001 - the SDK raises many types for invalid values
         _log.warning("tracing is disabled: an OTEL_ variable has an invalid value: %s", error)
         return None
     for handler in logging.getLogger().handlers:

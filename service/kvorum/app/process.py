@@ -1,4 +1,10 @@
-"""A node as a process: start, serve until told to stop, stop in order."""
+"""The node process: start-up, the main task group, and orderly shutdown.
+
+Start-up binds the client ports, locks the data directory, recovers the snapshot and log, and starts
+the transport and the servers. All long-running tasks share one ``TaskGroup``, so a failure in any
+of them stops the process. If the cluster assigns the node another member id, it shuts down and
+starts again within the same process.
+"""
 
 import asyncio
 import ctypes
@@ -65,12 +71,11 @@ if TYPE_CHECKING:
     from kvorum.telemetry.otel import Tracing
 
 
-# --- disk_usage:
-# How much room the data take, and how much is left.
+# --- Host resources -------------------------------------------------------------------------------
 
 
 class DiskUsage:
-    """Asks the file system anew at each scrape; what it does not tell has no series."""
+    """Disk metrics, read from the file system at each scrape. Unavailable values are None."""
 
     def __init__(self, directory: DataDirectory, log: Wal, snapshots: Snapshots) -> None:
         self._directory = directory
@@ -93,35 +98,32 @@ class DiskUsage:
         )
 
     def free_bytes(self) -> int | None:
-        """What an ordinary user may still write."""
+        """Return the free space that an unprivileged user can write to."""
         return _space(self._directory.path)[0]
 
 
 def _space(path: Path) -> tuple[int, int] | tuple[None, None]:
-    """Bytes that an ordinary user may still write, and all of them."""
+    """Return the file system's free bytes for unprivileged users, and its total bytes."""
     try:
         found = os.statvfs(path)
     except OSError:
-        return None, None  # the log will say what is wrong with the disk
+        return None, None  # the WAL reports disk failures
     return found.f_bavail * found.f_frsize, found.f_blocks * found.f_frsize
 
 
 def _modified_s(path: Path) -> float | None:
-    """Unix time; None if the file was replaced by a newer one this moment."""
+    """Return the file's modification time, or None if a newer snapshot has just replaced it."""
     try:
         return path.stat().st_mtime
     except OSError:
         return None
 
 
-# --- host:
-# The machine below a node, for those who look after it.
-
 _STATM = Path("/proc/self/statm")
 
 
 def host_sample(release: str, url: str, disk: DiskUsage, metrics: DiskMetrics) -> HostSample:
-    """As it is now; what the system does not tell is None."""
+    """Sample this machine for the node's status. Unavailable values are None."""
     sync_s = metrics.sync_s
     return HostSample(
         release=release,
@@ -133,7 +135,7 @@ def host_sample(release: str, url: str, disk: DiskUsage, metrics: DiskMetrics) -
 
 
 def _resident_bytes() -> int | None:
-    """Memory that the process has in use."""
+    """Return the resident memory of this process, or None if it is unavailable."""
     try:
         pages = int(_STATM.read_text().split()[1])
     except OSError:
@@ -141,22 +143,18 @@ def _resident_bytes() -> int | None:
     return pages * os.sysconf("SC_PAGE_SIZE")
 
 
-# --- freed_memory:
-# Memory that was freed, and that the C library keeps for later.
-
-
 def trim_memory() -> None:
-    """To the system, as far as whole pages are free; does nothing unless the library is glibc.
+    """Return free heap pages to the operating system. Does nothing without glibc.
 
-    A start needs memory for the whole log behind the last snapshot, all of it in a thread. What is
-    freed between things that stay would never leave the process.
+    Recovery loads all entries after the last snapshot in a worker thread. glibc would otherwise
+    keep that memory, because it is freed between allocations that stay alive.
     """
     trim = getattr(ctypes.CDLL(None), "malloc_trim", None)
     if trim is not None:
         trim(0)
 
 
-# --- process
+# --- Process --------------------------------------------------------------------------------------
 
 _log = logging.getLogger("kvorum.node")
 
@@ -165,40 +163,39 @@ STOPPED, FAILED = 0, 1
 _RELEASE = version("kvorum")
 
 _WRONG_FIRST_MEMBERS = (
-    "OTHER_NODES is not what this node first started with, and it has never had a leader: it still "
-    "takes %s for the members of its cluster. If that is wrong, empty DATA_DIR of all nodes that "
-    "say so, and start them again"
+    "OTHER_NODES is not what this node first started with, and it has never had a leader, so it "
+    "still uses the initial members %s. If they are wrong, empty DATA_DIR on every node that logs "
+    "this and restart those nodes"
 )
 
 _REQUESTS_END_S = 0.5
-"""How long requests may go on after a signal to stop."""
+"""How long requests may keep running after a stop signal."""
 
 _GRACE_S = 1.0
-"""How long a server waits for them altogether, then."""
+"""The total time that a server waits for requests during shutdown."""
 
 _SETTLED_S = 5.0
-"""After which a node that is ready has time for what nobody has asked for."""
+"""How long after becoming ready the node starts optional background work."""
 
 _UID_BYTES = 8
 
 _MIDDLE_COLLECTIONS_PER_FULL = 1000
-"""Of the garbage collector: about seven million objects more than were freed."""
+"""The threshold for full garbage collections: about seven million net allocations."""
 
 _SWITCH_INTERVAL_S = 0.0005
-"""How long the event loop may hold the interpreter while the log's thread, its sync done,
-waits to say so. The interpreter's 5 ms would be many syncs long."""
+"""How long the WAL thread may wait for the GIL after an fsync. The default 5 ms is many fsyncs."""
 
 
 def run(settings: Settings) -> int:
-    """Run one node until SIGTERM or SIGINT; the process's exit code.
+    """Run one node until SIGTERM or SIGINT, and return the exit code.
 
-    A new node that the cluster knows under another id than its address begins again as that
-    one; so does one that was removed and whose address was added anew. Raises
-    :class:`~kvorum.errors.StartError` if the node must not start.
+    The node restarts in place if the cluster assigns it another member id, which happens when it
+    joins or is added again after a removal. Raises :class:`~kvorum.errors.StartError` if it cannot
+    start.
     """
     sys.setswitchinterval(_SWITCH_INTERVAL_S)
-    # Otherwise every counter has a second series, with the time when it was made.
-    disable_created_metrics()  # type: ignore[no-untyped-call]  # the package's own omission
+    # Otherwise every counter gets a second series with its creation time.
+    disable_created_metrics()  # type: ignore[no-untyped-call]  # untyped upstream
     while True:
         code, assignment = _run_once(settings)
         if assignment is None:
@@ -207,7 +204,7 @@ def run(settings: Settings) -> int:
             "joining the cluster",
             extra={"member": assignment.member_id, "cluster": assignment.cluster_id},
         )
-        gc.unfreeze()  # else the former node's store would stay in memory beside the next one
+        gc.unfreeze()  # otherwise the previous store would stay in memory
         gc.collect()
 
 
@@ -225,7 +222,7 @@ def _run_once(settings: Settings) -> tuple[int, Assignment | None]:
 
 
 class _Sockets:
-    """Where clients reach this node; ``etcd`` is empty unless ETCD_ADDRESS is set."""
+    """The bound client sockets. ``etcd`` is empty unless ETCD_ADDRESS is set."""
 
     def __init__(self, settings: Settings) -> None:
         self.rest = bind(*split_address(settings.rest_address))
@@ -243,7 +240,7 @@ class _Sockets:
 
 
 def _apply_assignment(directory: DataDirectory, assignment: Assignment, settings: Settings) -> None:
-    """The directory becomes that of the member which the cluster knows this node as."""
+    """Record the assigned member id in the data directory. Move a removed member's data aside."""
     if not assignment.begins_anew:
         directory.adopt(assignment.member_id, assignment.cluster_id)
         return
@@ -252,8 +249,8 @@ def _apply_assignment(directory: DataDirectory, assignment: Assignment, settings
         assignment.member_id, _new_uid(), segment_bytes=settings.wal_segment_bytes
     )
     _log.warning(
-        "this node was removed from the cluster and added anew: it begins anew, and what it had "
-        "is put aside",
+        "this node was removed from the cluster and added again: it starts over, and its old data "
+        "was moved aside",
         extra={"member": assignment.member_id, "former": former, "aside": f"former-{former}"},
     )
 
@@ -276,7 +273,7 @@ def _open_directory(settings: Settings) -> DataDirectory:
 
 
 class _Process:
-    """What lives as long as the event loop."""
+    """The state of one run of the node, which lives as long as its event loop."""
 
     def __init__(self, settings: Settings, directory: DataDirectory, sockets: _Sockets) -> None:
         self._settings = settings
@@ -292,8 +289,8 @@ class _Process:
         ports = 3 if sockets.etcd else 2
         self._connections_max = allow_descriptors() // ports
         self._stop = Event()
-        self.assignment: Assignment | None = None  # under which this node has to begin again
-        self.is_signalled = False  # and must not
+        self.assignment: Assignment | None = None  # the id to restart with
+        self.is_signalled = False  # a stop signal cancels the restart
 
     async def run(self) -> int:
         self._tracing = open_tracing(self._settings, _RELEASE, self._metrics.spans)
@@ -337,8 +334,8 @@ class _Process:
                 _log.warning(_WRONG_FIRST_MEMBERS, ", ".join(members))
             else:
                 _log.info(
-                    "OTHER_NODES is not what this node first started with: the members of the "
-                    "cluster are those in its log (kvorum member list)"
+                    "OTHER_NODES is not what this node first started with; the membership in its "
+                    "log applies (see kvorum member list)"
                 )
         origin = origin_of(
             members, storage.snapshot, storage.state, found.hard_state, found.entries
@@ -370,7 +367,7 @@ class _Process:
         )
         await node.transport.start()
         self._log_start(origin)
-        found.entries.clear()  # the core has its own list, and lets go of them in time
+        found.entries.clear()  # the core has its own list, which it compacts
         return await self._serve(node)
 
     def _auditing(self) -> Audit | None:
@@ -407,7 +404,7 @@ class _Process:
         )
 
     async def _serve(self, node: Node) -> int:
-        """Until a signal, or until a part fails: then the others are cancelled."""
+        """Serve until a stop signal arrives or a task fails. Return the exit code."""
         loop = asyncio.get_running_loop()
         for number in (signal.SIGTERM, signal.SIGINT):
             loop.add_signal_handler(number, self._on_signal)
@@ -454,10 +451,10 @@ class _Process:
                 await self._stop.wait()
                 _log.info("stopping")
                 await _stop(web, serving, etcd, node, others)
-        except* Exception as failures:  # noqa: BLE001 - whatever it is, it ends the process
+        except* Exception as failures:  # noqa: BLE001 - any failure stops the process
             for failure in _causes(failures):
                 where = None if isinstance(failure, StartError) else failure
-                _log.critical("this node stops: %s", failure, exc_info=where)
+                _log.critical("stopping after a fatal error: %s", failure, exc_info=where)
         else:
             code = STOPPED
         finally:
@@ -475,7 +472,7 @@ class _Process:
             is_draining=node.service.drain.is_on,
             requires_certificate=self._settings.tls_client_cert_required,
         )
-        node.member.fence.when_raised(web.send_away)  # a client that is idle now asks another node
+        node.member.fence.when_raised(web.send_away)  # idle clients reconnect to another node
         return web
 
     def _background(self, node: Node, tasks: TaskGroup) -> list[Task[None]]:
@@ -490,7 +487,7 @@ class _Process:
 
     def _auth_tasks(self, node: Node, web: WebServer, tasks: TaskGroup) -> list[Task[None]]:
         guard, requires_certificate = node.member.guard, self._settings.tls_client_cert_required
-        door = serve_admin_socket(
+        admin = serve_admin_socket(
             self._settings.data_dir,
             lambda: web.protocol(is_owners=True),
             lambda: requires_certificate or guard.has_users,
@@ -502,14 +499,18 @@ class _Process:
         if self._settings.tls_client_ca_file is not None and not requires_certificate:
             setup.append(warn_of_anonymous_access(guard, node.has_been_ready))
         return [
-            tasks.create_task(door, name="owner's door"),
-            *(tasks.create_task(one, name="first users") for one in setup),
+            tasks.create_task(admin, name="admin socket"),
+            *(tasks.create_task(one, name="auth set-up") for one in setup),
         ]
 
 
 @contextmanager
 def _sighup_handler(handler: Callable[[], None]) -> Iterator[None]:
-    """Unlike the loop's own handlers this one leaves no moment in which SIGHUP ends the process."""
+    """Call ``handler`` on the event loop for each SIGHUP.
+
+    ``loop.add_signal_handler`` is not used, because it leaves a moment in which SIGHUP would kill
+    the process.
+    """
     call = asyncio.get_running_loop().call_soon_threadsafe
     before = signal.signal(signal.SIGHUP, lambda _number, _frame: call(handler))
     try:
@@ -528,7 +529,7 @@ def _open_audit(settings: Settings, metrics: ServiceMetrics) -> AuditLog | None:
 
 
 def _causes(failures: ExceptionGroup[Exception]) -> Iterator[Exception]:
-    """Those at the bottom of groups within groups: they say what happened."""
+    """Yield the leaf exceptions of nested exception groups."""
     for failure in failures.exceptions:
         if isinstance(failure, ExceptionGroup):
             yield from _causes(failure)
@@ -550,7 +551,7 @@ async def _prepare(rest: FrontEnd, node: Node) -> None:
 
 
 def _send_to_leader(web: WebServer, etcd: EtcdServer) -> None:
-    """Behind a load balancer only a new connection leads to a node that has one."""
+    """Disconnect clients, so that a load balancer can route them to a node that has a leader."""
     web.send_away()
     etcd.send_to_leader()
 
@@ -558,16 +559,18 @@ def _send_to_leader(web: WebServer, etcd: EtcdServer) -> None:
 async def _stop(
     web: WebServer, serving: Task[None], etcd: EtcdServer, node: Node, others: list[Task[None]]
 ) -> None:
-    """Not ready any more, and watches end: they can go on elsewhere, and would last for ever.
+    """Shut the node down in order.
 
-    Then leadership, so that nobody waits for it; then clients, peers, and the core.
+    1. Report not ready and cancel watches, which would never finish and can resume elsewhere.
+    2. Transfer leadership, so that the cluster does not wait for an election timeout.
+    3. Stop the client servers, then the transport, then the remaining tasks.
     """
     node.announce_stop()
     await node.member.hand_over()
     web.should_exit = True
     ending = [serving, asyncio.create_task(etcd.stop(grace_s=_GRACE_S), name="etcd")]
     await asyncio.wait(ending, timeout=_REQUESTS_END_S)
-    # Those left are told what is known, before the server cuts them off.
+    # Respond to the remaining requests before the servers close their connections.
     node.member.give_up_requests()
     await asyncio.gather(*ending)
     await node.transport.stop()
@@ -576,10 +579,10 @@ async def _stop(
 
 
 def _tune_gc() -> None:
-    """What exists now lives until the end: looking at it again would only cost pauses.
+    """Exclude existing objects from garbage collection, and make full collections rare.
 
-    Full collections come seldom from here on: with thousands of connections each takes long
-    enough to end its leadership. Cycles that live briefly go with the younger ones.
+    Objects that exist now live until exit. With thousands of connections, a full collection pauses
+    long enough to lose leadership. Young collections still free short-lived cycles.
     """
     gc.collect()
     gc.freeze()

@@ -1,9 +1,9 @@
-"""A backup into the data directory of one member of a new cluster.
+"""Restoring a backup into the data directory of one member of a new cluster.
 
-Every member restores the same file by itself; that they agree on everything, without talking,
-follows from what goes in: the file, the members, how far the revision is raised, and the restore
-id. The last is another one each time that somebody restores, so that two clusters made of one
-backup are strangers to each other, and the later one goes on above the earlier one.
+Each member restores the same file independently. The result is deterministic given the file, the
+members, the revision bump and the restore id, so the members agree without communicating. Every
+restore has a new restore id. Two clusters restored from one backup therefore reject each other, and
+the later one starts at a higher revision.
 """
 
 import hashlib
@@ -27,30 +27,29 @@ from kvorum.storage.layout import Identity, format_at
 from kvorum.storage.snapshot_file import Head, SnapshotScan
 
 Progress = Callable[[int, int], None]
-"""``f(done, total)``, in bytes of the file."""
+"""A progress callback that receives the bytes read and the size of the file."""
 
 REVISION_MAX = 8 * 10**15
-"""Below 2^53, above which JSON numbers are not exact everywhere, with room to go on."""
+"""The highest starting revision. It leaves headroom below 2^53, the limit of exact JSON numbers."""
 _SHORT_MAX = 10**14 - 1
-"""What has more than 14 digits is rounded by clients in Lua, such as APISIX."""
+"""The largest 14-digit revision. Lua clients such as APISIX round longer numbers."""
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _MICROSECOND = timedelta(microseconds=1)
 _TICKS_SINCE_US = 1_767_225_600_000_000  # 2026
 _TICK_US = 10
-"""No cluster makes revisions faster; until 2057 as many have passed as 14 digits can tell."""
+"""No cluster creates revisions faster than one per tick. Ticks fit in 14 digits until 2057."""
 _FORM = re.compile(r"(\d{8}T\d{6}\.\d{6})-[0-9a-f]{8}", re.ASCII)
 _TIME = "%Y%m%dT%H%M%S.%f"
 _YEARS = range(1970, 2200)
-"""Until then a revision that is a time in microseconds is below 2^53, as JSON numbers must be."""
+"""The years in which a time in microseconds is below 2^53."""
 
 
 class RestoreId(Struct, frozen=True):
-    """What one restore is called: all nodes of the new cluster are given the same name.
+    """The identifier of one restore, which all nodes of the new cluster must share.
 
-    It is made once, of the time and chance. The chance tells apart two clusters that are made
-    of one backup; the time puts the revisions of the later one above all that the earlier made.
-    Compared and handed on as its text.
+    Its random part distinguishes clusters restored from the same backup. Its timestamp puts the
+    revisions of a later restore above those of an earlier one.
     """
 
     text: str  # 20260131T235959.123456-1f2e3d4c: UTC, and 32 random bits
@@ -58,33 +57,35 @@ class RestoreId(Struct, frozen=True):
 
 
 def new_restore_id(now_us: int, random_bits: int) -> RestoreId:
-    """``chance``: 32 random bits. Raises ValueError if the clock is beyond all reason."""
+    """Create an id from the time and 32 random bits. Raises ValueError if the clock is far off."""
     now = _EPOCH + timedelta(microseconds=now_us)
     return parse_restore_id(f"{now.strftime(_TIME)}-{random_bits:08x}")
 
 
 def parse_restore_id(text: str) -> RestoreId:
-    """Raises ValueError."""
+    """Parse the text form of a restore id. Raises ValueError."""
     form = _FORM.fullmatch(text)
     if form is None:
-        raise ValueError(f"{text!r} is no id of a restore, such as 20260131T235959.123456-1f2e3d4c")
+        raise ValueError(f"{text!r} is not a restore id such as 20260131T235959.123456-1f2e3d4c")
     time = datetime.strptime(form[1], _TIME).replace(tzinfo=UTC)
     if time.year not in _YEARS:
-        raise ValueError(f"{text!r} is of the year {time.year}: set the clock of that machine")
+        raise ValueError(
+            f"{text!r} is dated {time.year}; correct the clock of the machine that created it"
+        )
     return RestoreId(text, (time - _EPOCH) // _MICROSECOND)
 
 
 class Backup(Struct, frozen=True):
-    """A backup that was read to its end and loaded: nothing in it is damaged."""
+    """A backup that has been fully read, verified and loaded."""
 
     head: Head
     machine: StateMachine
     size_bytes: int
-    digest: str  # SHA-256 of what it holds, hexadecimal
+    digest: str  # hexadecimal SHA-256 of the contents
 
 
 class Restored(Struct, frozen=True):
-    """What a new cluster begins with, as this member's directory holds it."""
+    """A summary of the restored cluster's initial state."""
 
     cluster_id: str
     restore_id: str
@@ -95,15 +96,15 @@ class Restored(Struct, frozen=True):
     revision: int
     former_revision: int
     key_count: int
-    user_count: int = 0  # whose tokens and passwords are those of the backup
-    is_open: bool = True  # users do not count, if there are any
+    user_count: int = 0  # users keep the backup's passwords and tokens
+    is_open: bool = True  # authentication is not enforced
 
 
 class BackupLoader:
-    """A backup that is being read, checked and loaded, block by block."""
+    """An incremental loader that verifies a backup block by block."""
 
     def __init__(self, fs: Opener, path: Path) -> None:
-        """Reads no more than the head. Raises as :func:`load_backup` does."""
+        """Open the backup and read its header. Raises the same errors as :func:`load_backup`."""
         self._path = path
         self._scan = SnapshotScan(fs, path, None)
         self._restore = Restore()
@@ -111,7 +112,7 @@ class BackupLoader:
 
     @property
     def offset(self) -> int:
-        """All bytes before are loaded."""
+        """The number of bytes loaded so far."""
         return self._scan.offset
 
     @property
@@ -119,7 +120,7 @@ class BackupLoader:
         return self._scan.size_bytes
 
     def step(self) -> bytes | None:
-        """Loads one block, which it returns; None at the end."""
+        """Load the next block and return it, or return None at the end of the file."""
         block = self._scan.next_block()
         if block is not None:
             with self._naming_the_file():
@@ -128,7 +129,7 @@ class BackupLoader:
         return block
 
     def finish(self) -> Backup:
-        """What was loaded, once ``step`` has returned None."""
+        """Return the loaded backup. Call this after ``step`` has returned None."""
         with self._naming_the_file():
             machine = self._restore.finish()
         head = self._scan.head
@@ -151,7 +152,7 @@ class BackupLoader:
 
 
 def load_backup(fs: Opener, path: Path, progress: Progress) -> Backup:
-    """Raises SnapshotDamaged, which names file and place, and OSError."""
+    """Load and verify a backup. Raises SnapshotDamaged, with the file and position, or OSError."""
     loading = BackupLoader(fs, path)
     try:
         while loading.step() is not None:
@@ -172,13 +173,14 @@ def restored_cluster_id(
     *,
     with_users: bool,
 ) -> str:
-    """16 hex digits, the same for every member that restores the same in the same way.
+    """Derive the new cluster's id, 16 hex digits, from every input of the restore.
 
-    Those who would not hold equal states at equal entries are strangers to each other, and so
-    are those who are of two restores. ``revision`` is the first one: releases may differ in it.
+    Members that would start with different state, or that come from different restores, get
+    different ids and reject each other. The starting ``revision`` is included because releases may
+    compute it differently.
     """
     last = backup.head.last
-    told = [
+    inputs = [
         "restored",
         backup.head.cluster_id,
         backup.digest,
@@ -189,8 +191,8 @@ def restored_cluster_id(
         *sorted(members),
     ]
     if not with_users:
-        told.append("without users")
-    return hashlib.sha256("\n".join(told).encode()).hexdigest()[:16]
+        inputs.append("without users")
+    return hashlib.sha256("\n".join(inputs).encode()).hexdigest()[:16]
 
 
 def restore_backup(
@@ -209,16 +211,18 @@ def restore_backup(
     segment_bytes: int,
     progress: Progress,
 ) -> Restored:
-    """Make ``data_dir`` that of the member at ``address``, of a new cluster of ``members``.
+    """Restore a backup into ``data_dir``, for the member at ``address`` of a new cluster.
 
-    All of them are voters from the start. History and outcomes are forgotten, and no revision
-    that a client may have seen is used twice. Users, roles and service tokens stay as the backup
-    has them, so what was revoked since is valid again. Without ``with_users`` the new cluster
-    serves everybody; all members are to be restored alike. The backup is read through ``opener``,
-    or else ``fs``. Raises DataDirectoryError, SnapshotDamaged, OSError of ``backup_path``.
+    All ``members`` start as voters. History and request outcomes are discarded, and no revision
+    that a client may have seen is reused. Users, roles and service tokens are those of the backup,
+    so credentials that were revoked since are valid again. Without ``with_users``, authentication
+    is disabled. All members must be restored with the same options.
+
+    The backup is read through ``opener`` if given, otherwise through ``fs``. Raises
+    DataDirectoryError, SnapshotDamaged, or OSError if the backup cannot be read.
     """
     try:
-        check_empty(fs, data_dir)  # before anything takes long
+        check_empty(fs, data_dir)  # fail before the slow part
     except OSError as cause:
         raise DataDirectoryError(f"{data_dir}: {cause.strerror}") from cause
     backup = load_backup(opener or fs, backup_path, progress)
@@ -254,11 +258,11 @@ def restore_backup(
 
 
 def _first_revision(former_revision: int, bump_revision: int, restore_id: RestoreId) -> int:
-    """The time of the restore in ticks; in microseconds if it needs more than 14 digits anyway.
+    """Return the restored cluster's first revision, which is derived from the restore time.
 
-    No cluster that was restored earlier can have reached it, unless it made more than 100,000
-    revisions a second ever since. It is at least ``bump_revision`` above the backup's, whatever
-    the clock says.
+    It is the time in ticks, or in microseconds if it needs more than 14 digits anyway. A cluster
+    that was restored earlier cannot have reached it unless it sustained over 100,000 revisions per
+    second. Whatever the clock says, it is at least ``bump_revision`` above the backup's.
     """
     least = former_revision + bump_revision
     revision = max(least, (restore_id.time_us - _TICKS_SINCE_US) // _TICK_US)
@@ -266,7 +270,7 @@ def _first_revision(former_revision: int, bump_revision: int, restore_id: Restor
         revision = max(least, restore_id.time_us)
     if revision > REVISION_MAX:
         raise DataDirectoryError(
-            f"revision {former_revision} of the backup cannot go on as {revision}: at most "
-            f"{REVISION_MAX} is possible. Raise it less."
+            f"cannot raise the backup's revision {former_revision} to {revision}: the maximum is "
+            f"{REVISION_MAX}. Use a smaller --bump-revision."
         )
     return revision

@@ -1,4 +1,10 @@
-"""TLS of a node: one certificate for its clients' ports, one for the other nodes."""
+"""A node's security set-up: TLS, the cluster secret, the initial users and the admin socket.
+
+- TLS uses one certificate for the client ports and another for peers.
+- AUTH_SETUP_DIR provides a new cluster's users, so that it is never open to anonymous clients.
+- The admin socket is a Unix socket in the data directory. A process that can open it can already
+  read the data, so it is authenticated as ``root``. This prevents lockout after lost passwords.
+"""
 
 import asyncio
 import logging
@@ -37,16 +43,14 @@ from kvorum.tls.connection import Gate, Handshakes, Rules
 from kvorum.transport.connections import PeerConnector, PeerTls
 from kvorum.transport.hello import WITHOUT_SECRET, PeerAuthenticator
 
-# --- tls
+# --- TLS ------------------------------------------------------------------------------------------
 
 _REST, _ETCD = ("http/1.1",), ("http/1.1", "h2")
-"""By ALPN. Clients of gRPC speak nothing but h2; those that speak both want the gateway."""
+"""The ALPN protocols. gRPC clients offer only h2; clients that offer both want the gateway."""
 _PEERS = ("h2",)
-_SPEAKS_HTTPS = refusal(
-    HTTPStatus.BAD_REQUEST, "This port speaks HTTPS: begin the URL with https://."
-)
+_SPEAKS_HTTPS = refusal(HTTPStatus.BAD_REQUEST, "This port requires HTTPS. Use an https:// URL.")
 _SPEAKS_TLS = refusal(
-    HTTPStatus.BAD_REQUEST, "This port is for nodes with a certificate, by TLS alone."
+    HTTPStatus.BAD_REQUEST, "This port is for cluster peers and requires TLS with a certificate."
 )
 _SECRET: Final = re.compile(r"[!-~]{16,4096}")
 _NO_CERTIFICATE: Final = (
@@ -57,7 +61,10 @@ _NO_CERTIFICATE: Final = (
 
 
 class NodeTls:
-    """Reads all files at the start, raising ``StartError``; :meth:`renewals` read them again."""
+    """The node's certificates and cluster secrets.
+
+    The constructor reads all files, and raises ``StartError`` if one is invalid.
+    """
 
     def __init__(self, settings: Settings, metrics: TlsMetrics) -> None:
         self._settings = settings
@@ -77,7 +84,7 @@ class NodeTls:
         return [each for each in (self._clients, self._peers) if each is not None]
 
     def renewals(self) -> list[Coroutine[Any, Any, None]]:
-        """Run them until the end."""
+        """Return the coroutines that reload certificates when they change. They run forever."""
         return [each.run() for each in self._all]
 
     def reload_soon(self) -> None:
@@ -85,9 +92,10 @@ class NodeTls:
             each.reload_soon()
 
     def gate(self, port: Literal["rest", "etcd"], free: Callable[[], int]) -> Gate | None:
-        """Before the protocols of a port for clients; None without TLS.
+        """Return the TLS acceptor for a client port, or None if TLS is disabled.
 
-        ``free``: how many connections there may still be. Clients share their handshakes' time.
+        ``free`` returns how many more connections the port can accept. Both client ports share one
+        time budget for TLS handshakes.
         """
         certificates = self._clients
         if certificates is None:
@@ -111,7 +119,7 @@ class NodeTls:
         return Gate(rules, self._handshakes, free)
 
     def connector(self) -> PeerConnector:
-        """To the other nodes, whose handshakes wait for no client's."""
+        """Return the connector for peers. Their TLS handshakes never queue behind clients'."""
         certificates = self._peers
         if certificates is None:
             return PeerConnector()
@@ -180,7 +188,7 @@ def _peer_files(settings: Settings) -> Files:
 
 
 def _required(path: Path | None) -> Path:
-    assert path is not None, "the settings were checked"
+    assert path is not None, "validated by the settings"
     return path
 
 
@@ -197,22 +205,21 @@ def _secrets(path: Path | None) -> tuple[str, ...]:
     secrets = tuple(lines)
     if not secrets or any(not _SECRET.fullmatch(x) for x in secrets if x != WITHOUT_SECRET):
         raise StartError(
-            f"{name} has to hold a secret of 16 or more characters, such as `openssl rand -hex 32` "
-            "makes, in each line"
+            f"{name} must contain one secret of at least 16 characters per line; generate one with "
+            "`openssl rand -hex 32`"
         )
     return secrets
 
 
-# --- first_users:
-# AUTH_SETUP_DIR: users that a new cluster begins with, so that nobody can speak to it before.
+# --- Initial users --------------------------------------------------------------------------------
 
 JOBS = "jobs"
-"""The user of the cluster's own jobs: backups, changes of members, self-tests."""
+"""The user for the cluster's own jobs: backups, membership changes and self-tests."""
 _SELFTEST = "selftest"
 _PAUSE_S = 0.2
 _POLL_S = 1.0
 _WARN_AFTER_S = 60.0
-"""Members that restart or are upgraded are nothing to warn of."""
+"""How long set-up may be blocked without a warning, to allow for restarts and upgrades."""
 _ROLES = {ROOT: (ROOT,), JOBS: (OPERATOR, BACKUP, _SELFTEST)}
 _PERMISSION = GrantPermission(_SELFTEST, Permission(Access.BOTH, prefix_range(b"_selftest/")))
 
@@ -220,7 +227,10 @@ _log = logging.getLogger("kvorum.node")
 
 
 def read_users(directory: Path) -> tuple[NewUser, ...]:
-    """A file for each, whose first line is the password. Raises ``StartError``."""
+    """Read one user per file: the file name and, on the first line, the password.
+
+    Raises ``StartError`` if a file is invalid or ``root`` is missing.
+    """
     try:
         files = [one for one in sorted(directory.iterdir()) if not one.name.startswith(".")]
         passwords = {one.name: _password_in(one) for one in files}
@@ -228,7 +238,7 @@ def read_users(directory: Path) -> tuple[NewUser, ...]:
         raise StartError(f"AUTH_SETUP_DIR {directory} cannot be read: {error}") from error
     if not passwords.get(ROOT):
         raise StartError(
-            f"AUTH_SETUP_DIR {directory} holds no file {ROOT} with the password of that user"
+            f"AUTH_SETUP_DIR {directory} must contain a file named {ROOT} with that user's password"
         )
     return tuple(
         NewUser(name, password, _ROLES.get(name, ())) for name, password in passwords.items()
@@ -236,7 +246,7 @@ def read_users(directory: Path) -> tuple[NewUser, ...]:
 
 
 def _password_in(file: Path) -> str:
-    """Raises ``OSError``, and ``StartError`` if the file makes no user who could sign in."""
+    """Return the password in ``file``. Raises ``OSError``, or ``StartError`` if it is invalid."""
     try:
         text = file.read_text(encoding="utf-8-sig").strip("\r\n")
         password = text.partition("\n")[0].rstrip("\r")
@@ -244,8 +254,8 @@ def _password_in(file: Path) -> str:
         check_password(password, characters_min=0)
     except (UnicodeDecodeError, InvalidRequest) as error:
         raise StartError(
-            f"AUTH_SETUP_DIR {file.parent}: the file {file.name!r} makes no user: {error}. Its "
-            "name is the user's, its first line the password: correct that, or remove the file"
+            f"AUTH_SETUP_DIR {file.parent}: the file {file.name!r} is invalid: {error}. Its name "
+            "must be a user name and its first line the password. Correct or remove it"
         ) from error
     return password
 
@@ -276,23 +286,24 @@ async def warn_of_anonymous_access(guard: Guard, ready: asyncio.Event) -> None:
 
 
 async def set_up_users(guard: Guard, read: Callable[[], Sequence[NewUser]]) -> None:
-    """Returns once the cluster has users, whoever made them.
+    """Create the initial users, retrying until this node or another one has done so.
 
-    They are ``read`` only if it has none: passwords need not stay on the disk. Raises what that
-    raises.
+    ``read`` is called only if the cluster has no users, so the password files can be deleted
+    afterwards. Its exceptions propagate.
     """
     users: Sequence[NewUser] = ()
     now_s = asyncio.get_running_loop().time
-    warn_at_s, told = now_s() + _WARN_AFTER_S, ""
+    warn_at_s, logged = now_s() + _WARN_AFTER_S, ""
     while True:
         try:
             status = await guard.own.users.status()
             if status.has_changed:
                 if status.mode is Mode.OFF:
                     _log.warning(
-                        "AUTH_SETUP_DIR is ignored, as users of this cluster were changed before: "
-                        "everybody may read and write. Add those that are missing by kvorum user "
-                        "add, then run kvorum auth enable --optional"
+                        "AUTH_SETUP_DIR is ignored, because this cluster's users were already "
+                        "modified. Authentication is disabled, so any client can read and write. "
+                        "Add missing users with kvorum user add, then run kvorum auth enable "
+                        "--optional"
                     )
                 return
             users = users or read()
@@ -302,9 +313,9 @@ async def set_up_users(guard: Guard, read: Callable[[], Sequence[NewUser]]) -> N
             return
         except Conflict as error:  # a member is absent, or runs an older release
             reason = guard.first_users.reason() or str(error)
-            if reason != told and now_s() >= warn_at_s:
-                _log.warning("no users of AUTH_SETUP_DIR are there yet: %s", reason)
-                told = reason
+            if reason != logged and now_s() >= warn_at_s:
+                _log.warning("cannot create the users in AUTH_SETUP_DIR yet: %s", reason)
+                logged = reason
         except (Rejected, OutcomeUnknown) as error:
             _log.debug("users are not set up yet: %s", error)
         else:
@@ -318,30 +329,27 @@ def _log_auth_mode(guard: Guard, users: Sequence[NewUser]) -> None:
     extra = {"users": [one.name for one in users]}
     if guard.serves_strangers:
         _log.warning(
-            "users are optional, as the store was in use before: everybody may still read and "
-            "write. Once all clients sign in, close the cluster by kvorum auth enable --user root",
+            "authentication is optional, because the store was already in use: any client can "
+            "still read and write. Once all clients send credentials, run kvorum auth enable "
+            "--user root",
             extra=extra,
         )
     else:
-        _log.info("users count from now on", extra=extra)
+        _log.info("authentication is enabled", extra=extra)
 
 
 def _warn_of_short_passwords(users: Sequence[NewUser]) -> None:
     short = [one.name for one in users if 0 < len(one.password) < PASSWORD_CHARACTERS_MIN]
     if short:
         _log.warning(
-            "passwords in AUTH_SETUP_DIR have fewer than %d characters: change them by "
+            "some passwords in AUTH_SETUP_DIR have fewer than %d characters; change them with "
             "kvorum user passwd",
             PASSWORD_CHARACTERS_MIN,
             extra={"users": short},
         )
 
 
-# --- owners_door:
-# A socket in the data directory: whoever can open it owns the data, and is let in as ``root``.
-#
-# So nobody is locked out, whatever became of passwords. It is created once there are users, or
-# at once if client certificates are required.
+# --- Admin socket ---------------------------------------------------------------------------------
 
 _ADMIN_SOCKET_POLL_S = 0.5
 
@@ -349,14 +357,17 @@ _ADMIN_SOCKET_POLL_S = 0.5
 async def serve_admin_socket(
     directory: Path, protocol: Callable[[], asyncio.Protocol], is_needed: Callable[[], bool]
 ) -> None:
-    """Until it is cancelled. A directory that cannot hold a socket costs a warning."""
-    while not is_needed():  # noqa: ASYNC110 - a poll: it happens once in a cluster's life
+    """Serve the admin socket from when ``is_needed`` returns true, until cancelled.
+
+    If the socket cannot be created, log a warning and return.
+    """
+    while not is_needed():  # noqa: ASYNC110 - changes once in a cluster's lifetime
         await asyncio.sleep(_ADMIN_SOCKET_POLL_S)
     path = directory / ADMIN_SOCKET
     try:
         listening = _bind(path)
     except OSError as error:
-        _log.warning("there is no socket for the owner of the data, %s: %s", path, error)
+        _log.warning("cannot create the admin socket %s: %s", path, error)
         return
     server = await asyncio.get_running_loop().create_unix_server(protocol, sock=listening)
     try:
@@ -366,11 +377,11 @@ async def serve_admin_socket(
 
 
 def _bind(path: Path) -> socket.socket:
-    """The directory is locked, so what is there is left from a node that is gone."""
+    """Bind the socket with mode 0600. An existing file is stale, since the directory is locked."""
     path.unlink(missing_ok=True)
     listening = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     try:
-        os.fchmod(listening.fileno(), 0o600)  # at no moment may others open it
+        os.fchmod(listening.fileno(), 0o600)  # before bind(), so it is never accessible
         listening.bind(socket_path(path))
         path.chmod(0o600)
         listening.setblocking(False)

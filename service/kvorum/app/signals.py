@@ -1,4 +1,11 @@
-"""SIGHUP: a daemon is to read its files again, or the terminal in which it was started is gone."""
+"""SIGHUP handling.
+
+The signal has two meanings. For a daemon it means "reload your files", and the node reloads its
+certificates. It is also sent when the controlling terminal closes, and then the node stops. The two
+cases are told apart by checking whether the terminal still exists.
+
+This module is imported before the rest of the server, so it must stay cheap to import.
+"""
 
 import asyncio
 import os
@@ -8,11 +15,11 @@ from typing import Final
 
 _POLL_S: Final = 10.0
 _CLOSING_S: Final = 1.0
-"""That a shell may need to exit after it has told its jobs."""
+"""How long a shell may take to exit after it has sent SIGHUP to its jobs."""
 
 
 class Terminal:
-    """The one of this process, unless it was told to outlive it, as by ``nohup``."""
+    """The process's controlling terminal. It is ignored if SIGHUP is, as under ``nohup``."""
 
     def __init__(self) -> None:
         self._is_attached = (
@@ -21,24 +28,24 @@ class Terminal:
 
     @property
     def is_closed(self) -> bool:
-        """Whoever sat there is done with what was started there."""
+        """Whether the process was attached to a terminal that has since closed."""
         return self._is_attached and not _has_terminal()
 
     def stop_if_closed(self, end: Callable[[], None]) -> None:
-        """Upon the signal: calls ``end`` if it is closed now, or once the shell is gone."""
+        """Call ``end`` if the terminal is closed now, or a moment later as the shell exits."""
 
-        def look() -> None:
+        def check() -> None:
             if self.is_closed:
                 end()
 
-        look()
-        asyncio.get_running_loop().call_later(_CLOSING_S, look)
+        check()
+        asyncio.get_running_loop().call_later(_CLOSING_S, check)
 
     async def watch_detach(self) -> None:
-        """Who leaves the shell and lets the node run gives no signal: later ones mean the files."""
-        while _has_terminal():  # noqa: ASYNC110 - nobody tells of it
+        """Detach from a terminal that closes without SIGHUP, so that later signals only reload."""
+        while _has_terminal():  # noqa: ASYNC110 - there is no event for this
             await asyncio.sleep(_POLL_S)
-        await asyncio.sleep(_POLL_S)  # the signal may be on its way
+        await asyncio.sleep(_POLL_S)  # a SIGHUP may still arrive
         self._is_attached = False
 
 
@@ -51,7 +58,7 @@ def _has_terminal() -> bool:
 
 
 def install_early_sighup_handler() -> None:
-    """Until a node takes over: nobody is to be ended by a signal that others take for harmless."""
+    """Keep SIGHUP from killing the process during start-up, unless its terminal has closed."""
     if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:
         return
     terminal = Terminal()

@@ -39,12 +39,12 @@ class Relays:
     """
 
     def __init__(self, clients_max: int, on_rejected: Callable[[], None] = lambda: None) -> None:
-        """Create the factory. It rejects clients beyond ``clients_max``, calling ``on_rejected``."""
+        """Create the factory, which calls ``on_rejected`` for each client above the limit."""
         self._clients_max = clients_max
         self._on_rejected = on_rejected
         self._descriptor: int | None = None
         self.open: set[Relay] = set()
-        self.by_peer: dict[str, Relay] = {}  # keyed by grpcio's context.peer()
+        self.by_peer: dict[str, Relay] = {}  # keyed by context.peer()
         self._are_closed = asyncio.Event()
 
     def bind(self, listen: Callable[[str], object]) -> None:
@@ -258,10 +258,10 @@ class CallCounter(aio.ServerInterceptor):
 
     def _timed(self, method: str, behaviour: Behaviour) -> Behaviour:
         async def timed(request: Any, context: Any) -> Any:
-            began_s = perf_counter()
+            started_s = perf_counter()
 
             def report(code: str) -> None:
-                self._observer.completed(method, code, perf_counter() - began_s)
+                self._observer.completed(method, code, perf_counter() - started_s)
 
             with _ending(context, report):
                 return await behaviour(request, context)

@@ -54,7 +54,6 @@ from kvorum.transport.members import (
 )
 from kvorum.transport.options import PROTOCOL_VERSION, TransportOptions
 
-
 _PERSISTENT = frozenset(
     {
         RejectionKind.PROTOCOL_VERSION,

@@ -80,7 +80,7 @@ class HelloReply(Struct, frozen=True, kw_only=True, rename="camel"):
 
 
 class RejectionKind(StrEnum):
-    """The rule that a handshake violated. The values are sent to peers and used as metric labels."""
+    """The rule that a handshake violated. The values are sent to peers and label metrics."""
 
     PROTOCOL_VERSION = "protocol-version"
     BAD_IDENTITY = "bad-identity"

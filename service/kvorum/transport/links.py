@@ -346,7 +346,7 @@ class OutgoingLink:
 
     async def _serve(self, call: ClientCall, flush: Flush) -> None:
         """Open the send queue and send messages until the stream ends."""
-        began_s = time.monotonic()
+        started_s = time.monotonic()
         self._failures = 0
         self._dialler.learn(has_responded=True)
         self._warnings.clear(("dial", self._peer))
@@ -364,7 +364,7 @@ class OutgoingLink:
         finally:
             self._observer.connected(self._peer, False)
             self._dropped(self._outbox.close(), DropReason.DISCONNECTED)
-        if (time.monotonic() - began_s) * 1000 > self._options.reconnect_max_ms:
+        if (time.monotonic() - started_s) * 1000 > self._options.reconnect_max_ms:
             self._backoff.reset()
 
     def _warn_if_untrusted(self) -> None:

@@ -125,7 +125,7 @@ class KnownMembers:
     def is_gone(self, member: NodeId, index: Index) -> bool:
         """Return whether ``member``, whose own membership is from ``index``, is surely no member.
 
-        Ids are never reused, so an id that a committed membership omits is gone for good. This node
+        Ids are never reused, so an id that a committed membership omits never returns. This node
         cannot conclude that if it is still joining, or if its membership is older than ``index``.
         """
         behind = not self.members or index > self.index
@@ -241,10 +241,6 @@ class MemberRules:
         self._own_node = own_node
         self._disks = disks
 
-    @property
-    def _has_empty_log(self) -> bool:
-        return self._own_node.has_empty_log()
-
     # --- Checks of callers ------------------------------------------------------------------------
 
     def check_identity(self, hello: Hello) -> Rejection | None:
@@ -327,7 +323,7 @@ class MemberRules:
         own = self._options.member_id
         if is_successor(own, sought):
             return "the caller has not learned of the replacement yet"
-        if self._has_empty_log:
+        if self._own_node.has_empty_log():
             return "this node takes its new id once that is committed"
         return (
             f"if {own} was removed, it starts over with the new id when a member notifies it, "
@@ -342,9 +338,11 @@ class MemberRules:
         if known.knows(member):
             return self._check_data_directory(member, hello.uid, has_empty_log=hello.has_empty_log)
         is_gone = known.is_gone(member, hello.membership_index)
-        if is_gone and known.index and not self._has_empty_log:
+        if is_gone and known.index and not self._own_node.has_empty_log():
             return self._removed(hello)
-        if is_gone or (hello.has_empty_log and (self._has_empty_log or known.is_committed(member))):
+        if is_gone or (
+            hello.has_empty_log and (self._own_node.has_empty_log() or known.is_committed(member))
+        ):
             return self._not_a_member(hello)
         return None
 
@@ -463,7 +461,7 @@ class MemberRules:
         own = self._options
         return (
             hello.receiver_vacant
-            and self._has_empty_log
+            and self._own_node.has_empty_log()
             and is_successor(hello.receiver_member, own.member_id)
             and (hello.cluster_id == own.cluster_id or self._may_join(hello))
         )

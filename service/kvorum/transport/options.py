@@ -10,7 +10,6 @@ from kvorum.mvcc.format_level import NEWEST_LEVEL
 from kvorum.node.options import COMMAND_BYTES_MAX
 from kvorum.raft.types import NodeId
 
-
 PROTOCOL_VERSION = 2
 """Incremented for any change to ``proto/raft.proto`` that an older node would misinterpret."""
 
@@ -159,7 +158,7 @@ class TransportObserver(Protocol):
         """Record a connection attempt."""
 
     def removed(self, peer: str) -> None:
-        """Record that the link is closed for good, because the peer left or this node is stopping."""
+        """Record that the link was removed because the peer left or this node is stopping."""
 
     def rejected(self, kind: str) -> None:
         """Record an incoming call that was rejected or aborted. ``kind`` is from a fixed set."""

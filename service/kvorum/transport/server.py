@@ -22,6 +22,7 @@ from msgspec.structs import replace
 from kvorum.http2.calls import CallFailed, Handlers, Status, StreamCall, StreamHandler, host_of
 from kvorum.http2.server import RejectingProtocol, Server
 from kvorum.http2.server_calls import StreamServerCall
+from kvorum.listen import bind
 from kvorum.raft.membership import address_of
 from kvorum.raft.messages import AppendEntries, AppendResponse, Message, RequestVote, VoteResponse
 from kvorum.raft.types import NodeId
@@ -36,7 +37,7 @@ from kvorum.transport.codec import (
     encode_vote_response,
     shown,
 )
-from kvorum.transport.connections import PeerConnector, bind
+from kvorum.transport.connections import PeerConnector
 from kvorum.transport.grpcio_bridge import CODES, CallCounter, Context, Relays, metadata_of
 from kvorum.transport.handshake import Handshake
 from kvorum.transport.hello import (
@@ -330,7 +331,7 @@ class UnaryCalls:
         del self.waiting[response]
 
     def resolve(self, message: Message) -> bool:
-        """Complete the oldest call that is waiting for ``message``. Return whether there was one."""
+        """Complete the oldest call waiting for ``message``. Return whether there was one."""
         if not isinstance(message, VoteResponse | AppendResponse):
             return False
         pre = isinstance(message, VoteResponse) and message.pre
@@ -404,7 +405,7 @@ class UnaryService:
             self._calls.forget(response)
 
     def _timeout_s(self, context: Context) -> float:
-        """Return the timeout. It is shorter than the caller's, so that the caller sees our error."""
+        """Return a timeout below the caller's deadline, so that the caller sees our error."""
         remaining_s: float | None = context.time_remaining()
         limit_s = self._options.unary_timeout_ms / 1000
         return limit_s if remaining_s is None else min(limit_s, remaining_s * 0.9)
@@ -595,7 +596,12 @@ class PeerServer:
 
     async def start(self) -> int:
         """Start listening and return the port. Raises StartError if the address cannot be bound."""
-        sockets = await bind(self._options.listen_address)
+        address = self._options.listen_address
+        host, _, port = address.rpartition(":")
+        variable = "SELF_ADDRESS" if address == self._options.self_address else "LISTEN_ADDRESS"
+        sockets = await asyncio.to_thread(
+            bind, host.strip("[]"), int(port), variable, dual_stack=True
+        )
         self._relays.bind(lambda path: self._server.add_insecure_port(f"unix:{path}"))
         await self._publish(is_serving=False)
         await self._server.start()

@@ -244,12 +244,14 @@ class WatchService:
             )
         self.streams += 1
         try:
-            request = _decode(raw)
+            request = decode_watch_request(raw)
             watch = await self._open(request, caller)
             try:
                 await self._send_changes(watch, request, send)
             finally:
                 watch.close()
+        except MalformedMessage as error:
+            raise CallFailed(Status.INVALID_ARGUMENT, str(error)) from error
         finally:
             self.streams -= 1
 
@@ -280,13 +282,6 @@ class WatchService:
                 del changes
         except WatchEnded as end:
             await send(encode_cancelled(end.reason, end.resume_revision, str(end)))
-
-
-def _decode(raw: bytes) -> WatchRequest:
-    try:
-        return decode_watch_request(raw)
-    except MalformedMessage as error:
-        raise CallFailed(Status.INVALID_ARGUMENT, str(error)) from error
 
 
 def _call_error(error: InvalidRequest | Rejected) -> CallFailed:

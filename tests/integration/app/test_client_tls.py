@@ -80,7 +80,7 @@ def test_with_a_certificate_it_is_required(node: NodeProcess, authority: Authori
     for plain in (node.environ["REST_ADDRESS"], address):
         refused = httpx.get(f"http://{plain}/readyz")
         assert refused.status_code == 400
-        assert "This port speaks HTTPS" in refused.text
+        assert "requires HTTPS" in refused.text
     assert node.stop() == 0
 
 

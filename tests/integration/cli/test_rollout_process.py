@@ -68,7 +68,7 @@ def keys_at(nodes: PodCluster, number: int) -> int:
 
 def began_anew(nodes: PodCluster, number: int, former: str) -> bool:
     aside = nodes.data(number) / f"former-{former}"
-    told = "it begins anew, and what it had is put aside" in nodes[number].full_log
+    told = "data was moved aside" in nodes[number].full_log
     return told and (aside / "identity.json").exists()
 
 

@@ -322,4 +322,4 @@ def test_who_came_by_a_certificate_gives_the_current_password(
 def test_without_root_nobody_could_open_it_again(node: NodeProcess, tmp_path: Path) -> None:
     users = tmp_path / "users"
     users.mkdir()
-    assert "holds no file root" in node.refuses_to_start(AUTH_SETUP_DIR=str(users))
+    assert "file named root" in node.refuses_to_start(AUTH_SETUP_DIR=str(users))

@@ -151,7 +151,7 @@ async def test_a_unary_call_that_nobody_answers_expires(node: Node, channel: aio
     request = pb.RequestForVoteRequest(term=7, candidateId=peer_of(node))
     code, details = await failure(stub.RequestForVote(request, metadata=OURS))
     assert code is grpc.StatusCode.DEADLINE_EXCEEDED
-    assert "did not answer in time" in details
+    assert "did not respond in time" in details
     await eventually(lambda: not node.transport._calls.waiting)
 
 
@@ -388,5 +388,5 @@ async def test_an_address_of_another_machine_is_explained(cluster: Cluster, list
     options = msgspec.structs.replace(node_options(free_addresses(1), 1), listen_address=listen)
     node = Node(options)
     cluster.nodes.append(node)
-    with pytest.raises(StartError, match=f"cannot listen on {listen}.*set LISTEN_ADDRESS"):
+    with pytest.raises(StartError, match=f"LISTEN_ADDRESS {listen}.*set LISTEN_ADDRESS"):
         await node.start()

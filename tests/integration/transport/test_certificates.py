@@ -54,7 +54,7 @@ async def test_a_program_with_a_certificate_of_its_own_adds_itself_to_no_cluster
     await eventually(lambda: one.recorder.refusals[RejectionKind.OTHER_CLUSTER] > 1)
     assert one.own_node.asked_to_join == []
     [told] = [each for each in caplog.messages if each.startswith("refused a peer")]
-    assert "not valid for 127.0.0.1, too" in told
+    assert "not also valid for 127.0.0.1" in told
     assert f"run `kvorum member add {places[2]}`" in told
     assert f"run `kvorum member add {places[2]}`" in reader.own_node.refused[-1]
 
@@ -118,7 +118,7 @@ async def test_members_are_asked_anew_while_nobody_leads(
         node.set_members(0xFFFF, one.member, two.member, three.member)
     await eventually(lambda: one.recorder.refusals[RejectionKind.NOT_READY] > 1)
     assert one.member not in three.recorder.up
-    monkeypatch.setattr("kvorum.transport.server.HEARSAY_S", 0.1)
+    monkeypatch.setattr("kvorum.transport.server.MEMBER_LIST_AGE_S_MAX", 0.1)
     one.own_node.has_waited_s = 1.0
     await three.linked_to(one)
 

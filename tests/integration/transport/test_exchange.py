@@ -79,7 +79,9 @@ async def test_a_message_over_the_limit_is_dropped_and_the_stream_survives(
     await eventually(lambda: two.inbox == [small])
     assert one.recorder.drops == {(two.address, DropReason.TOO_LARGE): 1}
     assert one.recorder.sessions[two.address] == 1
-    assert f"dropped a message to {two.address} of more than 16777216 bytes" in caplog.text
+    assert (
+        f"dropped a message to {two.address}: it exceeds the limit of 16777216 bytes" in caplog.text
+    )
 
 
 async def test_the_newest_is_dropped_when_the_queue_is_full(cluster: Cluster) -> None:

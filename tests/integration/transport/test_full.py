@@ -36,7 +36,7 @@ async def test_clients_beyond_the_limit_are_sent_away_and_peers_are_not(
             await opened(await client(), EVERYTHING)
         code, _, _ = await refusal(await client(), EVERYTHING)
         assert code == grpc.StatusCode.UNAVAILABLE
-        assert f"{CLIENTS} clients are connected to the port of the nodes" in caplog.text
+        assert f"{CLIENTS} clients are connected" in caplog.text
         (two,) = await cluster.start(second)
         await one.linked_to(two)
         await two.linked_to(one)

@@ -138,7 +138,7 @@ class Clients:
     def __init__(self, machine: Machine, count: int) -> None:
         self._service = machine.member.service
         self._count = count
-        self._buffered = self._answered = 0
+        self._begun = self._answered = 0
         self.all_done: Future[None] = asyncio.get_running_loop().create_future()
 
     def begin(self) -> None:
@@ -146,8 +146,8 @@ class Clients:
             self._put()
 
     def _put(self) -> None:
-        self._buffered += 1
-        key = b"key-%d" % (self._buffered % 100)
+        self._begun += 1
+        key = b"key-%d" % (self._begun % 100)
         put = self._service.put(f"request-{self._begun}", key, b'"value"')
         put.add_done_callback(self._next)
 
@@ -156,7 +156,7 @@ class Clients:
         self._answered += 1
         if self._answered == PUTS:
             self.all_done.set_result(None)
-        elif self._buffered < PUTS:
+        elif self._begun < PUTS:
             self._put()
 
 

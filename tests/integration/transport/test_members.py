@@ -163,7 +163,7 @@ async def test_who_is_not_ready_to_judge_is_asked_again_soon(
     )
     await eventually(lambda: one.recorder.refusals[RejectionKind.NOT_READY])
     assert not newcomer.own_node.assigned
-    assert not [each for each in caplog.messages if "not ready" in each]
+    assert not [each for each in caplog.messages if "cannot check" in each]
     one.own_node.caught_up = True
     await eventually(lambda: newcomer.own_node.assigned)
 
@@ -257,7 +257,7 @@ async def test_callers_of_whom_nothing_is_known_are_bounded(
             await exchange(one, node, number)
     await eventually(lambda: one.recorder.refusals[RejectionKind.TOO_MANY_GUESTS] >= 2)
     assert one.recorder.up == {guests[0].member, guests[1].member}
-    assert any("talks to 2 nodes already" in each for each in caplog.messages)
+    assert any("connected to 2 nodes" in each for each in caplog.messages)
     await guests[0].stop()
     await exchange(guests[2], one, 4)
     await eventually(lambda: one.recorder.forgot[guests[0].member])

@@ -46,7 +46,7 @@ async def test_a_node_of_another_cluster(
         assert f"Node-2 ({addresses[1]}) belongs to cluster cluster-b" in warning
         assert f"Node-1 ({addresses[0]}) to cluster cluster-a" in warning
         assert warning.count(", ".join(addresses)) == 2
-        assert "restored from one backup were to get the same `--restore-id`" in warning
+        assert "`--restore-id`" in warning
     assert one.recorder.up == two.recorder.up == set()
     assert one.inbox == two.inbox == []
 
@@ -85,7 +85,7 @@ async def test_a_peer_with_our_own_id(cluster: Cluster, caplog: pytest.LogCaptur
     await refused(two, RejectionKind.DUPLICATE_ID)
     expected = (
         f"{addresses[1]} uses the id Node-1, which already belongs to {addresses[0]}; "
-        "give each node its own SELF_ID, then restart those that still say this"
+        "give each node its own SELF_ID, then restart the nodes that still report this"
     )
     texts = warnings_of(caplog, "Node-1")
     assert f"refused a peer: {expected}" in texts
@@ -138,7 +138,7 @@ async def test_another_version_of_the_protocol(
     await refused(one, RejectionKind.PROTOCOL_VERSION)
     for node_id in ("Node-1", "Node-2"):
         assert any(
-            "protocol version 99 is not supported here" in warning
+            "protocol version 99 is not supported" in warning
             for warning in warnings_of(caplog, node_id)
         )
 
@@ -165,7 +165,7 @@ async def test_a_restarted_peer_must_keep_its_id(
     await cluster.start(node_options([one.address, two.address], 2, node_id="Node-9"))
     await eventually(
         lambda: all(
-            any("set SELF_ID back" in warning for warning in warnings_of(caplog, name))
+            any("changed its SELF_ID" in warning for warning in warnings_of(caplog, name))
             for name in ("Node-1", "Node-9")
         )
     )

@@ -224,7 +224,7 @@ class TestRefusals:
         ("request_", "names"),
         [
             (Request(), "key, prefix and range"),
-            (Request(key=b""), "key: it is empty"),
+            (Request(key=b""), "key: must not be empty"),
             (Request(range=pb.KeyRange(start=b"b", end=b"b")), "range"),
             (Request(range=pb.KeyRange(start=b"b", end=b"")), "range"),
             (Request(prefix=b"", from_revision=0), "from_revision"),

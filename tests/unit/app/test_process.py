@@ -1,4 +1,4 @@
-"""A process that begins again under another id, unless it is told to stop."""
+"""Restart under a new id, shutdown order and host resources."""
 
 import asyncio
 import gc
@@ -24,8 +24,6 @@ from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.layout import Identity
 from kvorum.telemetry.metrics.store import DiskSample
 from tests.unit.storage.inline_worker import InlineWorker
-
-# --- test_process
 
 ADDRESS = "localhost:8001"
 JOINED = Assignment(NodeId(f"{ADDRESS}#1f"), "cluster")
@@ -94,8 +92,7 @@ def test_nothing_of_a_former_node_stays_in_memory(monkeypatch: pytest.MonkeyPatc
     assert frozen == [0, 0]
 
 
-# --- test_stop:
-# The order in which a node stops.
+# --- Shutdown order -------------------------------------------------------------------------------
 
 
 class Recorder:
@@ -152,8 +149,7 @@ async def test_it_is_not_ready_from_the_first_moment() -> None:
     ]
 
 
-# --- test_disk_usage:
-# What the disk of a node is said to hold.
+# --- Disk usage -----------------------------------------------------------------------------------
 
 SEGMENT_BYTES = 8192
 LAST = EntryId(Term(1), Index(7))
@@ -237,8 +233,7 @@ async def test_what_is_gone_has_no_figures(
     assert told == DiskSample(wal_size_bytes=SEGMENT_BYTES, snapshot_last_index=7)
 
 
-# --- test_freed_memory:
-# A node with much data does not keep what only its start needed.
+# --- Returning freed memory -----------------------------------------------------------------------
 
 PROGRAM = """
 import threading

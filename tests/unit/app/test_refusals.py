@@ -14,12 +14,12 @@ async def nobody(_scope: Any, _receive: Any, _send: Any) -> None:
 @pytest.mark.parametrize(
     ("sent", "status", "words"),
     [
-        (b"get /key/a HTTP/1.1\r\nHost: k\r\n\r\n", b"501 Not Implemented", b"in capitals"),
-        (b"BREW /key/a HTTP/1.1\r\nHost: k\r\n\r\n", b"501 Not Implemented", b"unknown"),
+        (b"get /key/a HTTP/1.1\r\nHost: k\r\n\r\n", b"501 Not Implemented", b"upper case"),
+        (b"BREW /key/a HTTP/1.1\r\nHost: k\r\n\r\n", b"501 Not Implemented", b"Unknown"),
         (b"GET /%b HTTP/1.1\r\nHost: k\r\n\r\n" % (b"a" * 70_000), b"414 ", b"70001 bytes"),
-        (b"GET /key/a HTTP/1.1\r\nHost k\r\n\r\n", b"400 Bad Request", b"no HTTP/1.1 request"),
+        (b"GET /key/a HTTP/1.1\r\nHost k\r\n\r\n", b"400 Bad Request", b"Invalid HTTP/1.1"),
         (b"GET /keys?prefix=f\xc3\xbcr HTTP/1.1\r\nHost: k\r\n\r\n", b"400 ", b"percent-encoded"),
-        (b"GET /key/a b HTTP/1.1\r\nHost: k\r\n\r\n", b"400 ", b"a space is %20"),
+        (b"GET /key/a b HTTP/1.1\r\nHost: k\r\n\r\n", b"400 ", b"%20"),
         (b"GET / HTTP/1.1\r\nA: " + b"a" * 200_000, b"431 ", b"more than 131072 bytes"),
     ],
 )

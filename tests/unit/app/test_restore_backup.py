@@ -32,8 +32,6 @@ from tests.unit.storage.inline_worker import InlineWorker
 from tests.unit.storage.logs import PowerCut, cut_after, flipped
 from tests.unit.storage.snaps import at
 
-# --- test_restore_backup
-
 BACKUP = Path("/backup/kvorum.snapshot")
 MEMBERS = ("a:1", "b:1", "c:1")
 NOW_US = 1_800_000_000_000_000
@@ -189,7 +187,7 @@ def test_with_a_clock_that_is_behind_revisions_are_raised_all_the_same() -> None
 
 def test_a_revision_that_json_could_not_tell_exactly_is_none() -> None:
     fs = write_backup(MemoryFileSystem(), a_machine())
-    with pytest.raises(DataDirectoryError, match="revision 5 of the backup cannot go on"):
+    with pytest.raises(DataDirectoryError, match="backup's revision 5"):
         restored(fs, bump=REVISION_MAX - 4)
     assert not fs.exists(Path("/a"))
     assert restored(fs, bump=REVISION_MAX - 5).revision == REVISION_MAX < 2**53
@@ -318,8 +316,7 @@ def test_how_far_it_is_is_told() -> None:
     assert told == sorted(told)
 
 
-# --- test_restore_id:
-# Made of time and chance, shown as text, and read back.
+# --- Restore ids ----------------------------------------------------------------------------------
 
 _MADE = datetime(2026, 1, 31, 23, 59, 59, 123456, UTC)
 _TEXT = "20260131T235959.123456-000000ff"
@@ -353,16 +350,16 @@ def test_its_text_says_all(time_us: int, random_bits: int) -> None:
 )
 def test_anything_else_is_none(text: str) -> None:
     no_day = r"day is out of range|day 31 must be in range"  # depends on the release of Python
-    with pytest.raises(ValueError, match=rf"is no id of a restore|{no_day}"):
+    with pytest.raises(ValueError, match=rf"not a restore id|{no_day}"):
         parse_restore_id(text)
 
 
 @pytest.mark.parametrize("year", ["0001", "1969", "2200", "9999"])
 def test_a_year_beyond_reason_is_the_fault_of_a_clock(year: str) -> None:
-    with pytest.raises(ValueError, match=f"of the year {int(year)}: set the clock"):
+    with pytest.raises(ValueError, match=f"dated {int(year)};"):
         parse_restore_id(_TEXT.replace("2026", year))
 
 
 def test_a_clock_beyond_reason() -> None:
-    with pytest.raises(ValueError, match="of the year 2286: set the clock"):
+    with pytest.raises(ValueError, match="dated 2286"):
         new_restore_id(10**16, 0)

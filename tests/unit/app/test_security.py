@@ -1,4 +1,4 @@
-"""Users that a new cluster begins with, from files as people save them."""
+"""The initial users from AUTH_SETUP_DIR."""
 
 import logging
 from pathlib import Path
@@ -48,14 +48,14 @@ def test_a_file_that_makes_no_user_is_named(
     with pytest.raises(StartError) as refused:
         read_users(tmp_path)
     told = str(refused.value)
-    assert [part in told for part in (repr(name), why, "remove the file")] == [True] * 3
+    assert [part in told for part in (repr(name), why, "remove it")] == [True] * 3
 
 
 @pytest.mark.parametrize(
     ("is_used", "level", "told"),
     [
-        (False, logging.INFO, "users count from now on"),
-        (True, logging.WARNING, "users are optional"),
+        (False, logging.INFO, "authentication is enabled"),
+        (True, logging.WARNING, "authentication is optional"),
     ],
 )
 @in_virtual_time
@@ -69,7 +69,7 @@ async def test_the_log_says_whether_the_cluster_is_closed(
         if is_used:
             assert (await member.guard.own.put("p", b"k", b"1")).success
         await set_up_users(member.guard, lambda: [NewUser("root", roles=("root",))])
-    (record,) = [one for one in caplog.records if one.getMessage().startswith("users ")]
+    (record,) = [one for one in caplog.records if one.getMessage().startswith("authentication ")]
     assert (record.levelno, told in record.getMessage()) == (level, True)
     assert ("kvorum auth enable" in record.getMessage()) is is_used
 
@@ -80,7 +80,7 @@ async def test_the_files_matter_only_while_there_are_no_users(tmp_path: Path) ->
     async with cluster_of(1) as cluster:
         member = cluster[await cluster.leader()].member
         await cluster.until(lambda: member.machine.level >= USERS_LEVEL)
-        with pytest.raises(StartError, match="holds no file root"):
+        with pytest.raises(StartError, match="file named root"):
             await set_up_users(member.guard, lambda: read_users(tmp_path))
         await set_up_users(member.guard, lambda: [NewUser("root", roles=("root",))])
         await set_up_users(member.guard, lambda: read_users(tmp_path))

@@ -1,4 +1,4 @@
-"""The terminal of a node: who closes it, and who only leaves."""
+"""SIGHUP and the controlling terminal."""
 
 import asyncio
 

@@ -226,7 +226,7 @@ class TestRestore:
         with pytest.raises(SystemExit):
             kvorum(f"snapshot restore {backup} --restore-id 00f6d36cc4e07076")
         told = capsys.readouterr().err
-        assert "'00f6d36cc4e07076' is no id of a restore" in told
+        assert "'00f6d36cc4e07076' is not a restore id" in told
         assert "the ID printed by the first node's restore" in told
 
     def test_an_id_of_a_former_restore_is_told(self, backup: Path, tmp_path: Path) -> None:

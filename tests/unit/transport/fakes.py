@@ -1,4 +1,4 @@
-"""The node that a transport under test believes to serve."""
+"""A fake of the node state that a transport reads."""
 
 from kvorum.mvcc.format_level import FIRST_LEVEL
 from kvorum.node.status import Assignment, OwnFacts

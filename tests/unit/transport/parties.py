@@ -1,4 +1,4 @@
-"""Two nodes before they talk: who each is, and what it knows of the other."""
+"""Nodes that perform handshakes with each other in memory."""
 
 from collections.abc import Iterable
 
@@ -10,8 +10,6 @@ from kvorum.transport.handshake import Handshake
 from kvorum.transport.hello import Hello, HelloReply, Rejection
 from kvorum.transport.options import TransportOptions
 from tests.unit.transport.fakes import FakeOwnFacts
-
-# --- parties
 
 ONE, TWO, THREE, FOUR = (NodeId(f"localhost:800{number}") for number in (1, 2, 3, 4))
 FIRST = (ONE, TWO, THREE)
@@ -84,8 +82,7 @@ def kind_of(refusal: Rejection | None) -> str | None:
     return None if refusal is None else refusal.kind
 
 
-# --- directories:
-# Nodes with data directories of different pasts, to judge one another.
+# --- Data directories -----------------------------------------------------------------------------
 
 FOUR_17 = NodeId(f"{FOUR}#17")
 TWO_1E = NodeId(f"{TWO}#1e")

@@ -1,4 +1,4 @@
-"""Round trips of every message, and what decoding refuses."""
+"""Encoding and validation of Raft messages."""
 
 import asyncio
 import time
@@ -62,8 +62,6 @@ from kvorum.transport.hello import (
 )
 from kvorum.transport.options import TransportOptions, stream_limits
 from kvorum.transport.pb import raft_pb2 as pb
-
-# --- test_codec
 
 SENDER = NodeId("localhost:8001")
 TO = NodeId("localhost:8002")
@@ -331,24 +329,24 @@ def install_of(**changes: object) -> bytes:
             append_of(term=1, entries=[pb.LogEntry(term=1, kind=pb.MEMBERSHIP, command=b"?")]),
             "entry 1 cannot be read: not a membership",
         ),
-        (batch_of(propose=pb.Propose(term=1, kind=pb.NOOP)), "a proposal of the kind 1"),
+        (batch_of(propose=pb.Propose(term=1, kind=pb.NOOP)), "kind 1"),
         (
             batch_of(propose=pb.Propose(term=1, kind=pb.MEMBERSHIP, data=b"?")),
             "a proposed change cannot be read",
         ),
-        (batch_of(transferLeadership=pb.TransferLeadership(target="")), "'' is no member id"),
-        (batch_of(transferLeadership=pb.TransferLeadership(target="a:1#0x")), "no member id"),
-        (batch_of(transferLeadership=pb.TransferLeadership(target="a:1#")), "no member id"),
-        (batch_of(transferLeadership=pb.TransferLeadership(target="a:1#01")), "no member id"),
+        (batch_of(transferLeadership=pb.TransferLeadership(target="")), "'' is not a member id"),
+        (batch_of(transferLeadership=pb.TransferLeadership(target="a:1#0x")), "not a member id"),
+        (batch_of(transferLeadership=pb.TransferLeadership(target="a:1#")), "not a member id"),
+        (batch_of(transferLeadership=pb.TransferLeadership(target="a:1#01")), "not a member id"),
         (install_of(), None),
-        (install_of(lastIndex=0, lastTerm=0), "a snapshot of nothing"),
+        (install_of(lastIndex=0, lastTerm=0), "covers no entries"),
         (install_of(lastTerm=0), "there is no entry 7 of term 0"),
         (install_of(lastTerm=3), "a snapshot up to term 3 in term 2"),
         (install_of(sizeBytes=0), "a snapshot of 0 bytes"),
         (install_of(sizeBytes=NUMBER_MAX + 1), "a snapshot of 9223372036854775808 bytes"),
         (install_of(sizeBytes=13), "bytes 10 to 14 of a snapshot of 13"),
         (install_of(membership=pb.Membership(learners=["a:1"])), "a membership without voters"),
-        (install_of(membership=pb.Membership(voters=["#7"])), "'#7' is no member id"),
+        (install_of(membership=pb.Membership(voters=["#7"])), "'#7' is not a member id"),
         (
             batch_of(installSnapshotResponse=pb.InstallSnapshotResponse(offset=UINT64_MAX)),
             "18446744073709551615 bytes of a snapshot",
@@ -397,14 +395,13 @@ def test_a_hello_is_bounded_and_comes_first() -> None:
         decode_hello(encode_batch([]) + bytes(1 << 20))
     with pytest.raises(MalformedMessage, match="must be a hello"):
         decode_hello(encode_batch([]))
-    with pytest.raises(MalformedMessage, match="must answer the hello"):
+    with pytest.raises(MalformedMessage, match="must be a hello reply"):
         decode_reply(b"")
     with pytest.raises(MalformedMessage, match="to the hello"):
         decode_reply(bytes(1 << 20))
 
 
-# --- test_long_messages:
-# Both ends of a peer's stream in memory: how a long entry travels between distant nodes.
+# --- Large messages -------------------------------------------------------------------------------
 
 PATH = "/stream"
 

@@ -1,4 +1,4 @@
-"""How a peer's name becomes a connection."""
+"""How the dialler chooses addresses and falls back from TLS."""
 
 import asyncio
 import errno

@@ -1,4 +1,4 @@
-"""What one follower after the other is sent has one frame, and only that."""
+"""Caching of encoded AppendEntries frames."""
 
 import pytest
 from msgspec.structs import replace

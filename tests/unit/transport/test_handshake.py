@@ -1,4 +1,4 @@
-"""The rules of who may talk to this node, one by one: versions, clusters, addresses, names."""
+"""The handshake between two nodes."""
 
 import msgspec
 import pytest
@@ -11,8 +11,6 @@ from kvorum.transport.codec import shown
 from kvorum.transport.hello import Hello, Rejection, RejectionKind, decode_hello, encode_hello
 from kvorum.transport.options import PROTOCOL_VERSION
 from tests.unit.transport.parties import FIRST, FOUR, ONE, THREE, TWO, Party, dial, kind_of
-
-# --- test_handshake
 
 
 @pytest.fixture
@@ -97,9 +95,9 @@ def test_the_dialler_judges_too(one: Party) -> None:
 @pytest.mark.parametrize(
     ("is_new", "advice"),
     [
-        ((True, True), "empty DATA_DIR of both and start them again"),
+        ((True, True), "empty DATA_DIR on both"),
         ((True, False), "run `kvorum member remove localhost:8001`"),
-        ((False, False), "a node left over from before `kvorum recover`"),
+        ((False, False), "`kvorum recover`"),
     ],
 )
 def test_nodes_of_two_clusters_are_told_what_to_do(is_new: tuple[bool, bool], advice: str) -> None:
@@ -162,13 +160,12 @@ def test_a_release_that_does_not_know_the_level_in_force_is_refused(one: Party) 
     refusal = one.check(hello)
     assert kind_of(refusal) == RejectionKind.PROTOCOL_VERSION, "which the first release heeds"
     assert refusal is not None
-    assert f"levels up to 3, but the cluster has been at level {NEWEST_LEVEL}" in refusal.text
+    assert f"up to 3, but the cluster uses version {NEWEST_LEVEL}" in refusal.text
     assert kind_of(dial(one, old)) == RejectionKind.PROTOCOL_VERSION
     assert one.handshake.recheck(hello) is not None
 
 
-# --- test_second_cluster:
-# No second cluster forms beside one that lives at an address of its own first members.
+# --- Preventing a second cluster ------------------------------------------------------------------
 
 RESCUED = NodeId(f"{ONE}#18")
 
@@ -204,7 +201,7 @@ def test_emptied_nodes_form_none_beside_a_rescued_one() -> None:
     refusal = dial(two, three)
     assert refusal is not None
     assert refusal.kind == RejectionKind.DISOWNED
-    assert "belongs to cluster cluster-new already" in refusal.text
+    assert "already belongs to cluster cluster-new" in refusal.text
     assert f"run `kvorum member add {THREE}`" in refusal.text
 
 
@@ -265,7 +262,7 @@ def test_two_first_members_that_lost_their_disks_hear_of_it_from_who_calls_them(
     one, two = (Party(each, founders, has_empty_log=True, uid="uid-new") for each in founders)
     reply = one.answer(three.hello(one_18))
     assert reply.refusal == RejectionKind.WRONG_RECEIVER
-    assert f"looks for its member {one_18} here" in one.known.exclusion
+    assert f"expects its member {one_18} here" in one.known.exclusion
     assert one.own_node.is_excluded, "it does not even elect itself"
     assert kind_of(dial(two, one)) == RejectionKind.DISOWNED
 
@@ -313,8 +310,7 @@ def test_not_every_other_cluster_keeps_one_from_forming(
     assert not two.known.exclusion, what
 
 
-# --- test_read_replicas:
-# A read replica asks whomever it dials to add it, until it is a member.
+# --- Read replicas --------------------------------------------------------------------------------
 
 ADDED = NodeId(f"{FOUR}#9")
 
@@ -347,7 +343,7 @@ def test_it_is_added_by_whom_it_asks() -> None:
     assert is_joining(one.check(four.hello(ONE)))
     assert is_joining(four.check(one.hello(FOUR))), "it is called before it has its new id"
     assert set(one.own_node.asked_to_join) == {address_of(FOUR)}
-    assert "has asked" in four.own_node.refused[-1]
+    assert "is waiting for" in four.own_node.refused[-1]
 
 
 def test_other_nodes_wait_for_an_operator() -> None:

@@ -1,4 +1,4 @@
-"""Who may speak as a node."""
+"""Peer authentication by certificate and cluster secret."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Links that come and go, without a network."""
+"""The set of outgoing links as membership changes."""
 
 import asyncio
 import time

@@ -1,4 +1,4 @@
-"""Bounds and order of what waits for one peer."""
+"""A peer's send queue."""
 
 import asyncio
 

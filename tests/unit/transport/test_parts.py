@@ -1,4 +1,4 @@
-"""The small parts: back-off, repeated warnings, pairing of unary calls, options."""
+"""Backoff, rate-limited warnings, SELF_IDs and pending unary calls."""
 
 import logging
 from random import Random

@@ -1,4 +1,4 @@
-"""Notes about traces beside the messages of a frame."""
+"""Trace context in peer frames."""
 
 from collections.abc import Sequence
 

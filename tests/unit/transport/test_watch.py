@@ -1,4 +1,4 @@
-"""What clients are told, in bytes; and that it is made once for all of them."""
+"""The gRPC watch service and its encoding."""
 
 import asyncio
 from contextlib import suppress
@@ -12,8 +12,6 @@ from kvorum.node.watches.watch import Watch
 from kvorum.transport.pb import kvorum_pb2 as pb
 from kvorum.transport.watch import PART_BYTES, ChangeEncoder, WatchService, encode_change
 from tests.support.quiet_watch import QuietWatch, Value
-
-# --- test_codec
 
 
 def record(value: bytes, revision: int = 7) -> Record:
@@ -95,8 +93,7 @@ class TestChangeEncoder:
         assert made == len(events)
 
 
-# --- test_service:
-# What the node keeps for a client that watches.
+# --- Service --------------------------------------------------------------------------------------
 
 REQUEST = pb.WatchRequest(key=b"k").SerializeToString()
 

@@ -45,15 +45,19 @@ class WatchServicer:
     """Missing associated documentation comment in .proto file."""
 
     def Watch(self, request, context):
-        """The changes of some keys, in the order of their revisions, each exactly once, until
-        the client hangs up or the node says `cancelled`. All that one revision did to the
-        keys comes together. Any node serves watches; one that has not reached
-        `from_revision` yet waits until it does.
+        """Streams the changes to a set of keys, in revision order and exactly once, until the client
+        disconnects or the node sends `cancelled`. The events of one revision are delivered
+        together. Any node serves watches. A node that has not reached `from_revision` waits until
+        it has.
 
-        INVALID_ARGUMENT: the request makes no sense. OUT_OF_RANGE: changes at `from_revision`
-        are forgotten; the oldest revision that can be watched from is in the trailing metadata
-        `kvorum-oldest-revision`. RESOURCE_EXHAUSTED: this node serves as many watches as it
-        may. UNAVAILABLE: it stops, or serves nobody now.
+        INVALID_ARGUMENT: the request is invalid.
+
+        OUT_OF_RANGE: `from_revision` has been compacted. The trailing metadata
+        `kvorum-oldest-revision` holds the oldest revision that can be watched.
+
+        RESOURCE_EXHAUSTED: this node has reached its limit on watches.
+
+        UNAVAILABLE: this node is stopping or not serving.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

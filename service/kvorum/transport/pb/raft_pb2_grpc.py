@@ -55,26 +55,25 @@ class RaftServiceServicer:
     """Missing associated documentation comment in .proto file."""
 
     def RequestForVote(self, request, context):
-        """One vote request. Metadata `kvorum-cluster-id` must name this cluster
-        (FAILED_PRECONDITION otherwise) and the candidate must be one of its members
-        (PERMISSION_DENIED otherwise).
+        """Requests a vote. Fails with FAILED_PRECONDITION unless the metadata `kvorum-cluster-id`
+        names this cluster, and with PERMISSION_DENIED unless the candidate is a member.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def AppendEntries(self, request, context):
-        """One append or heartbeat, under the same conditions.
+        """Sends entries or a heartbeat, under the same conditions as RequestForVote.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Stream(self, request_iterator, context):
-        """All messages of the dialling node. Its first frame is a Hello and nothing
-        else; the answer is one HelloReply. After acceptance every further frame is a
-        Batch; after a refusal the receiver ends the stream. A frame that breaks these
-        rules ends the stream with INVALID_ARGUMENT.
+        """Carries all messages from the dialling node. The first frame must be a Hello, and the
+        response is one HelloReply. If the caller is accepted, every further frame must be a Batch.
+        If it is rejected, the receiver ends the stream. A frame that violates these rules ends the
+        stream with INVALID_ARGUMENT.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -1,0 +1,80 @@
+"""Binding the sockets of a node's ports."""
+
+import errno
+import socket
+from typing import Any, Final
+
+from kvorum.errors import StartError
+
+_WILDCARDS: Final = ("0.0.0.0", "::")  # noqa: S104 - only if the operator asks for one of them
+_BOTH_FAMILIES: Final = {
+    "localhost": ("127.0.0.1", "::1"),  # regardless of /etc/hosts
+    **dict.fromkeys(_WILDCARDS, _WILDCARDS),
+}
+
+
+def bind(
+    host: str, port: int, variable: str = "REST_ADDRESS", *, dual_stack: bool = False
+) -> list[socket.socket]:
+    """Bind a socket to every address of ``host`` that this machine has, without listening yet.
+
+    A port conflict is thus detected at once, but no client connects before the node is ready to
+    accept. With ``dual_stack``, ``localhost`` and the wildcards mean both IPv4 and IPv6.
+
+    Raises StartError, which names the setting ``variable``, if no address can be bound or if any
+    is in use: a second process must not start on the free IPv6 half of a port.
+    """
+    address = f"{variable} [{host}]:{port}" if ":" in host else f"{variable} {host}:{port}"
+    hosts = _BOTH_FAMILIES.get(host, (host,)) if dual_stack else (host,)
+    try:
+        targets = dict.fromkeys(
+            (family, target)
+            for each in hosts
+            for family, *_, target in socket.getaddrinfo(
+                each, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE
+            )
+        )
+    except (OSError, UnicodeError) as error:
+        raise _cannot_listen(address, variable, error) from error
+    sockets: list[socket.socket] = []
+    failures: list[OSError] = []
+    for family, target in targets:
+        try:
+            sockets.append(_bind_one(family, target))
+        except OSError as error:
+            failures.append(error)
+    conflict = next((each for each in failures if each.errno == errno.EADDRINUSE), None)
+    if sockets and conflict is None:
+        return sockets
+    for bound in sockets:
+        bound.close()
+    if conflict is not None:
+        raise StartError(
+            f"{address} is already in use: this node may already be running. Stop the other "
+            "process, or choose another port"
+        ) from conflict
+    raise _cannot_listen(address, variable, failures[0]) from failures[0]
+
+
+def _bind_one(family: int, target: tuple[Any, ...]) -> socket.socket:
+    bound = socket.socket(family, socket.SOCK_STREAM)
+    try:
+        bound.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        if family == socket.AF_INET6:
+            bound.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
+        bound.bind(target)
+        bound.setblocking(False)
+    except OSError:
+        bound.close()
+        raise
+    return bound
+
+
+def _cannot_listen(address: str, variable: str, error: OSError | UnicodeError) -> StartError:
+    reason = error.strerror if isinstance(error, OSError) else error
+    # SELF_ADDRESS is part of the member id and cannot change, but LISTEN_ADDRESS overrides it.
+    setting = "LISTEN_ADDRESS" if variable == "SELF_ADDRESS" else variable
+    return StartError(
+        f"cannot listen on {address}: {reason}; set {setting} to an address of this machine "
+        "and a port that this process may use"
+    )
