@@ -11,7 +11,7 @@ import pytest
 
 from kvorum.mvcc import state_machine
 from kvorum.mvcc.outcome_table import OutcomeTable
-from kvorum.node.auth.permissions import UserRights
+from kvorum.node.auth.permissions import UserPermissions
 from kvorum.node.reads import ReadService
 from kvorum.node.types import ReadResult
 from kvorum.raft.state import State
@@ -64,7 +64,7 @@ def believes_old_rights(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def lets_everybody_read(monkeypatch: pytest.MonkeyPatch) -> None:
     """Whoever has signed in."""
-    monkeypatch.setattr(UserRights, "check_key", lambda _rights, _key: None)
+    monkeypatch.setattr(UserPermissions, "check_key", lambda _permissions, _key: None)
 
 
 @pytest.mark.parametrize(

@@ -43,7 +43,7 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.types import EVERYTHING, KeyRange, single_key
 from kvorum.node.authenticator import Guard
 from kvorum.node.service import KvService
-from kvorum.node.types import Asked
+from kvorum.node.types import Action
 from kvorum.security import NAME_CHARACTERS_MAX
 
 
@@ -59,9 +59,9 @@ def change_handler(
         try:
             change = to_change(request)
         except CallFailed:  # only root is told what is wrong with the request
-            node.check_role(ROOT, Asked("changeUsers"))
+            node.check_role(ROOT, Action("changeUsers"))
             raise
-        node.check_role(ROOT, Asked(change=change))
+        node.check_role(ROOT, Action(change=change))
         await node.users.change(change)
         return pb.HeaderResponse(header=headers.now())
 
@@ -101,14 +101,14 @@ class Users:
         )
 
     async def _add(self, request: pb.AuthUserAddRequest) -> pb.HeaderResponse:
-        self._node.check_role(ROOT, Asked(change=AddUser(request.name)))
+        self._node.check_role(ROOT, Action(change=AddUser(request.name)))
         password = None if request.options.no_password else request.password or None
         await self._node.users.add_user(request.name, password, characters_min=1)
         return pb.HeaderResponse(header=self._headers.now())
 
     async def _set_password(self, request: pb.AuthUserChangePasswordRequest) -> pb.HeaderResponse:
         """Set a password, or remove it if empty. Root's can be removed only while auth is off."""
-        self._node.check_role(ROOT, Asked(change=SetPassword(request.name, "")))
+        self._node.check_role(ROOT, Action(change=SetPassword(request.name, "")))
         users = self._node.users
         if request.password:
             await users.set_password(request.name, request.password, characters_min=1)
@@ -147,7 +147,7 @@ class Auth:
         )
 
     async def _enable(self, _request: pb.EmptyRequest) -> pb.HeaderResponse:
-        self._node.check_role(ROOT, Asked(change=SetMode(Mode.ON)))
+        self._node.check_role(ROOT, Action(change=SetMode(Mode.ON)))
         await self._check_root()
         await self._node.users.change(SetMode(Mode.ON))
         return pb.HeaderResponse(header=self._headers.now())
@@ -165,7 +165,7 @@ class Auth:
             raise EtcdError.ROOT_WITHOUT_PASSWORD.error()
 
     async def _status(self, _request: pb.EmptyRequest) -> pb.AuthStatusResponse:
-        self._node.check_role(ROOT, Asked("view"))
+        self._node.check_role(ROOT, Action("view"))
         status = await self._node.users.status()
         return pb.AuthStatusResponse(
             header=self._headers.now(),

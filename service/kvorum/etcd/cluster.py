@@ -26,7 +26,7 @@ from kvorum.http2.calls import Handlers, UnaryCall
 from kvorum.mvcc.auth import OPERATOR
 from kvorum.node.service import KvService
 from kvorum.node.status import MembersView, MemberView
-from kvorum.node.types import Asked
+from kvorum.node.types import Action
 from kvorum.raft.membership import AddLearner, Promote, Remove
 from kvorum.raft.types import NodeId
 
@@ -148,7 +148,7 @@ class Cluster:
 
     async def _add(self, request: pb.MemberAddRequest) -> pb.MemberAddResponse:
         """Add a member. A voter starts as a learner, so that it cannot stall the quorum."""
-        self._node.check_role(OPERATOR, Asked("memberAddLearner", ",".join(request.peerURLs)))
+        self._node.check_role(OPERATOR, Action("memberAddLearner", ",".join(request.peerURLs)))
         address = _address_in(request.peerURLs)
         await self._node.catch_up()
         if any(member.address == address for member in self._node.members().members):
@@ -198,8 +198,8 @@ class Cluster:
         members = self._to_pb(view.members)
         return pb.MemberUpdateResponse(header=self._headers.at(0), members=members)
 
-    def _asked(self, operation: str, member: int) -> Asked:
-        return Asked(operation, member_named(self._node, member))
+    def _asked(self, operation: str, member: int) -> Action:
+        return Action(operation, member_named(self._node, member))
 
     def _to_pb(self, members: Iterable[MemberView], *, is_tls: bool = False) -> list[pb.Member]:
         """Convert members to protobuf. Client URLs use ``https`` if the caller connected by TLS."""

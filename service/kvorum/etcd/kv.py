@@ -62,7 +62,7 @@ from kvorum.mvcc.types import Outcome, Record, Status
 from kvorum.node.options import TXN_OPS_MAX
 from kvorum.node.service import KvService
 from kvorum.node.txn_results import revision_before
-from kvorum.node.types import Asked, LeaseView, ReadResult, is_present, reach_present
+from kvorum.node.types import Action, LeaseView, ReadResult, is_present, reach_present
 
 # --- Retry queues ---------------------------------------------------------------------------------
 
@@ -651,7 +651,7 @@ class KeyValues:
 
         Fails if the revision is already compacted, including by automatic compaction.
         """
-        self._node.check_role(OPERATOR, Asked("compact"))
+        self._node.check_role(OPERATOR, Action("compact"))
         await self._node.catch_up()
         state = self._shared.own
         state.check(request.revision)

@@ -25,7 +25,7 @@ from kvorum.http2.calls import CallFailed, Handlers, Status, UnaryCall
 from kvorum.mvcc.auth import OPERATOR
 from kvorum.mvcc.types import KeyRange, Record
 from kvorum.node.service import KvService
-from kvorum.node.types import Asked, is_present
+from kvorum.node.types import Action, is_present
 from kvorum.raft.types import NodeId
 
 # --- Hashing --------------------------------------------------------------------------------------
@@ -185,7 +185,7 @@ class Maintenance:
             if request.alarm in (pb.NONE, pb.NOSPACE):
                 members = self._alarmed()
         else:
-            self._node.check_role(OPERATOR, Asked("setAlarm"))
+            self._node.check_role(OPERATOR, Action("setAlarm"))
             if request.alarm == pb.CORRUPT and request.action == pb.AlarmRequest.ACTIVATE:
                 raise EtcdError.CORRUPT_ALARM_UNSUPPORTED.error()
             if request.alarm == pb.NOSPACE:
@@ -203,12 +203,12 @@ class Maintenance:
 
     def _defragment(self, call: UnaryCall, _request: pb.EmptyRequest) -> None:
         """Succeed without doing anything: there is no database file to defragment."""
-        self._node.check_role(OPERATOR, Asked("defragment"))
+        self._node.check_role(OPERATOR, Action("defragment"))
         call.respond(pb.HeaderResponse().SerializeToString())
 
     def _downgrade(self, call: UnaryCall, request: pb.DowngradeRequest) -> None:
         """Validate a downgrade request as etcd does, then reject it. Cancelling always succeeds."""
-        self._node.check_role(OPERATOR, Asked("downgrade", request.version))
+        self._node.check_role(OPERATOR, Action("downgrade", request.version))
         if request.action not in pb.DowngradeRequest.DowngradeAction.values():
             raise CallFailed(Status.UNKNOWN, "etcdserver: unknown method")
         if request.action == pb.DowngradeRequest.CANCEL:
@@ -223,12 +223,12 @@ class Maintenance:
         raise EtcdError.DOWNGRADE_UNSUPPORTED.error()
 
     async def _hash(self, _request: pb.EmptyRequest) -> pb.HashResponse:
-        self._node.check_role(OPERATOR, Asked("hash"))
+        self._node.check_role(OPERATOR, Action("hash"))
         hashed = await hash_keys(self._own, 0)
         return pb.HashResponse(header=self._headers.now(), hash=hashed.checksum)
 
     async def _hash_keys(self, request: pb.HashKVRequest) -> pb.HashKVResponse:
-        self._node.check_role(OPERATOR, Asked("hash"))
+        self._node.check_role(OPERATOR, Action("hash"))
         compacted_revision = self._node.store_info().compacted_revision
         # etcd's compaction revision is the oldest readable one.
         oldest_revision = min(compacted_revision + 1, self._own.revision)
@@ -243,7 +243,7 @@ class Maintenance:
         )
 
     async def _move_leader(self, request: pb.MoveLeaderRequest) -> pb.HeaderResponse:
-        asked = Asked("transfer", member_named(self._node, request.targetID))
+        asked = Action("transfer", member_named(self._node, request.targetID))
         self._node.check_role(OPERATOR, asked)
         if not self._node.leadership().is_leader:
             raise EtcdError.NOT_LEADER.error()

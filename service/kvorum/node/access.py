@@ -7,7 +7,7 @@ log, and reads that wait for their turn, are looked at again.
 
 import asyncio
 from asyncio import AbstractEventLoop, Future
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any, Final, Protocol, TypeVar
 
 from kvorum.mvcc.commands import (
@@ -18,16 +18,18 @@ from kvorum.mvcc.commands import (
     Compact,
     Compare,
     CompareAndSet,
+    Delete,
     DeleteOp,
     Field,
     LeaseRevoke,
+    Put,
     Txn,
     WriteOp,
 )
 from kvorum.mvcc.leases import Lease
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.types import KeyRange
-from kvorum.node.types import Asked
+from kvorum.mvcc.types import KeyRange, single_key
+from kvorum.node.types import Action
 
 # --- rights
 
@@ -35,7 +37,7 @@ Need = tuple[Access, KeyRange]
 """READ or WRITE, to all of these keys."""
 
 
-class Rights:
+class Permissions:
     """Those of the node itself: everything.
 
     All methods raise ``Forbidden`` or ``Unauthenticated`` if it may not be. ``prefix`` begins the
@@ -62,8 +64,8 @@ class Rights:
     def check_lease(self, access: Access, lease: Lease | None) -> None:
         """To do that with all keys of a lease; None: there is no such lease."""
 
-    def check_role(self, role: str, asked: Asked) -> None:
-        """To do what takes one of the fixed roles; ``asked`` is told of if it is refused."""
+    def check_role(self, role: str, action: Action) -> None:
+        """To do what takes one of the fixed roles; ``action`` is told of if it is refused."""
 
     def check_change(self, change: Change) -> None:
         """To change users, roles or tokens so."""
@@ -80,31 +82,56 @@ class Rights:
 
     @property
     def is_bounded(self) -> bool:
-        """Whether it matters what a request needs as a whole: see :meth:`narrowed`."""
+        """Whether it matters what a request needs as a whole: see :meth:`for_request`."""
         return False
 
-    def narrowed(self, _needs: Sequence[Need]) -> "Rights":
+    def for_request(self, _needs: Sequence[Need]) -> "Permissions":
         """For one request that needs no more than this; the same object if that is no matter."""
         return self
 
 
-NODE: Final = Rights()
+UNRESTRICTED: Final = Permissions()
 
 
-class ReadingRights(Rights):
+class TxnReadPermissions(Permissions):
     """For a command whose answer shows ``keys``, of which it does not tell itself."""
 
-    __slots__ = ("_keys", "_rights")
+    __slots__ = ("_keys", "_permissions")
 
-    def __init__(self, rights: Rights, keys: Sequence[KeyRange]) -> None:
-        super().__init__(rights.prefix, rights.user, rights.via)
-        self._rights = rights
+    def __init__(self, permissions: Permissions, keys: Sequence[KeyRange]) -> None:
+        super().__init__(permissions.prefix, permissions.user, permissions.via)
+        self._permissions = permissions
         self._keys = keys
 
     def check_command(self, command: Command) -> None:
         for keys in self._keys:
-            self._rights.check_keys(Access.READ, keys)
-        self._rights.check_command(command)
+            self._permissions.check_keys(Access.READ, keys)
+        self._permissions.check_command(command)
+
+
+_READ: Final = Access.READ
+_WRITE: Final = Access.WRITE
+
+
+def needs_of(command: Put | CompareAndSet | Delete | Txn) -> Iterator[Need]:
+    """To keys; those of a transaction in both branches."""
+    match command:
+        case Txn(_, compares, then, orelse):
+            for compare in compares:
+                yield _READ, _keys(compare)
+            for op in (*then, *orelse):
+                yield _WRITE, _keys(op)
+        case CompareAndSet(_, key):
+            yield _READ, single_key(key)
+            yield _WRITE, single_key(key)
+        case _:
+            yield _WRITE, single_key(command.key)
+
+
+def _keys(one: Compare | WriteOp) -> KeyRange:
+    if isinstance(one, Compare | DeleteOp) and one.end is not None:
+        return KeyRange(one.key, one.end or None)
+    return single_key(one.key)
 
 
 # --- waiter:

@@ -6,8 +6,8 @@ from typing import Final, Protocol
 from kvorum.compiling import mypyc_attr
 from kvorum.mvcc.format_level import decode_level
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.node.context import NodeContext
 from kvorum.node.log_time import LogTime
-from kvorum.node.options import NodeOptions
 from kvorum.node.ports import Clock
 from kvorum.node.proposals import Proposals
 from kvorum.raft.core import COMMITTED_MAX, Core
@@ -37,12 +37,12 @@ class Watcher(Protocol):
 class Applier:
     def __init__(
         self,
-        state_machine: StateMachine,
+        context: NodeContext,
         proposals: Proposals,
         log_time: LogTime,
         watchers: Sequence[Watcher] = (),
     ) -> None:
-        self._state_machine = state_machine
+        self._state_machine = context.machine
         self._proposals = proposals
         self._log_time = log_time
         self._watchers = watchers
@@ -119,10 +119,10 @@ DATA_SHARE: Final = 32
 class LogMemory:
     """Told of every entry that is applied."""
 
-    def __init__(self, options: NodeOptions, core: Core, machine: StateMachine) -> None:
-        self._options = options
-        self._core = core
-        self._machine = machine
+    def __init__(self, context: NodeContext) -> None:
+        self._options = context.options
+        self._core = context.core
+        self._machine = context.machine
 
     def applied(self, _index: Index, _size_bytes: int) -> None:
         least = self._options.log_memory_bytes

@@ -36,17 +36,16 @@ from kvorum.mvcc.commands import (
     Txn,
 )
 from kvorum.mvcc.types import EVERYTHING, KeyRange, Outcome, Status, prefix_range, single_key
-from kvorum.node.access import Need, Rights, Waiter
-from kvorum.node.auth.login import Claimed
-from kvorum.node.auth.permissions import needs_of
+from kvorum.node.access import UNRESTRICTED, Need, Permissions, Waiter, needs_of
+from kvorum.node.context import NodeContext
 from kvorum.node.reads import ReadService
-from kvorum.node.service import KvService
+from kvorum.node.service import Components, KvService
 from kvorum.node.snapshots import Backup
 from kvorum.node.status import Leadership, LogPage, MembersView
 from kvorum.node.txn_results import Get, TxnOp, TxnResult, branch_taken
 from kvorum.node.types import (
     ADDRESS,
-    Asked,
+    Action,
     KeyCount,
     KeyHistory,
     KeyRead,
@@ -146,12 +145,12 @@ _OPERATIONS: Final = {
 }
 
 
-class Telling:
+class Auditor:
     """On behalf of one user."""
 
-    def __init__(self, audit: Audit, rights: Rights) -> None:
+    def __init__(self, audit: Audit, permissions: Permissions) -> None:
         self._audit = audit
-        self._rights = rights
+        self._permissions = permissions
 
     def whence(self) -> Whence:
         """While a request is being taken."""
@@ -189,7 +188,7 @@ class Telling:
             subject=_lease_of(command),
             keys=_keys_of(command),
             revision=revision,
-            request_id=command.request_id.removeprefix(self._rights.prefix),
+            request_id=command.request_id.removeprefix(self._permissions.prefix),
         )
         if isinstance(command, ChangeUsers):
             event = with_change(event, command.change)
@@ -209,12 +208,12 @@ class Telling:
             event = self._event(Kind.READS, operation, whence, *ending(error), keys=told)
             self._audit.tell(event)
 
-    def administration(self, asked: Asked, error: BaseException | None) -> None:
+    def administration(self, action: Action, error: BaseException | None) -> None:
         """Of members, leadership and backups. What the user may not do, the guard tells."""
         if isinstance(error, PermissionDenied):
             return
-        kind, operation, whence = Kind.ADMINISTRATION, asked.operation, self.whence()
-        event = self._event(kind, operation, whence, *ending(error), subject=asked.subject)
+        kind, operation, whence = Kind.ADMINISTRATION, action.operation, self.whence()
+        event = self._event(kind, operation, whence, *ending(error), subject=action.subject)
         self._audit.tell(event)
 
     def _event(
@@ -233,8 +232,8 @@ class Telling:
         return Event(
             kind=kind,
             operation=operation,
-            user=self._rights.user,
-            via=self._rights.via,
+            user=self._permissions.user,
+            via=self._permissions.via,
             address=whence.address,
             subject=subject,
             keys=keys[:KEYS_MAX],
@@ -281,7 +280,7 @@ def tell_end(
         ended(None if error else future.result(), error)
 
 
-async def followed(
+async def audited(
     work: Awaitable[_Result], ended: Callable[[BaseException | None], None]
 ) -> _Result:
     """What ``work`` gives; ``ended`` hears what became of it, also if nobody waits any more."""
@@ -361,9 +360,9 @@ def with_change(event: Event, change: Change) -> Event:
 class AuditedReads(ReadService):
     """Methods as of the base class."""
 
-    def __init__(self, telling: Telling, *parts: Any, **named: Any) -> None:
+    def __init__(self, auditor: Auditor, *parts: Any, **named: Any) -> None:
         super().__init__(*parts, **named)
-        self._telling = telling
+        self._auditor = auditor
 
     def get(self, request_id: str, key: bytes, *, is_awaited: bool = False) -> "Future[ReadResult]":
         future = super().get(request_id, key, is_awaited=is_awaited)
@@ -407,7 +406,7 @@ class AuditedReads(ReadService):
         self, request_id: str, keys: KeyRange, **options: Any
     ) -> Coroutine[Any, Any, KeyCount]:
         ended = partial(self._reading("count", keys), None)
-        return followed(super().count(request_id, keys, **options), ended)
+        return audited(super().count(request_id, keys, **options), ended)
 
     def leases(self, after: str = "", *, limit: int) -> tuple[LeaseView, ...]:
         found = super().leases(after, limit=limit)
@@ -417,13 +416,13 @@ class AuditedReads(ReadService):
     # --- parts -------------------------------------------------------------------------
 
     def _tell(self, operation: str, keys: KeyRange) -> None:
-        self._telling.read(operation, (keys,), self._telling.whence())
+        self._auditor.read(operation, (keys,), self._auditor.whence())
 
     def _reading(
         self, operation: str, keys: KeyRange
     ) -> Callable[[object, BaseException | None], None]:
         """To be called with what becomes of a read that begins now."""
-        return partial(self._telling.read, operation, (keys,), self._telling.whence())
+        return partial(self._auditor.read, operation, (keys,), self._auditor.whence())
 
     def _followed(
         self, operation: str, keys: KeyRange, future: "Future[_Result]"
@@ -437,55 +436,55 @@ class AuditedReads(ReadService):
 
 
 class AuditedService(KvService):
-    def __init__(self, telling: Telling, *parts: Any, **named: Any) -> None:
+    def __init__(self, auditor: Auditor, *parts: Any, **named: Any) -> None:
         """``parts`` and ``named`` as of the base class."""
         super().__init__(*parts, **named)
-        self._telling = telling
+        self._auditor = auditor
 
     @property
     def is_bounded(self) -> bool:
         """Front ends say what they need, so that it can be told."""
-        return self._telling.has_reads or super().is_bounded
+        return self._auditor.has_reads or super().is_bounded
 
     def checked(self, *needs: Need, leases: Iterable[str] = ()) -> KvService:
         service = super().checked(*needs, leases=leases)
         read = [keys for access, keys in needs if access is Access.READ]
         if read:
-            self._telling.read("read", read, self._telling.whence())
+            self._auditor.read("read", read, self._auditor.whence())
         return service
 
     def watch(self, keys: KeyRange, **options: Any) -> Watch:
         watch = super().watch(keys, **options)
-        whence = self._telling.whence()
+        whence = self._auditor.whence()
         watch.address = whence.address
-        self._telling.read("watch", (keys,), whence)
+        self._auditor.read("watch", (keys,), whence)
         return watch
 
     def cluster_log(self, first_index: int, limit: int) -> LogPage:
         page = super().cluster_log(first_index, limit)
-        self._telling.read("clusterLog", (EVERYTHING,), self._telling.whence())
+        self._auditor.read("clusterLog", (EVERYTHING,), self._auditor.whence())
         return page
 
     async def open_backup(self, *, stale: bool = False) -> Backup:
-        ended = partial(self._telling.administration, Asked("backup"))
-        return await followed(super().open_backup(stale=stale), ended)
+        ended = partial(self._auditor.administration, Action("backup"))
+        return await audited(super().open_backup(stale=stale), ended)
 
     async def change_members(self, change: MembershipChange) -> MembersView:
-        ended = partial(self._telling.administration, member_change(change))
-        return await followed(super().change_members(change), ended)
+        ended = partial(self._auditor.administration, member_change(change))
+        return await audited(super().change_members(change), ended)
 
     def drain_member(self, member: NodeId, seconds: float) -> None:
-        asked = Asked("drain", member)
+        action = Action("drain", member)
         try:
             super().drain_member(member, seconds)
         except Exception as error:
-            self._telling.administration(asked, error)
+            self._auditor.administration(action, error)
             raise
-        self._telling.administration(asked, None)
+        self._auditor.administration(action, None)
 
     async def transfer_leadership(self, target: NodeId | None) -> Leadership:
-        ended = partial(self._telling.administration, Asked("transfer", target or ""))
-        return await followed(super().transfer_leadership(target), ended)
+        ended = partial(self._auditor.administration, Action("transfer", target or ""))
+        return await audited(super().transfer_leadership(target), ended)
 
 
 # --- audited_writes:
@@ -493,10 +492,10 @@ class AuditedService(KvService):
 
 
 class AuditedWrites(WriteService):
-    def __init__(self, telling: Telling, *parts: Any, **named: Any) -> None:
+    def __init__(self, auditor: Auditor, *parts: Any, **named: Any) -> None:
         """``parts`` and ``named`` as of the base class."""
         super().__init__(*parts, **named)
-        self._telling = telling
+        self._auditor = auditor
 
     def txn_for(
         self,
@@ -506,8 +505,8 @@ class AuditedWrites(WriteService):
         then: Sequence[TxnOp],
         orelse: Sequence[TxnOp],
     ) -> None:
-        if self._telling.has_reads:
-            waiter = Told(partial(self._tell_reads, then, orelse, self._telling.whence()), waiter)
+        if self._auditor.has_reads:
+            waiter = Told(partial(self._tell_reads, then, orelse, self._auditor.whence()), waiter)
         super().txn_for(waiter, request_id, compares, then, orelse)
 
     async def txn(
@@ -517,7 +516,7 @@ class AuditedWrites(WriteService):
         then: Sequence[TxnOp],
         orelse: Sequence[TxnOp],
     ) -> TxnResult:
-        whence = self._telling.whence()
+        whence = self._auditor.whence()
         result = await super().txn(request_id, compares, then, orelse)
         self._tell_reads(then, orelse, whence, result.outcome, None)
         return result
@@ -534,7 +533,7 @@ class AuditedWrites(WriteService):
         taken = () if outcome is None else branch_taken(outcome, then, orelse)
         read = [op.range for op in taken if isinstance(op, Get)]
         if read:
-            self._telling.read("txn", read, whence)
+            self._auditor.read("txn", read, whence)
 
     def _queue(
         self,
@@ -543,12 +542,12 @@ class AuditedWrites(WriteService):
         weight: int = 1,
         reads: Sequence[KeyRange] = (),
     ) -> None:
-        super()._queue(command, self._telling.told(command, waiter), weight, reads)
+        super()._queue(command, self._auditor.told(command, waiter), weight, reads)
 
     def _submit(self, command: Command, reads: Sequence[KeyRange] = ()) -> "Future[Outcome]":
-        telling, future = self._telling, super()._submit(command, reads)
-        if telling.tells(command):
-            ended = partial(telling.ended, command, telling.whence())
+        auditor, future = self._auditor, super()._submit(command, reads)
+        if auditor.tells(command):
+            ended = partial(auditor.ended, command, auditor.whence())
             future.add_done_callback(partial(tell_end, ended))
         return future
 
@@ -557,15 +556,15 @@ class AuditedWrites(WriteService):
 # What the guard tells the audit log: who signed in, and who was refused.
 
 
-class GuardTelling:
+class AuthAuditor:
     """Without an ``audit`` nothing is told."""
 
     def __init__(self, audit: Audit | None) -> None:
         self._audit = audit
 
-    def stranger(self, who: Claimed, address: str, error: Exception) -> None:
+    def authentication_failed(self, user: str, via: str, address: str, error: Exception) -> None:
         """A request came without valid credentials."""
-        self._tell(Kind.REFUSALS, "signIn", who, address, error)
+        self._tell(Kind.REFUSALS, "signIn", (user, via), address, error)
 
     def login(self, user: str, address: str, token: str, error: BaseException | None) -> None:
         """A password was sent; ``token`` is the id of the one that it was to give, if any.
@@ -574,42 +573,41 @@ class GuardTelling:
         """
         is_made = token and ending(error)[0] != "refused"
         via = f"token {token}" if is_made else "password"
-        who = Claimed(user[:NAME_CHARACTERS_MAX], via)
-        self._tell(Kind.LOGINS, "login", who, address, error)
+        self._tell(Kind.LOGINS, "login", (user[:NAME_CHARACTERS_MAX], via), address, error)
 
-    def refused(self, rights: Rights, reason: str, asked: Asked) -> None:
+    def permission_denied(self, permissions: Permissions, reason: str, action: Action) -> None:
         """A user lacks a right."""
         address = ADDRESS.get()
-        if self._audit is None or (address is None and self._is_followed(asked)):
+        if self._audit is None or (address is None and self._is_followed(action)):
             return
         event = Event(
             kind=Kind.REFUSALS,
             operation="ask",
-            asked=asked.operation,
-            user=rights.user,
-            via=rights.via,
+            asked=action.operation,
+            user=permissions.user,
+            via=permissions.via,
             address=address or "",
-            subject=asked.subject,
-            keys=() if asked.keys is None else (range_text(asked.keys),),
+            subject=action.subject,
+            keys=() if action.keys is None else (range_text(action.keys),),
             status="refused",
             reason=reason,
             trace_id=self._audit.trace_id(),
         )
-        if asked.change is not None:
-            changed = with_change(event, asked.change)
+        if action.change is not None:
+            changed = with_change(event, action.change)
             event = replace(changed, operation="ask", asked=changed.operation)
         self._audit.tell(event)
 
-    def _is_followed(self, asked: Asked) -> bool:
+    def _is_followed(self, action: Action) -> bool:
         """Whether the outcome of a request that waits is told anyway."""
         assert self._audit is not None
-        return self._audit.has_reads or asked.operation != "read"
+        return self._audit.has_reads or action.operation != "read"
 
     def _tell(
         self,
         kind: Kind,
         operation: str,
-        who: Claimed,
+        caller: tuple[str, str],
         address: str,
         error: BaseException | None,
     ) -> None:
@@ -620,11 +618,33 @@ class GuardTelling:
             Event(
                 kind=kind,
                 operation=operation,
-                user=who.user,
-                via=who.via,
+                user=caller[0],
+                via=caller[1],
                 address=address,
                 status=status,
                 reason=reason,
                 trace_id=self._audit.trace_id(),
             )
         )
+
+
+def make_service(
+    context: NodeContext, components: Components, permissions: Permissions
+) -> KvService:
+    """Create the service for a caller with the given permissions."""
+    audit = components.audit
+    auditor = None if audit is None or permissions is UNRESTRICTED else Auditor(audit, permissions)
+    new_writes = WriteService if auditor is None else partial(AuditedWrites, auditor)
+    new_service = KvService if auditor is None else partial(AuditedService, auditor)
+    new_reads = partial(AuditedReads, auditor) if auditor and auditor.has_reads else ReadService
+    writes = new_writes(context, components.proposals, permissions=permissions)
+    reads = new_reads(
+        context,
+        components.reads,
+        log_time=components.log_time,
+        recent=components.recent_reads,
+        awaited=components.awaited_reads,
+        permissions=permissions,
+    )
+    make = partial(make_service, context, components)
+    return new_service(context, components, permissions, writes=writes, reads=reads, make=make)

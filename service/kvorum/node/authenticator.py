@@ -23,17 +23,16 @@ from kvorum.errors import (
 )
 from kvorum.mvcc.auth import ROOT, User
 from kvorum.mvcc.commands import AddToken, Mode, RevokeTokens
-from kvorum.node.access import NODE, Rights
-from kvorum.node.audit import GuardTelling, followed
+from kvorum.node.access import UNRESTRICTED, Permissions
+from kvorum.node.audit import AuthAuditor, audited, make_service
 from kvorum.node.auth.admin import NewToken, new_secret
 from kvorum.node.auth.login import REMEMBERED_S, Caller, SignIn, claimed_by
-from kvorum.node.auth.permissions import SIGN_IN, StrangersRights, UserRights, prefix_of
+from kvorum.node.auth.permissions import SIGN_IN, AnonymousPermissions, UserPermissions, prefix_of
 from kvorum.node.auth.tracking import Crowding, RequestRates, TokenUses, Visitors
-from kvorum.node.service import KvService
-from kvorum.node.services import Services
+from kvorum.node.context import NodeContext
+from kvorum.node.service import Components, KvService
 from kvorum.node.types import ADDRESS, Identity
 from kvorum.security import MergedRoles, token_text
-from kvorum.telemetry.metrics.requests import UserMetrics
 from kvorum.tls.peer_certificate import PeerCertificate
 
 SERVICES_MAX: Final = 4096
@@ -50,42 +49,42 @@ _Mark = bytes | tuple[bytes, PeerCertificate | None]
 
 class _Known(Struct, frozen=True, gc=False):
     service: KvService
-    rights: UserRights
+    permissions: UserPermissions
     until_s: float
 
     @property
     def user(self) -> int:
-        return self.rights.identity.user
+        return self.permissions.identity.user
 
 
 class Guard:
-    def __init__(self, services: Services, uses: TokenUses, metrics: UserMetrics) -> None:
-        machine, clock = services.parts.machine, services.parts.clock
-        self.own = services.make(NODE)
+    def __init__(self, context: NodeContext, components: Components, uses: TokenUses) -> None:
+        machine, clock = context.machine, context.clock
+        self._make = partial(make_service, context, components)
+        self.own = self._make(UNRESTRICTED)
         """For what a front end does by itself, such as answering probes; never for a caller."""
-        self.open = services.make(StrangersRights(machine))
+        self.open = self._make(AnonymousPermissions(machine))
         """For everybody while users do not count. Refuses everything once they do."""
-        self._tolerated = services.make(StrangersRights(machine, Mode.OPTIONAL))
-        self.founder = services.make(Rights(via="AUTH_SETUP_DIR"))
+        self._tolerated = self._make(AnonymousPermissions(machine, Mode.OPTIONAL))
+        self.founder = self._make(Permissions(via="AUTH_SETUP_DIR"))
         """Makes the users that a new cluster begins with."""
         self.visitors = Visitors(clock)
         self._uses = uses
-        self._owners = services.make(Rights(prefix_of(0), ROOT, "owner"))
+        self._owners = self._make(Permissions(prefix_of(0), ROOT, "owner"))
         self._machine = machine
         self._merged = MergedRoles()
-        self._make = services.make
         self._clock = clock
-        self._is_audited = services.audit is not None
-        self._telling = GuardTelling(services.audit)
-        self._options = services.parts.options
+        self._is_audited = components.audit is not None
+        self._auditor = AuthAuditor(components.audit)
+        self._options = context.options
         self.cluster_id = self._options.cluster_id
         per_s = self._options.user_requests_per_s_max
         self._rates = RequestRates(per_s, clock) if per_s else None
-        self._metrics = metrics
-        self.first_users = services.first_users
+        self._metrics = context.metrics.users
+        self.first_users = components.first_users
         self._begins_with_users = self._options.begins_with_users
-        self._sign_in = SignIn(machine, services.passwords, clock, self.own.catch_up)
-        self._crowding = Crowding(machine, services.parts.log_time.now_ms)
+        self._sign_in = SignIn(machine, components.users.passwords, clock, self.own.catch_up)
+        self._crowding = Crowding(machine, components.log_time.now_ms)
         self._known: dict[_Mark, _Known] = {}
         self._key = secrets.token_bytes(32)
 
@@ -156,7 +155,8 @@ class Guard:
             waits = isinstance(error, PasswordsWait)
             tolerated = None if waits else self._tolerate(caller, str(error))
             if tolerated is None:
-                self._telling.stranger(claimed_by(caller), caller.address, error)
+                user, via = claimed_by(caller)
+                self._auditor.authentication_failed(user, via, caller.address, error)
                 raise
             return tolerated
         if self._rates is not None:
@@ -173,12 +173,12 @@ class Guard:
         if not wait_s:
             return
         reason = (
-            f"user {known.rights.user!r} sends more than {self._options.user_requests_per_s_max} "
-            "requests a second to this node (USER_REQUESTS_PER_S_MAX); send fewer, or several "
-            "writes as one batch"
+            f"user {known.permissions.user!r} sends more than "
+            f"{self._options.user_requests_per_s_max} requests a second to this node "
+            "(USER_REQUESTS_PER_S_MAX); send fewer, or several writes as one batch"
         )
         if self._machine.users.mode is not Mode.ON:
-            self.visitors.note(known.rights.user, address, reason)
+            self.visitors.note(known.permissions.user, address, reason)
             return
         self._metrics.limited.inc("requests")
         raise UserLimited(reason, retry_after_s=wait_s)
@@ -193,14 +193,14 @@ class Guard:
             if known is None:
                 return None
         try:
-            known.rights.refresh()
+            known.permissions.refresh()
         except Unauthenticated:
             del self._known[mark]
             return None
         if known.until_s is not inf and known.until_s < self._clock.monotonic_s():
             del self._known[mark]
             return None
-        self._uses.note(known.rights)
+        self._uses.note(known.permissions)
         return known
 
     def _tolerate(self, caller: Caller, reason: str) -> KvService | None:
@@ -222,8 +222,8 @@ class Guard:
         token_id, secret, digest = new_secret()
         idle_ms = self._options.token_ttl_s * 1000 + LOGIN_SLACK_MS
         token = AddToken(token_id, user, digest, name, 0, idle_ms, found.generation)
-        ended = partial(self._telling.login, user, address, token_id)
-        await followed(self.own.users.change(token), ended)
+        ended = partial(self._auditor.login, user, address, token_id)
+        await audited(self.own.users.change(token), ended)
         return NewToken(token_id, token_text(token_id, self._machine.applied_index, secret))
 
     async def by_password(self, user: str, password: str, address: str) -> KvService:
@@ -233,7 +233,7 @@ class Guard:
         password; ``Overloaded`` as for a login.
         """
         found = await self._user_of(user, password, address)
-        return self._make(self._rights_of(Identity(found.number, found.generation), address))
+        return self._make(self._permissions_of(Identity(found.number, found.generation), address))
 
     async def _user_of(self, user: str, password: str, address: str) -> User:
         if self.awaits_users:
@@ -241,7 +241,7 @@ class Guard:
         try:
             return await self._sign_in.check_password(user, password, address)
         except (Unauthenticated, Rejected) as error:
-            self._telling.login(user, address, "", error)
+            self._auditor.login(user, address, "", error)
             raise
 
     async def logout(self, caller: Caller) -> None:
@@ -249,28 +249,28 @@ class Guard:
         identity = await self._sign_in.identify(caller)
         if not identity.token:
             raise Conflict("nothing has to be ended: this request came without a token")
-        service = self._make(self._rights_of(identity, caller.address))
+        service = self._make(self._permissions_of(identity, caller.address))
         await service.users.change(RevokeTokens((identity.token,)))
 
     async def _look_up(self, caller: Caller) -> _Known:
         identity = await self._sign_in.identify(caller)
-        rights = self._rights_of(identity, caller.address)
+        permissions = self._permissions_of(identity, caller.address)
         if len(self._known) >= SERVICES_MAX:
             del self._known[next(iter(self._known))]
         until_s = self._clock.monotonic_s() + REMEMBERED_S if identity.generation else inf
-        known = _Known(self._make(rights), rights, until_s)
+        known = _Known(self._make(permissions), permissions, until_s)
         self._known[self._mark_of(caller)] = known
-        self._uses.note(rights)
+        self._uses.note(permissions)
         return known
 
-    def _rights_of(self, identity: Identity, address: str) -> UserRights:
-        return UserRights(
+    def _permissions_of(self, identity: Identity, address: str) -> UserPermissions:
+        return UserPermissions(
             identity,
             self._machine,
             self._merged,
             stale_ms_max=self._options.stale_rights_s_max * 1000,
             tolerated=lambda user, reason: self.visitors.note(user, address, reason),
-            refused=self._telling.refused,
+            refused=self._auditor.permission_denied,
         )
 
     def _mark_of(self, caller: Caller) -> _Mark:

@@ -1,46 +1,36 @@
-"""What all services of a node stand on."""
+"""The objects that nearly every component of a node needs."""
 
 from collections.abc import Callable
-
-from msgspec import Struct
+from dataclasses import dataclass
 
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.auth.tracking import Narrowing
-from kvorum.node.health import Availability, Drain
-from kvorum.node.housekeeping import FirstRevision
-from kvorum.node.latency import StallDetector
 from kvorum.node.leader import Fence, KnownLeader
-from kvorum.node.linearizable import LinearizableReads
-from kvorum.node.log_time import LogTime
-from kvorum.node.membership import LeaderHandover, MembershipChanges
 from kvorum.node.options import NodeOptions
-from kvorum.node.overview import Reports
-from kvorum.node.ports import Clock, Peers
-from kvorum.node.proposals import Proposals
-from kvorum.node.snapshots import Backups
-from kvorum.node.watches.hub import WatchHub
+from kvorum.node.ports import Clock, LogStore, Peers, SnapshotStore
 from kvorum.raft.core import Core
+from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 
 
-class ServiceParts(Struct, frozen=True, kw_only=True):
+@dataclass(frozen=True, kw_only=True, slots=True)
+class NodeContext:
+    """The shared state of one node, and its ports to the disk, the network and the clock.
+
+    ``Member`` creates it once and passes it to each component. No field is ever replaced (an
+    installed snapshot is adopted by the same ``machine``), so components on the request path copy
+    what they use into their own attributes.
+    """
+
     options: NodeOptions
     core: Core
     machine: StateMachine
-    proposals: Proposals
-    reads: LinearizableReads
     leadership: KnownLeader
-    first_revision: FirstRevision
-    changes: MembershipChanges
-    handover: LeaderHandover
     fence: Fence
-    stall: StallDetector
-    availability: Availability
-    hub: WatchHub
-    narrowing: Narrowing
-    backups: Backups
-    drain: Drain
-    reports: Reports
-    log_time: LogTime
-    peers: Peers
     clock: Clock
+    peers: Peers
+    log: LogStore
+    snapshots: SnapshotStore
+    metrics: MemberMetrics
     name_of: Callable[[str], str]
+    """Return a member's SELF_ID, or its member id if the name is not known yet."""
+    wake: Callable[[], None]
+    """Schedule a step of the driver in the next iteration of the event loop."""

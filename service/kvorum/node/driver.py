@@ -20,14 +20,13 @@ from kvorum.mvcc.commands import decode_batch, encode_batch, stamped
 from kvorum.mvcc.format_level import decode_level
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.applier import Applier, apply_for_a_turn
+from kvorum.node.context import NodeContext
 from kvorum.node.health import StateComparison
 from kvorum.node.housekeeping import PeriodicWork
-from kvorum.node.leader import Fence, KnownLeader
 from kvorum.node.linearizable import LinearizableReads
 from kvorum.node.log_time import NOBODY_WAITS, Stamps
 from kvorum.node.monitoring import NodeObserver, WaitTimes
-from kvorum.node.options import NodeOptions
-from kvorum.node.ports import Clock, LogStore, Peers
+from kvorum.node.ports import Clock, LogStore
 from kvorum.node.proposals import SMALL_BATCH_BYTES, Proposals
 from kvorum.node.snapshots import SnapshotReceiver
 from kvorum.node.tracing import NodeTracing
@@ -57,7 +56,7 @@ from kvorum.raft.types import EntryKind, Index, NodeId, Role, Term
 Step = Callable[[], None]
 
 
-class Turns:
+class Scheduler:
     """Make it inside the event loop that runs the driver.
 
     ``is_batch_out`` is the driver's to set: new writes have to wait for the end of a save
@@ -173,10 +172,10 @@ WAIT_S_MAX: Final = 0.001
 """For the first of them; a loop that has other work takes longer for an iteration."""
 
 
-class Gathering:
+class BatchDelay:
     """Asks for the driver's turns on behalf of writes."""
 
-    def __init__(self, turns: Turns) -> None:
+    def __init__(self, turns: Scheduler) -> None:
         self._turns = turns
         self._coming = 0  # clients that were answered and did not write again
         self._patience = 0
@@ -262,48 +261,47 @@ _log = logging.getLogger("kvorum.node")
 class Driver:
     def __init__(
         self,
-        options: NodeOptions,
-        core: Core,
+        context: NodeContext,
         *,
         log: LogStore,
-        peers: Peers,
         applier: Applier,
         proposals: Proposals,
         reads: LinearizableReads,
-        leadership: KnownLeader,
         collector: SnapshotReceiver,
         state_check: StateComparison,
         periodic: PeriodicWork,
-        fence: Fence,
         observer: NodeObserver,
         timing: WaitTimes,
-        clock: Clock,
         stamps: Stamps,
-        turns: Turns,
-        gathering: Gathering,
+        turns: Scheduler,
+        gathering: BatchDelay,
         tracing: NodeTracing | None,
     ) -> None:
         """``turns`` are asked for by whoever has something for the driver."""
-        self._options = options
-        self._core = core
+        self._options = context.options
+        self._core = context.core
         self._log = log
-        self._peers = peers
+        self._peers = context.peers
         self._applier = applier
         self._proposals = proposals
         self._reads = reads
-        self._leadership = leadership
+        self._leadership = context.leadership
         self._collector = collector
         self._state_check = state_check
         self._periodic = periodic
-        self._fence = fence
+        self._fence = context.fence
         self._observer = observer
         self._timing = timing
         self._stamps = stamps
         self._tracing = tracing
         self._turns = turns
         self._gathering = gathering
-        self._apply = partial(apply_for_a_turn, core, applier, clock, timing.applies)
-        self._ticker = Ticker(clock, options.tick_s, options.heartbeat_ticks)
+        self._apply = partial(
+            apply_for_a_turn, context.core, applier, context.clock, timing.applies
+        )
+        self._ticker = Ticker(
+            context.clock, context.options.tick_s, context.options.heartbeat_ticks
+        )
         self._loop = asyncio.get_running_loop()
         self._inbox: list[Message] = []
         self._saving: Save | None = None

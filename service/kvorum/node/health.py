@@ -10,16 +10,14 @@ from kvorum.health_issues import LAG_MAX
 from kvorum.mvcc.apply import RELIEF_PERCENT
 from kvorum.mvcc.format_level import USERS_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.node.context import NodeContext
 from kvorum.node.latency import StallDetector
-from kvorum.node.leader import Fence, KnownLeader
-from kvorum.node.options import NodeOptions
 from kvorum.node.ports import Clock, Peers, StateMark
 from kvorum.raft.core import Core
 from kvorum.raft.membership import index_of_birth
 from kvorum.raft.messages import StateHash
 from kvorum.raft.quorum import majority
 from kvorum.raft.types import Index, NodeId
-from kvorum.telemetry.metrics.store import StateMetrics
 
 # --- availability:
 # Decide whether this node should accept connections from clients that balance their own load.
@@ -46,21 +44,21 @@ class Serving(Enum):
 class Availability:
     """Tracks ``state``, and calls ``on_change`` with each new one. Call :meth:`look` every tick."""
 
-    def __init__(
-        self, options: NodeOptions, core: Core, leadership: KnownLeader, fence: Fence, clock: Clock
-    ) -> None:
-        self._core = core
-        self._leadership = leadership
-        self._fence = fence
-        self._clock = clock
+    def __init__(self, context: NodeContext) -> None:
+        self._core = context.core
+        self._leadership = context.leadership
+        self._fence = context.fence
+        self._clock = context.clock
         # Lag is measured against the request timeout, so a node that is merely slow keeps serving.
-        self._fresh_s = max(options.request_timeout_s / 2, options.election_timeout_s_max)
+        self._fresh_s = max(
+            context.options.request_timeout_s / 2, context.options.election_timeout_s_max
+        )
         # Long enough for an existing leader to reconnect to a restarted node.
-        self._leader_wait_s = 2 * options.leaderless_grace_s
+        self._leader_wait_s = 2 * context.options.leaderless_grace_s
         self._stale_since_s: float | None = None
         self.state = Serving.STARTING
         self.on_change: Callable[[Serving], None] = lambda _: None
-        fence.when_raised(self.look)
+        context.fence.when_raised(self.look)
 
     def look(self) -> None:
         """Update ``state``."""
@@ -143,20 +141,12 @@ class Drain:
 
 
 class FirstUsers:
-    def __init__(
-        self,
-        options: NodeOptions,
-        core: Core,
-        machine: StateMachine,
-        *,
-        peers: Peers,
-        name_of: Callable[[str], str],
-    ) -> None:
-        self._begins_with_users = options.begins_with_users
-        self._core = core
-        self._machine = machine
-        self._peers = peers
-        self._name_of = name_of
+    def __init__(self, context: NodeContext) -> None:
+        self._begins_with_users = context.options.begins_with_users
+        self._core = context.core
+        self._machine = context.machine
+        self._peers = context.peers
+        self._name_of = context.name_of
 
     @property
     def are_awaited(self) -> bool:
@@ -207,23 +197,20 @@ class Readiness:
 
     def __init__(
         self,
-        core: Core,
-        machine: StateMachine,
+        context: NodeContext,
         *,
-        leadership: KnownLeader,
         awaits_revision: Callable[[], bool],
         first_users: FirstUsers,
-        fence: Fence,
         stall: StallDetector,
         drain: Drain,
         availability: Availability,
     ) -> None:
-        self._core = core
-        self._machine = machine
-        self._leadership = leadership
+        self._core = context.core
+        self._machine = context.machine
+        self._leadership = context.leadership
         self._awaits_revision = awaits_revision
         self._first_users = first_users
-        self._fence = fence
+        self._fence = context.fence
         self._stall = stall
         self._drain = drain
         self._availability = availability
@@ -298,13 +285,11 @@ PRESENT_S: Final = 10.0
 class FullStore:
     """Looked after at every tick."""
 
-    def __init__(
-        self, options: NodeOptions, core: Core, machine: StateMachine, leadership: KnownLeader
-    ) -> None:
-        self._options = options
-        self._core = core
-        self._machine = machine
-        self._freshness = leadership.freshness
+    def __init__(self, context: NodeContext) -> None:
+        self._options = context.options
+        self._core = context.core
+        self._machine = context.machine
+        self._freshness = context.leadership.freshness
         self._told = False
 
     def look(self) -> None:
@@ -361,28 +346,17 @@ CHECKS_KEPT_MAX = 8
 
 
 class StateComparison:
-    def __init__(
-        self,
-        core: Core,
-        machine: StateMachine,
-        *,
-        peers: Peers,
-        fence: Fence,
-        mark: StateMark | None,
-        metrics: StateMetrics,
-        name_of: Callable[[str], str],
-        interval_s: float,
-    ) -> None:
-        """``interval_s`` in the log's time; 0 turns the check off. Equal on all nodes."""
-        self._core = core
-        self._machine = machine
-        self._peers = peers
-        self._fence = fence
+    def __init__(self, context: NodeContext, *, mark: StateMark | None) -> None:
+        """The interval is in log time and must be equal on all nodes; 0 disables the check."""
+        self._core = context.core
+        self._machine = context.machine
+        self._peers = context.peers
+        self._fence = context.fence
         self._mark = mark
         self._wrong_at = None if mark is None else mark.wrong_at
-        self._metrics = metrics
-        self._name_of = name_of
-        self._interval_ms = int(interval_s * 1000)
+        self._metrics = context.metrics.state
+        self._name_of = context.name_of
+        self._interval_ms = int(context.options.state_check_interval_s * 1000)
         self._period = 0
         self._hashes: dict[Index, dict[NodeId, int]] = {}  # by index, oldest first
         self._told: set[tuple[Index, NodeId, bool]] = set()  # the last: whether a majority decided

@@ -11,17 +11,16 @@ from msgspec import Struct
 from kvorum.errors import KvorumError
 from kvorum.mvcc.commands import Advertise, Begin, Command, Introduce, encode_command
 from kvorum.mvcc.format_level import BEGIN_LEVEL, CLIENT_ADDRESSES_LEVEL, decode_level, encode_level
-from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import Outcome
 from kvorum.node.auth.tracking import TokenUses
+from kvorum.node.context import NodeContext
 from kvorum.node.health import Availability, FullStore
 from kvorum.node.latency import LatencyMonitor, StallDetector
-from kvorum.node.leader import Fence, KnownLeader
 from kvorum.node.log_time import NOBODY_WAITS, EmptyBatches, LeaseGrace
 from kvorum.node.membership import LeaderHandover, MembershipChanges
 from kvorum.node.options import NodeOptions
 from kvorum.node.overview import Reports, RoleHistory
-from kvorum.node.ports import Clock, Peers
+from kvorum.node.ports import Peers
 from kvorum.node.proposals import Proposals
 from kvorum.node.snapshots import SnapshotSender
 from kvorum.node.watches.hub import CutOff
@@ -49,8 +48,9 @@ class OwnWrites:
     def write(self, command_of: Callable[[str], Command]) -> None:
         """``command_of`` makes it for a request id."""
         request_id = f"{self._kind}-{self._incarnation:x}-{next(self._numbers):x}"
+        future: Future[Outcome] = Future()
         try:
-            future = self._proposals.submit(request_id, encode_command(command_of(request_id)))
+            self._proposals.submit(request_id, encode_command(command_of(request_id)), future)
         except KvorumError as error:
             self._failed(error)
         else:
@@ -79,23 +79,15 @@ _AGAIN_S: Final = 0.5
 class FirstRevision:
     """Looked after at every tick until there is one."""
 
-    def __init__(
-        self,
-        options: NodeOptions,
-        machine: StateMachine,
-        *,
-        proposals: Proposals,
-        leadership: KnownLeader,
-        clock: Clock,
-    ) -> None:
-        self._machine = machine
-        self._writes = OwnWrites("begin", options, proposals)
-        self._leadership = leadership
-        self._clock = clock
+    def __init__(self, context: NodeContext, *, proposals: Proposals) -> None:
+        self._machine = context.machine
+        self._writes = OwnWrites("begin", context.options, proposals)
+        self._leadership = context.leadership
+        self._clock = context.clock
         self._settled = Event()
         self._until_s: float | None = None
         self._again_s = 0.0
-        if not options.begins_at_one:
+        if not context.options.begins_at_one:
             self._settled.set()
 
     @property
@@ -137,24 +129,15 @@ class FirstRevision:
 class FormatLevel:
     """Looked after at every tick."""
 
-    def __init__(
-        self,
-        options: NodeOptions,
-        core: Core,
-        machine: StateMachine,
-        *,
-        leadership: KnownLeader,
-        peers: Peers,
-        clock: Clock,
-    ) -> None:
-        self._options = options
-        self._core = core
-        self._machine = machine
-        self._peers = peers
-        self._clock = clock
-        self._freshness = leadership.freshness
-        self._told = max(machine.level, _highest_level_in(core.state.log))
-        self._is_joining = not core.membership.members  # and hears first what was long ago
+    def __init__(self, context: NodeContext) -> None:
+        self._options = context.options
+        self._core = context.core
+        self._machine = context.machine
+        self._peers = context.peers
+        self._clock = context.clock
+        self._freshness = context.leadership.freshness
+        self._told = max(context.machine.level, _highest_level_in(context.core.state.log))
+        self._is_joining = not context.core.membership.members  # and hears first what was long ago
         self._again_s = 0.0
 
     def look(self) -> None:
@@ -198,22 +181,13 @@ def _highest_level_in(log: RaftLog) -> int:
 class SelfIntroduction:
     """Looked after at every tick: what is missing is proposed, again if need be."""
 
-    def __init__(
-        self,
-        options: NodeOptions,
-        machine: StateMachine,
-        *,
-        proposals: Proposals,
-        leadership: KnownLeader,
-        fence: Fence,
-        clock: Clock,
-    ) -> None:
-        self._options = options
-        self._machine = machine
-        self._writes = OwnWrites("introduce", options, proposals)
-        self._leadership = leadership
-        self._fence = fence
-        self._clock = clock
+    def __init__(self, context: NodeContext, *, proposals: Proposals) -> None:
+        self._options = context.options
+        self._machine = context.machine
+        self._writes = OwnWrites("introduce", context.options, proposals)
+        self._leadership = context.leadership
+        self._fence = context.fence
+        self._clock = context.clock
         self._again_s = 0.0
         self._was_introduced = False
 

@@ -15,12 +15,9 @@ from typing import Any, Final, Protocol
 from kvorum.compiling import mypyc_attr
 from kvorum.errors import NoLeader, Overloaded, Stopped
 from kvorum.node.access import Waiter
-from kvorum.node.leader import KnownLeader
-from kvorum.node.options import NodeOptions
-from kvorum.node.ports import Clock
+from kvorum.node.context import NodeContext
 from kvorum.raft.ready import ReadState
 from kvorum.raft.types import Index, Ticket
-from kvorum.telemetry.metrics.raft import RaftMetrics
 
 # --- round_pause:
 # Whether the next round for reads waits a moment for more of them.
@@ -163,18 +160,11 @@ class _Batch:
 
 @mypyc_attr(allow_interpreted_subclasses=True)
 class LinearizableReads:
-    def __init__(
-        self,
-        options: NodeOptions,
-        clock: Clock,
-        leadership: KnownLeader,
-        metrics: RaftMetrics,
-        gathering: RoundPause,
-    ) -> None:
-        self._metrics = metrics
-        self._options = options
-        self._clock = clock
-        self._leadership = leadership
+    def __init__(self, context: NodeContext, gathering: RoundPause) -> None:
+        self._metrics = context.metrics.raft
+        self._options = context.options
+        self._clock = context.clock
+        self._leadership = context.leadership
         self._gathering = gathering
         self._wake = gathering.wake
         self._forming: _Batch | None = None
@@ -184,9 +174,11 @@ class LinearizableReads:
         self._asked_s = 0.0  # the present attempt
         self._asked_first_s = 0.0  # the first one of the batch
         self._refused = False
-        self._retry_s = 2 * options.heartbeat_ticks * options.tick_s
+        self._retry_s = 2 * context.options.heartbeat_ticks * context.options.tick_s
         self._confirmed: deque[tuple[Index, _Batch]] = deque()
-        self._first_ticket = self._last_ticket = options.incarnation  # of the batch that asks
+        self._first_ticket = self._last_ticket = (
+            context.options.incarnation
+        )  # of the batch that asks
         self._is_closed = False
         self.pending = 0
         self._pending_weight = 0

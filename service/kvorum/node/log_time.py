@@ -12,9 +12,7 @@ from math import inf
 from typing import Final
 
 from kvorum.mvcc.commands import Stamp
-from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.leader import KnownLeader
-from kvorum.node.options import NodeOptions
+from kvorum.node.context import NodeContext
 from kvorum.node.ports import Clock
 from kvorum.raft.types import Index, Ticket
 
@@ -97,13 +95,11 @@ class LeaseGrace:
     while nothing commits at all.
     """
 
-    def __init__(
-        self, options: NodeOptions, log_time: LogTime, machine: StateMachine, clock: Clock
-    ) -> None:
-        self._options = options
+    def __init__(self, context: NodeContext, log_time: LogTime) -> None:
+        self._options = context.options
         self._log_time = log_time
-        self._machine = machine
-        self._clock = clock
+        self._machine = context.machine
+        self._clock = context.clock
         self._paused_s = -inf  # when the last pause for a lease started
         self._covered_ms = 0  # leases that expire before this have had their pause
 
@@ -137,11 +133,11 @@ class Stamps:
     would, so that a write which is repeated after a lost answer is recognised.
     """
 
-    def __init__(self, options: NodeOptions, log_time: LogTime, machine: StateMachine) -> None:
-        self._options = options
+    def __init__(self, context: NodeContext, log_time: LogTime) -> None:
+        self._options = context.options
         self._log_time = log_time
-        self._machine = machine
-        self._outcomes = options.outcomes_count_max
+        self._machine = context.machine
+        self._outcomes = context.options.outcomes_count_max
         self._counted_ms = 0  # when that was counted
 
     def now(self) -> Stamp:
@@ -191,20 +187,12 @@ TOKENS_CHECKPOINT_MS: Final = 5_000
 class EmptyBatches:
     """Says when an empty batch is due; the driver appends it if it has no other one."""
 
-    def __init__(
-        self,
-        options: NodeOptions,
-        machine: StateMachine,
-        *,
-        stamps: Stamps,
-        leadership: KnownLeader,
-        wake: Callable[[], None],
-    ) -> None:
-        self._checkpoint_ms = options.lease_checkpoint_s * 1000
-        self._machine = machine
+    def __init__(self, context: NodeContext, *, stamps: Stamps) -> None:
+        self._checkpoint_ms = context.options.lease_checkpoint_s * 1000
+        self._machine = context.machine
         self._stamps = stamps
-        self._leadership = leadership
-        self._wake = wake
+        self._leadership = context.leadership
+        self._wake = context.wake
         self._awaited: Index | None = None  # the empty batch that is on its way
         self.is_due = False
 

@@ -7,6 +7,7 @@ import asyncio
 import logging
 from asyncio import TaskGroup
 from collections.abc import Callable, Sequence
+from itertools import count
 
 import msgspec
 from msgspec import Struct
@@ -15,15 +16,25 @@ from kvorum.errors import Conflict, Rejected, Stopped
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.applier import Applier, LogMemory
 from kvorum.node.audit import Audit
+from kvorum.node.auth.admin import UsersParts, obstacle
+from kvorum.node.auth.login import Passwords
 from kvorum.node.auth.tracking import Narrowing, TokenUses
 from kvorum.node.authenticator import Guard
-from kvorum.node.context import ServiceParts
-from kvorum.node.driver import Driver, Gathering, Turns
-from kvorum.node.health import Availability, Drain, FullStore, StateComparison
+from kvorum.node.context import NodeContext
+from kvorum.node.driver import BatchDelay, Driver, Scheduler
+from kvorum.node.health import (
+    Availability,
+    Drain,
+    FirstUsers,
+    FullStore,
+    Readiness,
+    StateComparison,
+)
 from kvorum.node.housekeeping import FirstRevision, FormatLevel, PeriodicWork, SelfIntroduction
 from kvorum.node.latency import LatencyMonitor, StallDetector
 from kvorum.node.leader import Fence, Fitness, KnownLeader
 from kvorum.node.linearizable import LinearizableReads, RoundPause
+from kvorum.node.lock_queue import ClaimQueues
 from kvorum.node.log_time import EmptyBatches, LeaseGrace, LogTime, Stamps
 from kvorum.node.membership import LeaderHandover, MembershipChanges
 from kvorum.node.monitoring import (
@@ -37,7 +48,8 @@ from kvorum.node.options import NodeOptions
 from kvorum.node.overview import OwnReport, Reports, RoleHistory
 from kvorum.node.ports import Clock, HostSample, LogStore, Origin, Peers, SnapshotStore, StateMark
 from kvorum.node.proposals import Proposals
-from kvorum.node.services import Services
+from kvorum.node.reads import RecentReads
+from kvorum.node.service import Components
 from kvorum.node.snapshots import Backups, SnapshotReceiver, SnapshotSender, SnapshotTaker
 from kvorum.node.tracing import (
     NodeTracing,
@@ -87,68 +99,89 @@ class Member:
     def __init__(
         self, options: NodeOptions, origin: Origin, ports: Ports, metrics: MemberMetrics
     ) -> None:
-        clock = ports.clock
-        turns = self.turns = Turns()
-        self._gathering = Gathering(turns)
+        clock, tracing = ports.clock, ports.tracing
         self.options = options
-        self.machine = origin.machine
-        self.core = Core(
+        self.machine = machine = origin.machine
+        self.core = core = Core(
             core_options(options, has_run=origin.hard_state.term > 0),
             origin.membership,
             ports.random_ticks,
             origin.hard_state,
             origin.entries,
             origin.base,
-            is_introduced=lambda member: member in self.machine.members,
+            is_introduced=lambda member: member in machine.members,
         )
-        self._ports = ports
-        self._metrics = metrics
         self.fence = Fence()
-        self.fitness = Fitness(self.core, self.fence)
         self.leadership = KnownLeader(options, clock, self._is_connected, ports.lasting_clock)
-        self.availability = Availability(options, self.core, self.leadership, self.fence, clock)
-        self._monitor = LatencyMonitor(options, self.core.state, clock, self.leadership.latency)
-        self.stall = StallDetector(
-            options,
-            clock,
-            metrics.state,
-            self.fitness.set_steady,
-            core=self.core,
-            monitor=self._monitor,
+        self.turns = turns = Scheduler()
+        self._ports = ports
+        self._request_ids = count(1)
+        self._context = context = NodeContext(
+            options=options,
+            core=core,
+            machine=machine,
+            leadership=self.leadership,
+            fence=self.fence,
+            clock=clock,
+            peers=ports.peers,
+            log=ports.log,
+            snapshots=ports.snapshots,
+            metrics=metrics,
+            name_of=ports.name_of,
+            wake=turns.ask,
         )
-        tracing = ports.tracing
-        self.proposals = self._proposals()
+
+        # Health
+        self.fitness = Fitness(core, self.fence)
+        self.availability = Availability(context)
+        self._monitor = LatencyMonitor(options, core.state, clock, self.leadership.latency)
+        self.stall = StallDetector(
+            options, clock, metrics.state, self.fitness.set_steady, core=core, monitor=self._monitor
+        )
+        self.state_check = StateComparison(context, mark=ports.state_mark)
+        self.state_check.restored()
+
+        # Requests
+        self._gathering = gathering = BatchDelay(turns)
+        self.proposals = either(tracing, Proposals, TracedProposals)(
+            context,
+            gathering.came,
+            answered=gathering.answered,
+            checked_index=lambda: machine.applied_index if machine.users.counters.mode else None,
+        )
         self.reads = either(tracing, LinearizableReads, TracedReads)(
-            options, clock, self.leadership, metrics.raft, RoundPause(turns.later, turns.ask)
+            context, RoundPause(turns.later, turns.ask)
         )
         self.log_time = LogTime(clock, self._makes_the_time)
-        self.log_time.observe(self.machine.time_ms)
-        self.stamps = Stamps(options, self.log_time, self.machine)
+        self.log_time.observe(machine.time_ms)
+        self.stamps = Stamps(context, self.log_time)
         per_user = options.user_watches_max
         self.hub = WatchHub(
-            self.machine,
+            machine,
             watchers_max=options.watchers_max,
             buffer_events_max=options.watch_buffer_events_max,
             metrics=metrics.watches,
-            of_users=UserWatches(per_user, self.machine, metrics.users) if per_user else None,
+            of_users=UserWatches(per_user, machine, metrics.users) if per_user else None,
         )
-        self._narrowing = Narrowing(options, self.machine, self.proposals, self.hub)
-        self._log_memory = LogMemory(options, self.core, self.machine)
-        self._freezing = asyncio.Lock()
-        self._taker = self._snapshot_taker()
-        self._backups = Backups(
-            self.core, self.machine, store=ports.snapshots, clock=clock, freezing=self._freezing
+        self._narrowing = Narrowing(context, self.proposals, self.hub)
+        self.membership_changes = MembershipChanges(context)
+        self.handover = LeaderHandover(context)
+
+        # Snapshots
+        self._freezing = freezing = asyncio.Lock()
+        self._log_memory = LogMemory(context)
+        self._taker = SnapshotTaker(context, taken=self._on_snapshot, freezing=freezing)
+        self._backups = Backups(context, freezing=freezing)
+        self._collector = SnapshotReceiver(
+            context,
+            install=lambda *loaded: self.driver.install(*loaded),  # noqa: PLW0108 - created below
+            freezing=freezing,
         )
-        self._collector = self._snapshot_collector()
-        self.state_check = self._state_check()
-        self.membership_changes = MembershipChanges(
-            options, self.core, clock, self.leadership, turns.ask
-        )
-        self.handover = LeaderHandover(options, self.core, clock, self.leadership, turns.ask)
+
         self.periodic = self._periodic_work()
-        self.guard = Guard(self._services(), self.periodic.token_uses, metrics.users)
+        self.guard = Guard(context, self._components(), self.periodic.token_uses)
         self.service = self.guard.open
-        self.driver = self._driver(turns)
+        self.driver = self._driver()
         self._heed_fence()
         newest = ports.snapshots.newest
         if newest is not None:
@@ -221,18 +254,6 @@ class Member:
 
     # --- parts -------------------------------------------------------------------------
 
-    def _snapshot_taker(self) -> SnapshotTaker:
-        return SnapshotTaker(
-            self.options,
-            self.core,
-            self.machine,
-            store=self._ports.snapshots,
-            clock=self._ports.clock,
-            metrics=self._metrics.state,
-            taken=self._on_snapshot,
-            freezing=self._freezing,
-        )
-
     def _on_snapshot(self, snapshot: Snapshot) -> None:
         """The core keeps some entries for followers, the disk what the older snapshot lacks."""
         self._offer(snapshot)
@@ -245,162 +266,105 @@ class Member:
     def _offer(self, snapshot: Snapshot) -> None:
         self.driver.offer(snapshot, self._log_memory.keep_from(snapshot))
 
-    def _snapshot_collector(self) -> SnapshotReceiver:
-        return SnapshotReceiver(
-            self.core,
-            self.machine,
-            log=self._ports.log,
-            store=self._ports.snapshots,
-            peers=self._ports.peers,
-            clock=self._ports.clock,
-            metrics=self._metrics.state,
-            install=lambda *loaded: self.driver.install(*loaded),  # noqa: PLW0108 - made later
-            freezing=self._freezing,
-        )
-
-    def _state_check(self) -> StateComparison:
-        check = StateComparison(
-            self.core,
-            self.machine,
-            peers=self._ports.peers,
-            fence=self.fence,
-            mark=self._ports.state_mark,
-            metrics=self._metrics.state,
-            name_of=self._ports.name_of,
-            interval_s=self.options.state_check_interval_s,
-        )
-        check.restored()
-        return check
-
     def _periodic_work(self) -> PeriodicWork:
-        options, core, clock = self.options, self.core, self._ports.clock
-        roles = RoleHistory(core.state, clock)
-        own_report = OwnReport(self, roles, clock, self._ports.host)
+        context = self._context
+        roles = RoleHistory(context.core.state, context.clock)
+        own_report = OwnReport(context, roles, self.stall, self.state_check, self._ports.host)
         return PeriodicWork(
-            core=core,
-            peers=self._ports.peers,
-            empty_batches=EmptyBatches(
-                options,
-                self.machine,
-                stamps=self.stamps,
-                leadership=self.leadership,
-                wake=self.turns.ask,
-            ),
+            core=context.core,
+            peers=context.peers,
+            empty_batches=EmptyBatches(context, stamps=self.stamps),
             stall=self.stall,
             monitor=self._monitor,
-            lease_grace=LeaseGrace(options, self.log_time, self.machine, clock),
+            lease_grace=LeaseGrace(context, self.log_time),
             changes=self.membership_changes,
             handover=self.handover,
-            introduction=SelfIntroduction(
-                options,
-                self.machine,
-                proposals=self.proposals,
-                leadership=self.leadership,
-                fence=self.fence,
-                clock=clock,
-            ),
-            first_revision=FirstRevision(
-                options,
-                self.machine,
-                proposals=self.proposals,
-                leadership=self.leadership,
-                clock=clock,
-            ),
+            introduction=SelfIntroduction(context, proposals=self.proposals),
+            first_revision=FirstRevision(context, proposals=self.proposals),
             availability=self.availability,
-            cut_off=CutOff(core, self.leadership, self.stall, self.hub),
-            token_uses=TokenUses(options, self.machine, self.proposals, self.hub, clock),
-            format_level=FormatLevel(
-                options,
-                core,
-                self.machine,
-                leadership=self.leadership,
-                peers=self._ports.peers,
-                clock=clock,
-            ),
-            full_store=FullStore(options, core, self.machine, self.leadership),
-            sender=SnapshotSender(
-                core,
-                store=self._ports.snapshots,
-                peers=self._ports.peers,
-                metrics=self._metrics.state,
-                take_another=self._taker.take_another,
-            ),
+            cut_off=CutOff(context, self.stall, self.hub),
+            token_uses=TokenUses(context, self.proposals, self.hub),
+            format_level=FormatLevel(context),
+            full_store=FullStore(context),
+            sender=SnapshotSender(context, take_another=self._taker.take_another),
             roles=roles,
-            reports=Reports(core, self._ports.peers, own_report, clock),
+            reports=Reports(context, own_report),
         )
 
-    def _driver(self, turns: Turns) -> Driver:
+    def _components(self) -> Components:
+        context, options = self._context, self.options
+        first_revision = self.periodic.first_revision
+        first_users, drain = FirstUsers(context), Drain(context.clock)
+        readiness = Readiness(
+            context,
+            awaits_revision=lambda: first_revision.is_awaited,
+            first_users=first_users,
+            stall=self.stall,
+            drain=drain,
+            availability=self.availability,
+        )
+        users = UsersParts(
+            machine=self.machine,
+            passwords=Passwords(),
+            now_ms=self.log_time.now_ms,
+            obstacle=lambda: obstacle(context.core, context.peers, context.name_of),
+            new_request_id=self._new_request_id,
+            pause=self._narrowing.pause,
+            wait_ms=int(2 * options.request_timeout_s * 1000),  # doubled in a slow cluster
+            key_bytes_max=options.key_bytes_max,
+        )
+        return Components(
+            proposals=self.proposals,
+            reads=self.reads,
+            recent_reads=RecentReads(),
+            awaited_reads=RecentReads(),
+            log_time=self.log_time,
+            hub=self.hub,
+            lock_queues=ClaimQueues(self.hub.open),
+            users=users,
+            first_users=first_users,
+            first_revision=first_revision,
+            changes=self.membership_changes,
+            handover=self.handover,
+            backups=self._backups,
+            drain=drain,
+            readiness=readiness,
+            reports=self.periodic.reports,
+            new_request_id=self._new_request_id,
+            audit=self._ports.audit,
+        )
+
+    def _new_request_id(self) -> str:
+        return f"{self.options.incarnation:x}-{next(self._request_ids):x}"
+
+    def _driver(self) -> Driver:
+        context, tracing = self._context, self._ports.tracing
+        listeners = (
+            self.state_check,
+            self._taker,
+            self.periodic.empty_batches,
+            self._narrowing,
+            self.hub,
+            self._log_memory,
+        )
         return Driver(
-            self.options,
-            self.core,
-            log=log_store(self._ports.tracing, self._ports.log),
-            peers=self._ports.peers,
-            applier=either(self._ports.tracing, Applier, TracedApplier)(
-                self.machine,
-                self.proposals,
-                self.log_time,
-                (
-                    self.state_check,
-                    self._taker,
-                    self.periodic.empty_batches,
-                    self._narrowing,
-                    self.hub,
-                    self._log_memory,
-                ),
+            context,
+            log=log_store(tracing, context.log),
+            applier=either(tracing, Applier, TracedApplier)(
+                context, self.proposals, self.log_time, listeners
             ),
             proposals=self.proposals,
             reads=self.reads,
-            leadership=self.leadership,
             collector=self._collector,
             state_check=self.state_check,
             periodic=self.periodic,
-            fence=self.fence,
-            observer=NodeObserver(self._metrics.raft, self._ports.name_of),
-            timing=WaitTimes(self.core.state, self._metrics.replication, self._ports.clock),
-            clock=self._ports.clock,
+            observer=NodeObserver(context.metrics.raft, context.name_of),
+            timing=WaitTimes(context),
             stamps=self.stamps,
-            turns=turns,
+            turns=self.turns,
             gathering=self._gathering,
-            tracing=self._ports.tracing,
+            tracing=tracing,
         )
-
-    def _proposals(self) -> Proposals:
-        machine = self.machine
-        return either(self._ports.tracing, Proposals, TracedProposals)(
-            self.options,
-            self._ports.clock,
-            self.leadership,
-            self._metrics.raft,
-            self._gathering.came,
-            answered=self._gathering.answered,
-            checked_index=lambda: machine.applied_index if machine.users.counters.mode else None,
-        )
-
-    def _services(self) -> Services:
-        parts = ServiceParts(
-            options=self.options,
-            core=self.core,
-            machine=self.machine,
-            proposals=self.proposals,
-            reads=self.reads,
-            leadership=self.leadership,
-            first_revision=self.periodic.first_revision,
-            changes=self.membership_changes,
-            handover=self.handover,
-            fence=self.fence,
-            stall=self.stall,
-            availability=self.availability,
-            hub=self.hub,
-            narrowing=self._narrowing,
-            backups=self._backups,
-            drain=Drain(self._ports.clock),
-            reports=self.periodic.reports,
-            log_time=self.log_time,
-            peers=self._ports.peers,
-            clock=self._ports.clock,
-            name_of=self._ports.name_of,
-        )
-        return Services(parts, self._ports.audit)
 
 
 def core_options(options: NodeOptions, *, has_run: bool = False) -> CoreOptions:

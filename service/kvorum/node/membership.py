@@ -16,10 +16,7 @@ from typing import Final
 from msgspec import Struct, field
 
 from kvorum.errors import Conflict, NoLeader, OutcomeUnknown, Rejected, Stopped
-from kvorum.node.leader import KnownLeader
-from kvorum.node.options import NodeOptions
-from kvorum.node.ports import Clock
-from kvorum.raft.core import Core
+from kvorum.node.context import NodeContext
 from kvorum.raft.membership import (
     AddLearner,
     Change,
@@ -99,23 +96,16 @@ class _PendingChange(Struct, eq=False):
 class MembershipChanges:
     """The membership's changes; called by the driver once per turn and tick."""
 
-    def __init__(
-        self,
-        options: NodeOptions,
-        core: Core,
-        clock: Clock,
-        leadership: KnownLeader,
-        wake: Callable[[], None],
-    ) -> None:
-        self._wake = wake
-        self._options = options
-        self._core = core
-        self._clock = clock
-        self._leadership = leadership
-        self._last_ticket = options.incarnation + _TICKETS_APART
+    def __init__(self, context: NodeContext) -> None:
+        self._wake = context.wake
+        self._options = context.options
+        self._core = context.core
+        self._clock = context.clock
+        self._leadership = context.leadership
+        self._last_ticket = context.options.incarnation + _TICKETS_APART
         self._pending: dict[Ticket, _PendingChange] = {}
         self._retries: list[_PendingChange] = []  # not appended: proposed anew at the next tick
-        self._replicas = Lasting(clock.monotonic_s)  # that ask to be added
+        self._replicas = Lasting(context.clock.monotonic_s)  # that ask to be added
         self._asked: dict[str, float] = {}  # by whom or for whom; when it may be proposed again
 
     def change(self, change: Change) -> "Future[None]":
@@ -308,19 +298,12 @@ def _fail(pending: _PendingChange, error: Exception) -> None:
 class LeaderHandover:
     """One at a time; the driver calls ``settle`` after every turn."""
 
-    def __init__(
-        self,
-        options: NodeOptions,
-        core: Core,
-        clock: Clock,
-        leadership: KnownLeader,
-        wake: Callable[[], None],
-    ) -> None:
-        self._wake = wake
-        self._core = core
-        self._clock = clock
-        self._leadership = leadership
-        self._timeout_s = 2 * options.election_timeout_s_max
+    def __init__(self, context: NodeContext) -> None:
+        self._wake = context.wake
+        self._core = context.core
+        self._clock = context.clock
+        self._leadership = context.leadership
+        self._timeout_s = 2 * context.options.election_timeout_s_max
         self._from: NodeId | None = None
         self._target: NodeId | None = None  # None: whoever is best
         self._deadline_s = 0.0

@@ -7,6 +7,7 @@ import logging
 from collections import deque
 from collections.abc import Callable, Collection, Mapping, Sequence
 
+from kvorum.node.context import NodeContext
 from kvorum.node.ports import Clock
 from kvorum.raft.membership import address_of
 from kvorum.raft.messages import AppendEntries, AppendResponse, Message
@@ -28,13 +29,13 @@ from kvorum.telemetry.metrics.raft import (
 class WaitTimes:
     """Called by the driver, in each turn."""
 
-    def __init__(self, state: State, metrics: ReplicationMetrics, clock: Clock) -> None:
-        self._state = state
-        self._clock = clock
+    def __init__(self, context: NodeContext) -> None:
+        self._state = context.core.state
+        self._clock = context.clock
         self._led_term: Term | None = None
-        self._commits = CommitTimes(metrics.commits)
-        self._round_trips = RoundTrips(metrics)
-        self.applies = metrics.applies
+        self._commits = CommitTimes(context.metrics.replication.commits)
+        self._round_trips = RoundTrips(context.metrics.replication)
+        self.applies = context.metrics.replication.applies
 
     def heard(self, messages: Sequence[Message]) -> None:
         """They came from peers."""

@@ -5,7 +5,6 @@ import logging
 from asyncio import Future
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping
-from typing import Protocol
 
 import msgspec
 from msgspec import Struct
@@ -14,14 +13,11 @@ from msgspec.structs import replace
 from kvorum import health_issues
 from kvorum.health_issues import LAG_MAX, Health, HealthIssue, MemberHealth, StoreUsage, worst_first
 from kvorum.mvcc.commands import Mode
-from kvorum.mvcc.state_machine import StateMachine
+from kvorum.node.context import NodeContext
 from kvorum.node.health import StateComparison
 from kvorum.node.latency import StallDetector
-from kvorum.node.leader import Fence
-from kvorum.node.options import NodeOptions
-from kvorum.node.ports import Clock, HostSample, Peers
+from kvorum.node.ports import Clock, HostSample
 from kvorum.node.status import MembersView, MemberView
-from kvorum.raft.core import Core
 from kvorum.raft.messages import StatusNote
 from kvorum.raft.state import State
 from kvorum.raft.types import NodeId, Role, Term
@@ -123,36 +119,32 @@ class MemberReport(Struct, frozen=True, kw_only=True, rename="camel"):
     allows_anonymous: bool = False
 
 
-class Parts(Protocol):
-    """Those of a :class:`~kvorum.node.member.Member` that know the answers."""
-
-    options: NodeOptions
-    core: Core
-    machine: StateMachine
-    fence: Fence
-    stall: StallDetector
-    state_check: StateComparison
-
-
 class OwnReport:
     """Makes this node's report; each costs some look-ups in its machine."""
 
     def __init__(
-        self, member: Parts, roles: RoleHistory, clock: Clock, host: Callable[[], HostSample]
+        self,
+        context: NodeContext,
+        roles: RoleHistory,
+        stall: StallDetector,
+        state_check: StateComparison,
+        host: Callable[[], HostSample],
     ) -> None:
-        self._member = member
+        self._context = context
         self._roles = roles
-        self._clock = clock
+        self._stall = stall
+        self._state_check = state_check
+        self._clock = context.clock
         self._host = host
-        self._began_s = clock.monotonic_s()
+        self._began_s = context.clock.monotonic_s()
 
     def make(self) -> MemberReport:
         """As it is now."""
-        member, host = self._member, self._host()
-        state = member.core.state
-        applied, committed = member.machine.applied_index, state.log.commit
-        options = member.options
-        is_secured = options.requires_client_certificate or member.machine.users.mode is Mode.ON
+        context, host = self._context, self._host()
+        state = context.core.state
+        applied, committed = context.machine.applied_index, state.log.commit
+        options = context.options
+        is_secured = options.requires_client_certificate or context.machine.users.mode is Mode.ON
         return MemberReport(
             state=state.role,
             term=state.term,
@@ -164,8 +156,8 @@ class OwnReport:
             recent=self._roles.recent(),
             followers=self._followers(),
             store=self._store(),
-            refusal=member.fence.reason or "",
-            mismatches=member.state_check.mismatches,
+            refusal=context.fence.reason or "",
+            mismatches=self._state_check.mismatches,
             release=host.release,
             url=host.url,
             sync_ms=host.sync_ms,
@@ -173,11 +165,11 @@ class OwnReport:
             disk_free_bytes=host.disk_free_bytes,
             has_open_peers=options.has_open_peers and is_secured,
             allows_anonymous=options.has_client_ca and not is_secured,
-            is_disk_stalled=member.stall.is_disk_stalled,
+            is_disk_stalled=self._stall.is_disk_stalled,
         )
 
     def _followers(self) -> tuple[FollowerReport, ...]:
-        state, options = self._member.core.state, self._member.options
+        state, options = self._context.core.state, self._context.options
         return tuple(
             FollowerReport(
                 follower,
@@ -189,7 +181,7 @@ class OwnReport:
         )
 
     def _store(self) -> StoreReport:
-        machine, quota_bytes = self._member.machine, self._member.options.quota_bytes
+        machine, quota_bytes = self._context.machine, self._context.options.quota_bytes
         return StoreReport(machine.key_count, machine.size_bytes, quota_bytes, machine.is_full)
 
 
@@ -210,16 +202,16 @@ _decode = msgspec.json.Decoder(MemberReport).decode
 class Reports:
     """What the others said last. The driver hands over what they send."""
 
-    def __init__(self, core: Core, peers: Peers, own: OwnReport, clock: Clock) -> None:
+    def __init__(self, context: NodeContext, own: OwnReport) -> None:
         self.own = own
-        self._core = core
-        self._peers = peers
-        self._clock = clock
+        self._core = context.core
+        self._peers = context.peers
+        self._clock = context.clock
         self._heard: dict[NodeId, tuple[MemberReport, float]] = {}  # and when
         self._awaited: set[NodeId] = set()  # have yet to answer
         self._late: set[NodeId] = set()  # did not answer the round before
         self._committed = 0  # the most that anybody knew of when the round began
-        self._began_s = clock.monotonic_s() - ROUND_S
+        self._began_s = context.clock.monotonic_s() - ROUND_S
         self._round: Future[None] | None = None
 
     @property

@@ -9,7 +9,6 @@ its request id makes that harmless (§6.3), but from then on its only negative
 answer is :class:`~kvorum.errors.OutcomeUnknown`.
 """
 
-from asyncio import Future
 from collections import OrderedDict, deque
 from collections.abc import Callable, Iterable, Sequence
 
@@ -19,13 +18,11 @@ from kvorum.compiling import mypyc_attr
 from kvorum.errors import KvorumError, NoLeader, OutcomeUnknown, Overloaded, Rejected, Stopped
 from kvorum.mvcc.commands import Stamp, decode_command, encode_batch
 from kvorum.mvcc.types import Outcome, Status
-from kvorum.node.access import NODE, Futures, Rights, Waiter
-from kvorum.node.leader import KnownLeader
+from kvorum.node.access import UNRESTRICTED, Permissions, Waiter
+from kvorum.node.context import NodeContext
 from kvorum.node.options import NodeOptions
-from kvorum.node.ports import Clock
 from kvorum.raft.ready import Receipt
 from kvorum.raft.types import Entry, EntryId, Index, Term, Ticket
-from kvorum.telemetry.metrics.raft import RaftMetrics
 
 # --- waiting_clients:
 # Writes whose clients wait: by request id, by age, within bounds.
@@ -52,9 +49,9 @@ class Write:
         "_waiter",
         "command",
         "deadline_s",
+        "permissions",
         "queued",
         "request_id",
-        "rights",
         "unsure",
         "weight",
     )
@@ -67,14 +64,14 @@ class Write:
         deadline_s: float,
         weight: int,
         *,
-        rights: Rights,
+        permissions: Permissions,
     ) -> None:
         """``weight``: see :mod:`kvorum.node.access`."""
         self.request_id = request_id
         self.command = command
         self.deadline_s = deadline_s
         self.weight = weight
-        self.rights = rights
+        self.permissions = permissions
         self.queued = True
         self.unsure = False
         self._waiter = waiter
@@ -92,7 +89,7 @@ class Write:
         if outcome.status is _EXPIRED:
             self.fail(self.unknown_outcome())
             return
-        if self.rights.prefix:
+        if self.permissions.prefix:
             outcome = replace(outcome, request_id=self._told_id())
         if not self._waiter.done():
             self._waiter.set_result(outcome)
@@ -103,7 +100,7 @@ class Write:
     def recheck(self) -> None:
         """A right was taken away since it was allowed: it is answered if it is not any more."""
         try:
-            self.rights.check_command(decode_command(self.command))
+            self.permissions.check_command(decode_command(self.command))
         except KvorumError as error:
             self.fail(self.unknown_outcome() if self.unsure else error)
 
@@ -114,7 +111,7 @@ class Write:
         )
 
     def _told_id(self) -> str:
-        return self.request_id.removeprefix(self.rights.prefix)
+        return self.request_id.removeprefix(self.permissions.prefix)
 
     def fail(self, error: Exception) -> None:
         for waiter in (self._waiter, *self._others):
@@ -123,23 +120,17 @@ class Write:
 
 
 class PendingWrites:
-    def __init__(
-        self,
-        options: NodeOptions,
-        clock: Clock,
-        leadership: KnownLeader,
-        metrics: RaftMetrics,
-    ) -> None:
-        self._options = options
-        self._clock = clock
-        self._leadership = leadership
-        self._metrics = metrics
+    def __init__(self, context: NodeContext) -> None:
+        self._options = context.options
+        self._clock = context.clock
+        self._leadership = context.leadership
+        self._metrics = context.metrics.raft
         self._by_id: dict[str, Write] = {}
         self._by_age: deque[Write] = deque()  # all have the same timeout: oldest first
         # Since when nobody waits for them, oldest first. In a plain dict that is emptied from its
         # front, finding the first one takes longer with every one removed.
         self._in_doubt: OrderedDict[str, float] = OrderedDict()
-        self._in_doubt_max = max(IN_DOUBT_MIN, IN_DOUBT_FACTOR * options.pending_writes_max)
+        self._in_doubt_max = max(IN_DOUBT_MIN, IN_DOUBT_FACTOR * context.options.pending_writes_max)
         self.is_closed = False
         self.size_bytes = 0  # of the commands in _by_id
         self.refused_s = NEVER_S  # when the present leader last took no more
@@ -156,14 +147,14 @@ class PendingWrites:
         command: bytes,
         waiter: Waiter[Outcome],
         weight: int = 1,
-        rights: Rights = NODE,
+        permissions: Permissions = UNRESTRICTED,
     ) -> Write:
         """Raises :class:`Rejected`: certainly not applied.
 
         :class:`OutcomeUnknown` instead, if an earlier write under the same id may yet be.
         """
         deadline_s = self._clock.monotonic_s() + self._options.request_timeout_s
-        write = Write(request_id, command, waiter, deadline_s, weight, rights=rights)
+        write = Write(request_id, command, waiter, deadline_s, weight, permissions=permissions)
         write.unsure = request_id in self._in_doubt
         try:
             self._check_room(len(command))
@@ -362,10 +353,7 @@ class _Pace:
 class Proposals:
     def __init__(
         self,
-        options: NodeOptions,
-        clock: Clock,
-        leadership: KnownLeader,
-        metrics: RaftMetrics,
+        context: NodeContext,
         wake: Callable[[], None],
         *,
         answered: Callable[[int], None] = _nobody_asks,
@@ -377,20 +365,19 @@ class Proposals:
         """
         self._answered = answered
         self._checked_index = checked_index
-        self._pace = _Pace(options)
-        self._clock = clock
-        self._metrics = metrics
+        self._pace = _Pace(context.options)
+        self._clock = context.clock
+        self._metrics = context.metrics.raft
         self._wake = wake
-        self.writes = PendingWrites(options, clock, leadership, metrics)
-        self._futures = Futures()
+        self.writes = PendingWrites(context)
         self._queue: deque[Write] = deque()
         self._batches: dict[Ticket, _Batch] = {}  # sent, no receipt yet
         self._placed: dict[Index, list[_Batch]] = {}  # the receipt says: appended there
         self._applied_term = Term(0)
         self._restored = Index(0)  # up to here a snapshot told, and not entries
-        self._last_ticket = options.incarnation
+        self._last_ticket = context.options.incarnation
         self._refused = False  # by the core or the leader, just now
-        self._pause_s = options.heartbeat_ticks * options.tick_s / 2
+        self._pause_s = context.options.heartbeat_ticks * context.options.tick_s / 2
 
     @property
     def pending(self) -> int:
@@ -407,33 +394,21 @@ class Proposals:
     # --- from front ends ---------------------------------------------------------------
 
     def submit(
-        self, request_id: str, command: bytes, weight: int = 1, rights: Rights = NODE
-    ) -> "Future[Outcome]":
-        """Queue one command; the same request id waits for the same outcome.
-
-        Raises :class:`~kvorum.errors.Rejected`: certainly not applied; and
-        :class:`~kvorum.errors.OutcomeUnknown` if an earlier request of this id may yet be.
-        """
-        future = self._futures.new()
-        self.queue(request_id, command, future, weight, rights)
-        return future
-
-    def queue(
         self,
         request_id: str,
         command: bytes,
         waiter: Waiter[Outcome],
         weight: int = 1,
-        rights: Rights = NODE,
+        permissions: Permissions = UNRESTRICTED,
     ) -> None:
-        """:meth:`submit` for whoever waits otherwise than by a future."""
+        """Queue one command."""
         known = self.writes.find(request_id)
         if known is not None:
             if not known.is_done():
                 known.join(waiter)
                 return
             self.writes.forget(known)  # everyone who waited for that one has gone away
-        self._queue.append(self.writes.admit(request_id, command, waiter, weight, rights))
+        self._queue.append(self.writes.admit(request_id, command, waiter, weight, permissions))
         self._wake()
 
     # --- to the core -------------------------------------------------------------------
@@ -550,7 +525,7 @@ class Proposals:
                 self._queue.appendleft(write)
         self._wake()
 
-    def on_rights_narrowed(self, is_of_tokens: bool) -> None:
+    def on_permissions_revoked(self, is_of_tokens: bool) -> None:
         """What waits here was allowed before; what is under way is looked at if it comes back.
 
         ``is_of_tokens``: if one write of a caller is still allowed, so are the others.
@@ -601,10 +576,10 @@ def _is_large(write: Write) -> bool:
 
 def _recheck(writes: Iterable[Write], is_of_tokens: bool = False) -> None:
     """Whoever may not write any more is told so."""
-    lasting = set[Rights]()
+    lasting = set[Permissions]()
     for write in writes:
-        if write.is_done() or write.rights in lasting:
+        if write.is_done() or write.permissions in lasting:
             continue
         write.recheck()
         if is_of_tokens and not write.is_done():
-            lasting.add(write.rights)
+            lasting.add(write.permissions)

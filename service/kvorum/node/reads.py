@@ -12,7 +12,6 @@ from kvorum.compiling import mypyc_attr
 from kvorum.errors import Forbidden, InvalidRequest, LeaseNotFound, NoLeader, TooLarge
 from kvorum.mvcc.commands import Access
 from kvorum.mvcc.leases import Lease
-from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.store import PASSED_OVER_MAX, StoreReads
 from kvorum.mvcc.types import (
     EVERYTHING,
@@ -22,11 +21,11 @@ from kvorum.mvcc.types import (
     RangePage,
     prefix_range,
 )
-from kvorum.node.access import NODE, Futures, Rights, Waiter, weight_of_page
-from kvorum.node.leader import Fence, KnownLeader
+from kvorum.node.access import UNRESTRICTED, Futures, Permissions, Waiter, weight_of_page
+from kvorum.node.context import NodeContext
 from kvorum.node.linearizable import LinearizableReads
 from kvorum.node.log_time import LogTime
-from kvorum.node.options import RANGE_KEYS_MAX, NodeOptions
+from kvorum.node.options import RANGE_KEYS_MAX
 from kvorum.node.types import (
     KeyCount,
     KeyHistory,
@@ -36,7 +35,6 @@ from kvorum.node.types import (
     ReadResult,
     Staleness,
 )
-from kvorum.raft.core import Core
 
 # --- deferred_reads:
 # Reads that wait for their turn: until what was acknowledged before them is applied here.
@@ -49,23 +47,15 @@ class DeferredReads:
     """What all reads need; a stale one is served at once, and told how old it may be."""
 
     def __init__(
-        self,
-        options: NodeOptions,
-        core: Core,
-        machine: StateMachine,
-        reads: LinearizableReads,
-        *,
-        leadership: KnownLeader,
-        fence: Fence,
-        rights: Rights,
+        self, context: NodeContext, reads: LinearizableReads, *, permissions: Permissions
     ) -> None:
-        self._options = options
-        self._core = core
-        self._machine = machine
+        self._options = context.options
+        self._core = context.core
+        self._machine = context.machine
         self._reads = reads
-        self._leadership = leadership
-        self._fence = fence
-        self._rights = rights
+        self._leadership = context.leadership
+        self._fence = context.fence
+        self._permissions = permissions
         self._futures = Futures()
 
     def staleness(self) -> Staleness:
@@ -111,13 +101,13 @@ class DeferredReads:
             self._reads.submit(_Deferred(lambda _: read(self.staleness()), weight, waiter))
         else:
             staleness = self.staleness()
-            self._rights.check_age(staleness.behind_ms)
+            self._permissions.check_age(staleness.behind_ms)
             _Deferred(read, weight, waiter).serve(staleness)
 
     def _check(self, key: bytes) -> None:
         if key == self._options.internal_key:
             raise Forbidden(INTERNAL_KEY_MESSAGE)
-        self._rights.check_key(key)
+        self._permissions.check_key(key)
         if len(key) > self._options.key_bytes_max:
             raise TooLarge(f"the key has {len(key)} bytes, over the limit of KEY_BYTES_MAX")
 
@@ -152,7 +142,7 @@ class _Deferred(Generic[_Result]):
 # Results of reads made on this node, so that ``/command/{id}`` can tell them for a while.
 
 
-class AnsweredReads:
+class RecentReads:
     """The last results: at most ``count_max``, and ``bytes_max`` of values."""
 
     def __init__(self, count_max: int = 4096, bytes_max: int = 16 << 20) -> None:
@@ -203,26 +193,20 @@ class ReadService(DeferredReads):
 
     def __init__(
         self,
-        options: NodeOptions,
-        core: Core,
-        machine: StateMachine,
+        context: NodeContext,
         reads: LinearizableReads,
         *,
-        leadership: KnownLeader,
-        fence: Fence,
         log_time: LogTime,
-        recent: AnsweredReads,
-        awaited: AnsweredReads,
-        rights: Rights = NODE,
+        recent: RecentReads,
+        awaited: RecentReads,
+        permissions: Permissions = UNRESTRICTED,
     ) -> None:
-        """Everything is read on behalf of ``rights``, and if they allow it.
+        """Everything is read on behalf of ``permissions``, and if they allow it.
 
         They are asked when a read comes, and again when it is served. ``recent`` and ``awaited``
         are those of the node.
         """
-        super().__init__(
-            options, core, machine, reads, leadership=leadership, fence=fence, rights=rights
-        )
+        super().__init__(context, reads, permissions=permissions)
         self._log_time = log_time
         self._recent = recent
         self._awaited = awaited
@@ -253,7 +237,7 @@ class ReadService(DeferredReads):
         self._check(key)
         self._fence.check()
         staleness = self.staleness()
-        self._rights.check_age(staleness.behind_ms)
+        self._permissions.check_age(staleness.behind_ms)
         return self._get(request_id, key, staleness)
 
     def _get(
@@ -261,13 +245,13 @@ class ReadService(DeferredReads):
         request_id: str,
         key: bytes,
         staleness: Staleness | None = None,
-        results: AnsweredReads | None = None,
+        results: RecentReads | None = None,
     ) -> ReadResult:
-        self._rights.check_key(key)
+        self._permissions.check_key(key)
         result = ReadResult(request_id, self._machine.get(key), self._machine.revision, staleness)
         if request_id:  # else nobody can ask for it again
             kept = self._recent if results is None else results
-            kept.add(result, self._rights.prefix)
+            kept.add(result, self._permissions.prefix)
         return result
 
     def read_at(
@@ -277,7 +261,7 @@ class ReadService(DeferredReads):
         self._check(key)
 
         def read(staleness: Staleness | None) -> ReadResult:
-            self._rights.check_key(key)
+            self._permissions.check_key(key)
             record = self._machine.get_at(key, revision)
             return ReadResult(request_id, record, revision, staleness)
 
@@ -334,7 +318,7 @@ class ReadService(DeferredReads):
         if not 1 <= limit <= RANGE_KEYS_MAX:
             raise InvalidRequest(f"limit {limit} is not 1 to {RANGE_KEYS_MAX}")
 
-        self._rights.check_keys(_READ, keys)
+        self._permissions.check_keys(_READ, keys)
 
         def page_of(keys: KeyRange) -> RangePage:
             return self._machine.range(
@@ -348,7 +332,7 @@ class ReadService(DeferredReads):
             )
 
         def read(staleness: Staleness | None) -> KeyRead:
-            self._rights.check_keys(_READ, keys)
+            self._permissions.check_keys(_READ, keys)
             if offset is None:
                 return KeyRead(request_id, page_of(keys), staleness)
             store = self._machine.store
@@ -371,7 +355,7 @@ class ReadService(DeferredReads):
         weight, end = self._weight(limit, before), before
 
         def read(staleness: Staleness | None) -> KeyHistory:
-            self._rights.check_key(key)
+            self._permissions.check_key(key)
             changes = self._machine.store.changes(key, end, limit)
             now_ms = self._log_time.now_ms()
             return KeyHistory(request_id, changes, self._machine.revision, now_ms, staleness)
@@ -404,10 +388,10 @@ class ReadService(DeferredReads):
         See :meth:`kvorum.mvcc.store.StoreReads.level`.
         """
         keys = prefix_range(prefix)
-        self._rights.check_keys(_READ, keys)
+        self._permissions.check_keys(_READ, keys)
 
         def read(staleness: Staleness | None) -> LevelRead:
-            self._rights.check_keys(_READ, keys)
+            self._permissions.check_keys(_READ, keys)
             level = self._machine.store.level(
                 prefix,
                 delimiter,
@@ -424,10 +408,10 @@ class ReadService(DeferredReads):
         self, request_id: str, keys: KeyRange, *, revision: int = 0, stale: bool = False
     ) -> Coroutine[Any, Any, KeyCount]:
         """How many keys a range had at ``revision``; 0: now."""
-        self._rights.check_keys(_READ, keys)
+        self._permissions.check_keys(_READ, keys)
 
         def read(staleness: Staleness | None) -> _Counting:
-            self._rights.check_keys(_READ, keys)
+            self._permissions.check_keys(_READ, keys)
             steps = self._machine.store.counting(keys, revision)
             return steps, KeyCount(request_id, 0, revision or self._machine.revision, staleness)
 
@@ -452,25 +436,25 @@ class ReadService(DeferredReads):
         if lease is None:
             raise LeaseNotFound(f"there is no lease {lease_id!r}: it never was, or it has ended")
         if keys_max:
-            self._rights.check_lease(_READ, lease)
+            self._permissions.check_lease(_READ, lease)
         return _lease_view(lease, self._log_time.now_ms(), keys_max)
 
     def leases(self, after: str = "", *, limit: int) -> tuple[LeaseView, ...]:
         """Those with greater ids than ``after``, by id, as this node has them."""
-        self._rights.check_keys(_READ, EVERYTHING)
+        self._permissions.check_keys(_READ, EVERYTHING)
         now_ms = self._log_time.now_ms()
         return tuple(_lease_view(lease, now_ms) for lease in self._machine.leases(after, limit))
 
     def newest_leases(self) -> Sequence[Lease]:
         """The last ones that came here, the newest last; some may be gone."""
-        self._rights.check_keys(_READ, EVERYTHING)
+        self._permissions.check_keys(_READ, EVERYTHING)
         return self._machine.newest_leases
 
     # --- this node ---------------------------------------------------------------------
 
     def check_age(self) -> None:
         """Raises ``Rejected`` if a right may have been taken away that this node still knows."""
-        self._rights.check_age(self.staleness().behind_ms)
+        self._permissions.check_age(self.staleness().behind_ms)
 
     def local_store(self) -> StoreReads:
         """The keys as this node has them, to be read at once: ask anew after each wait.
@@ -479,7 +463,7 @@ class ReadService(DeferredReads):
         """
         self._fence.check()
         self.check_age()
-        self._rights.check_keys(_READ, EVERYTHING)
+        self._permissions.check_keys(_READ, EVERYTHING)
         return self._machine.store
 
     def fading_revision(self) -> int:
@@ -503,7 +487,7 @@ class ReadService(DeferredReads):
 
     def find_command(self, request_id: str) -> Outcome | ReadResult | None:
         """What this node knows now of a request: an outcome, or a recent read made here."""
-        prefix = self._rights.prefix
+        prefix = self._permissions.prefix
         outcome = self._machine.outcome(prefix + request_id)
         if outcome is None:
             request_id = prefix + request_id

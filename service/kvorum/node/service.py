@@ -1,21 +1,28 @@
 """Everything that a front end may ask of a node."""
 
 from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+from typing import Any
 
 from kvorum.compiling import mypyc_attr
 from kvorum.errors import Conflict, KvorumError, NoLeader
 from kvorum.mvcc.auth import BACKUP, OPERATOR, ROOT
 from kvorum.mvcc.commands import LeaseKeepAlive
 from kvorum.mvcc.types import KeyRange
-from kvorum.node.access import Need, Rights
-from kvorum.node.auth.admin import Users
-from kvorum.node.context import ServiceParts
-from kvorum.node.health import Readiness
+from kvorum.node.access import Need, Permissions
+from kvorum.node.auth.admin import Users, UsersParts
+from kvorum.node.context import NodeContext
+from kvorum.node.health import Drain, FirstUsers, Readiness
+from kvorum.node.housekeeping import FirstRevision
+from kvorum.node.linearizable import LinearizableReads
 from kvorum.node.lock_queue import ClaimQueues
 from kvorum.node.locks import Claims
-from kvorum.node.overview import Overviews
-from kvorum.node.reads import ReadService
-from kvorum.node.snapshots import Backup
+from kvorum.node.log_time import LogTime
+from kvorum.node.membership import LeaderHandover, MembershipChanges
+from kvorum.node.overview import Overviews, Reports
+from kvorum.node.proposals import Proposals
+from kvorum.node.reads import ReadService, RecentReads
+from kvorum.node.snapshots import Backup, Backups
 from kvorum.node.status import (
     ClusterInfo,
     Leadership,
@@ -27,11 +34,36 @@ from kvorum.node.status import (
     members_view,
     store_info,
 )
-from kvorum.node.types import Asked, member_change
+from kvorum.node.types import Action, member_change
+from kvorum.node.watches.hub import WatchHub
 from kvorum.node.watches.watch import Watch
 from kvorum.node.writes import WriteService
 from kvorum.raft.membership import Change
 from kvorum.raft.types import NodeId
+
+
+@dataclass(frozen=True, kw_only=True)
+class Components:
+    """The components of a node that all of its ``KvService`` objects share."""
+
+    proposals: Proposals
+    reads: LinearizableReads
+    recent_reads: RecentReads
+    awaited_reads: RecentReads
+    log_time: LogTime
+    hub: WatchHub
+    lock_queues: ClaimQueues
+    users: UsersParts
+    first_users: FirstUsers
+    first_revision: FirstRevision
+    changes: MembershipChanges
+    handover: LeaderHandover
+    backups: Backups
+    drain: Drain
+    readiness: Readiness
+    reports: Reports
+    new_request_id: Callable[[], str]
+    audit: Any
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
@@ -46,42 +78,35 @@ class KvService:
 
     def __init__(
         self,
-        parts: ServiceParts,
-        rights: Rights,
+        context: NodeContext,
+        components: Components,
+        permissions: Permissions,
         *,
         writes: WriteService,
         reads: ReadService,
-        users: Users,
-        readiness: Readiness,
-        queues: ClaimQueues,
-        new_request_id: Callable[[], str],
-        make: "Callable[[Rights], KvService]",
+        make: "Callable[[Permissions], KvService]",
     ) -> None:
-        """On behalf of ``rights``, as ``writes``, ``reads`` and ``users`` are.
-
-        ``make`` makes a service like this one.
-        """
-        self._new_request_id = new_request_id
-        self.users = users
-        self._rights = rights
+        self._new_request_id = components.new_request_id
+        self.users = Users(components.users, permissions, writes, reads.catch_up)
+        self._permissions = permissions
         self._make = make
-        self._options = parts.options
-        self._core = parts.core
-        self._machine = parts.machine
-        self._leadership = parts.leadership
-        self._changes = parts.changes
-        self._handover = parts.handover
-        self._fence = parts.fence
-        self._hub = parts.hub
-        self._backups = parts.backups
-        self._name_of = parts.name_of
-        self._is_leader = Leadership(True, parts.options.node_id)
+        self._options = context.options
+        self._core = context.core
+        self._machine = context.machine
+        self._leadership = context.leadership
+        self._changes = components.changes
+        self._handover = components.handover
+        self._fence = context.fence
+        self._hub = components.hub
+        self._backups = components.backups
+        self._name_of = context.name_of
+        self._is_leader = Leadership(True, context.options.node_id)
         self._no_leader = Leadership(False, "")
-        self.drain = parts.drain
-        self.first_revision = parts.first_revision
-        self.overviews = Overviews(parts.reports, self.members)
-        self.readiness = readiness
-        self._offer(writes, reads, queues)
+        self.drain = components.drain
+        self.first_revision = components.first_revision
+        self.overviews = Overviews(components.reports, self.members)
+        self.readiness = components.readiness
+        self._offer(writes, reads, components.lock_queues)
 
     def _offer(self, writes: WriteService, reads: ReadService, queues: ClaimQueues) -> None:
         """Their methods are the service's own: a call of one costs no second call."""
@@ -122,7 +147,7 @@ class KvService:
         self.staleness = reads.staleness
         self.check_age = reads.check_age
 
-        self.check_role = self._rights.check_role
+        self.check_role = self._permissions.check_role
         """For what a front end does by itself; raises ``PermissionDenied``."""
 
         self.locks = Claims(b"_locks/", self, queues)
@@ -135,7 +160,7 @@ class KvService:
     @property
     def is_bounded(self) -> bool:
         """Whether :meth:`checked` makes a difference: it takes time to collect needs."""
-        return self._rights.is_bounded
+        return self._permissions.is_bounded
 
     def checked(self, *needs: Need, leases: Iterable[str] = ()) -> "KvService":
         """For one request whose front end says at once what all of it needs.
@@ -144,9 +169,9 @@ class KvService:
         keys. Raises ``PermissionDenied``.
         """
         for lease in leases:
-            self._rights.check_command(LeaseKeepAlive("", lease))
-        rights = self._rights.narrowed(needs)
-        return self if rights is self._rights else self._make(rights)
+            self._permissions.check_command(LeaseKeepAlive("", lease))
+        permissions = self._permissions.for_request(needs)
+        return self if permissions is self._permissions else self._make(permissions)
 
     def watch(
         self,
@@ -163,7 +188,11 @@ class KvService:
         self._fence.check()
         self.check_age()
         return self._hub.open(
-            keys, from_revision=from_revision, puts=puts, deletes=deletes, rights=self._rights
+            keys,
+            from_revision=from_revision,
+            puts=puts,
+            deletes=deletes,
+            permissions=self._permissions,
         )
 
     async def open_backup(self, *, stale: bool = False) -> Backup:
@@ -171,7 +200,7 @@ class KvService:
 
         ``stale``: what this node has. Without a leader that may be all that can be saved.
         """
-        self._rights.check_role(BACKUP, Asked("backup"))
+        self._permissions.check_role(BACKUP, Action("backup"))
         if stale:
             self.check_age()
             if not self._machine.applied_index:
@@ -180,7 +209,7 @@ class KvService:
             await self.catch_up()
         backup = await self._backups.open()
         try:
-            self._rights.check_role(BACKUP, Asked("backup"))  # by what it has caught up with
+            self._permissions.check_role(BACKUP, Action("backup"))  # by what it has caught up with
             self._fence.check()
         except KvorumError:
             backup.close()
@@ -209,7 +238,7 @@ class KvService:
 
     def drain_member(self, member: NodeId, seconds: float) -> None:
         """Not ready for so long, and serving. Raises ``Conflict`` for another member."""
-        self._rights.check_role(OPERATOR, Asked("drain", member))
+        self._permissions.check_role(OPERATOR, Action("drain", member))
         if member != self._options.member:
             own = self._options.member
             raise Conflict(f"this node is {own}, and only {member} itself can be told that")
@@ -220,7 +249,7 @@ class KvService:
 
         Raises ``Conflict``, ``NoLeader``; ``Rejected`` if nobody took over in time.
         """
-        await _check_operator(self, Asked("transfer", target or ""))
+        await _check_operator(self, Action("transfer", target or ""))
         await self._handover.begin(target)
         return self.leadership()
 
@@ -268,15 +297,15 @@ class KvService:
 
         It ends at what is applied: behind that somebody may have lost the right to see it.
         """
-        self._rights.check_role(ROOT, Asked("clusterLog"))
+        self._permissions.check_role(ROOT, Action("clusterLog"))
         self.check_age()
         return log_page(self._core.state.log, first_index, limit, self._machine.applied_index)
 
 
-async def _check_operator(service: KvService, asked: Asked) -> None:
+async def _check_operator(service: KvService, action: Action) -> None:
     """A node that lags may not know yet that users count, or that a right was taken away."""
-    service.check_role(OPERATOR, asked)
+    service.check_role(OPERATOR, action)
     info = service.cluster_info()
     if not (info.peers and info.last_applied == info.last_index):
         await service.catch_up()
-        service.check_role(OPERATOR, asked)
+        service.check_role(OPERATOR, action)

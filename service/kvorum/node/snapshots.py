@@ -18,14 +18,13 @@ from kvorum.errors import SnapshotDamaged, Stopped
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.snapshot import FrozenState
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.options import NodeOptions
-from kvorum.node.ports import Clock, LogStore, Peers, SnapshotSink, SnapshotStore
+from kvorum.node.context import NodeContext
+from kvorum.node.ports import Clock, SnapshotSink, SnapshotStore
 from kvorum.raft.core import Core
 from kvorum.raft.messages import InstallSnapshot, InstallSnapshotResponse
 from kvorum.raft.ready import ChunkWanted
 from kvorum.raft.snapshot import Snapshot
 from kvorum.raft.types import EntryId, Index, NodeId
-from kvorum.telemetry.metrics.store import StateMetrics
 
 # --- taker
 
@@ -56,23 +55,14 @@ class SnapshotTaker:
     """
 
     def __init__(
-        self,
-        options: NodeOptions,
-        core: Core,
-        machine: StateMachine,
-        *,
-        store: SnapshotStore,
-        clock: Clock,
-        metrics: StateMetrics,
-        taken: Callable[[Snapshot], None],
-        freezing: asyncio.Lock,
+        self, context: NodeContext, *, taken: Callable[[Snapshot], None], freezing: asyncio.Lock
     ) -> None:
-        self._options = options
-        self._core = core
-        self._machine = machine
-        self._store = store
-        self._clock = clock
-        self._metrics = metrics
+        self._options = context.options
+        self._core = context.core
+        self._machine = context.machine
+        self._store = context.snapshots
+        self._clock = context.clock
+        self._metrics = context.metrics.state
         self._taken = taken
         self._freezing = freezing
         self._wanted = asyncio.Event()
@@ -270,19 +260,11 @@ class Backups:
     ``freezing`` is held while the state is read.
     """
 
-    def __init__(
-        self,
-        core: Core,
-        machine: StateMachine,
-        *,
-        store: SnapshotStore,
-        clock: Clock,
-        freezing: asyncio.Lock,
-    ) -> None:
-        self._core = core
-        self._machine = machine
-        self._store = store
-        self._clock = clock
+    def __init__(self, context: NodeContext, *, freezing: asyncio.Lock) -> None:
+        self._core = context.core
+        self._machine = context.machine
+        self._store = context.snapshots
+        self._clock = context.clock
         self._freezing = freezing
         self._asked: list[Future[_File]] = []
         self._wake = asyncio.Event()
@@ -382,24 +364,18 @@ class SnapshotReceiver:
 
     def __init__(
         self,
-        core: Core,
-        machine: StateMachine,
+        context: NodeContext,
         *,
-        log: LogStore,
-        store: SnapshotStore,
-        peers: Peers,
-        clock: Clock,
-        metrics: StateMetrics,
         install: Callable[[Snapshot, StateMachine], Awaitable[None]],
         freezing: asyncio.Lock,
     ) -> None:
-        self._core = core
-        self._machine = machine
-        self._log = log
-        self._store = store
-        self._peers = peers
-        self._clock = clock
-        self._metrics = metrics
+        self._core = context.core
+        self._machine = context.machine
+        self._log = context.log
+        self._store = context.snapshots
+        self._peers = context.peers
+        self._clock = context.clock
+        self._metrics = context.metrics.state
         self._install = install
         self._freezing = freezing
         self._unreadable: Snapshot | None = None  # sound, but this release cannot load it
@@ -545,19 +521,11 @@ class SnapshotSender:
     ``take_another`` asks for a snapshot that reaches so far, at every tick until there is one.
     """
 
-    def __init__(
-        self,
-        core: Core,
-        *,
-        store: SnapshotStore,
-        peers: Peers,
-        metrics: StateMetrics,
-        take_another: Callable[[Index], None],
-    ) -> None:
-        self._core = core
-        self._store = store
-        self._peers = peers
-        self._metrics = metrics
+    def __init__(self, context: NodeContext, *, take_another: Callable[[Index], None]) -> None:
+        self._core = context.core
+        self._store = context.snapshots
+        self._peers = context.peers
+        self._metrics = context.metrics.state
         self._take_another = take_another
         self._wanted: dict[NodeId, ChunkWanted] = {}
         self._wake = asyncio.Event()

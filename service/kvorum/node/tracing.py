@@ -11,7 +11,7 @@ from msgspec import Struct
 from kvorum.mvcc.commands import Stamp
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import Outcome
-from kvorum.node.access import NODE, Rights
+from kvorum.node.access import UNRESTRICTED, Permissions, Waiter
 from kvorum.node.applier import Applier
 from kvorum.node.linearizable import LinearizableReads, Read
 from kvorum.node.ports import LogStore
@@ -750,11 +750,16 @@ class TracedProposals(Proposals):
         self._tracing = tracing
 
     def submit(
-        self, request_id: str, command: bytes, weight: int = 1, rights: Rights = NODE
-    ) -> "Future[Outcome]":
-        future = super().submit(request_id, command, weight, rights)
-        self._tracing.writes.submitted(request_id, future)
-        return future
+        self,
+        request_id: str,
+        command: bytes,
+        waiter: Waiter[Outcome],
+        weight: int = 1,
+        permissions: Permissions = UNRESTRICTED,
+    ) -> None:
+        super().submit(request_id, command, waiter, weight, permissions)
+        if isinstance(waiter, Future):
+            self._tracing.writes.submitted(request_id, waiter)
 
     def take_batches(self, stamp: Stamp) -> list[tuple[Ticket, bytes]]:
         batches = super().take_batches(stamp)
@@ -792,9 +797,9 @@ class TracedReads(LinearizableReads):
 
 
 class TracedApplier(Applier):
-    def __init__(self, tracing: NodeTracing, machine: StateMachine, *arguments: Any) -> None:
+    def __init__(self, tracing: NodeTracing, *arguments: Any) -> None:
         """The others are those of :class:`Applier`."""
-        super().__init__(machine, *arguments)
+        super().__init__(*arguments)
         self._tracing = tracing
         tracing.entries.reached(self.applied)
 

@@ -22,7 +22,7 @@ None: the node does something by itself, such as looking again at requests that 
 """
 
 
-class Asked(Struct, frozen=True):
+class Action(Struct, frozen=True):
     """An ``operation`` on a ``subject`` or on ``keys``; or a ``change`` of users that says it."""
 
     operation: str = ""
@@ -31,9 +31,12 @@ class Asked(Struct, frozen=True):
     change: UserChange | None = None
 
 
-def member_change(change: membership.Change) -> Asked:
+Asked = Action  # until the front ends use the new name
+
+
+def member_change(change: membership.Change) -> Action:
     subject = str(getattr(change, "address", "") or getattr(change, "node", ""))
-    return Asked(f"member{type(change).__name__}", subject)
+    return Action(f"member{type(change).__name__}", subject)
 
 
 # --- read_results:

@@ -2,7 +2,7 @@
 
 import re
 from asyncio import Future
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from itertools import pairwise
 from typing import Final
 
@@ -33,8 +33,15 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.format_level import ALARMS_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Outcome, Record, Repeated
-from kvorum.node.access import NODE, Futures, ReadingRights, Rights, Waiter, weight_of
-from kvorum.node.leader import Fence
+from kvorum.node.access import (
+    UNRESTRICTED,
+    Futures,
+    Permissions,
+    TxnReadPermissions,
+    Waiter,
+    weight_of,
+)
+from kvorum.node.context import NodeContext
 from kvorum.node.options import COMMAND_BYTES_MAX, TXN_OPS_MAX, NodeOptions
 from kvorum.node.proposals import Proposals
 from kvorum.node.txn_results import Get, TxnOp, TxnReads, TxnResult, revision_before
@@ -205,27 +212,17 @@ class WriteService:
     """
 
     def __init__(
-        self,
-        options: NodeOptions,
-        machine: StateMachine,
-        proposals: Proposals,
-        fence: Fence,
-        *,
-        committed: Callable[[], int],
-        rights: Rights = NODE,
+        self, context: NodeContext, proposals: Proposals, *, permissions: Permissions = UNRESTRICTED
     ) -> None:
-        """Everything is done on behalf of ``rights``, and if they allow it.
-
-        ``committed``: up to which entry the log is known to be decided, applied here or not.
-        """
-        self._committed = committed
-        self._rights = rights
-        self._prefix = rights.prefix
-        self._checks = WriteChecks(options)
-        self._machine = machine
+        """Everything is done on behalf of ``permissions``, and if they allow it."""
+        self._core = context.core
+        self._permissions = permissions
+        self._prefix = permissions.prefix
+        self._checks = WriteChecks(context.options)
+        self._machine = context.machine
         self._proposals = proposals
-        self._fence = fence
-        self._txn_reads = TxnReads(machine)
+        self._fence = context.fence
+        self._txn_reads = TxnReads(context.machine)
         self.txn_result = self._txn_reads.light
         """What operations met that are light."""
         self._futures = Futures()
@@ -316,6 +313,10 @@ class WriteService:
         weight = _weight_of(command, self._machine)
         self._queue(command, waiter, weight, _reads_of(then, orelse))
 
+    def _committed(self) -> int:
+        state = self._core.state
+        return max(state.log.commit, state.leader_commit)
+
     def _queue(
         self,
         command: Command,
@@ -334,9 +335,9 @@ class WriteService:
         if type(command) is Txn:  # whatever else there is, is small beside the limit
             self._checks.check_command_size(encoded)
         self._fence.check()
-        rights = ReadingRights(self._rights, reads) if reads else self._rights
-        rights.check_command(command)
-        self._proposals.queue(command.request_id, encoded, waiter, weight, rights)
+        permissions = TxnReadPermissions(self._permissions, reads) if reads else self._permissions
+        permissions.check_command(command)
+        self._proposals.submit(command.request_id, encoded, waiter, weight, permissions)
 
     # --- several keys --------------------------------------------------------------------
 
@@ -428,19 +429,20 @@ class WriteService:
         ``reads`` are keys that its answer shows.
         """
         self._fence.check()
-        rights = ReadingRights(self._rights, reads) if reads else self._rights
-        rights.check_command(command)
+        permissions = TxnReadPermissions(self._permissions, reads) if reads else self._permissions
+        permissions.check_command(command)
         encoded = encode_command(command)
         if type(command) is Txn:
             self._checks.check_command_size(encoded)
         # What may be done twice is never answered from what another command of that id did.
         is_repeatable = type(command) in REPEATABLE
         first = None if is_repeatable else self._machine.outcome(command.request_id)
+        done = self._futures.new()
         if first is None:
             weight = _weight_of(command, self._machine)
-            return self._proposals.submit(command.request_id, encoded, weight, rights)
-        done = self._futures.new()
-        told_id = first.request_id.removeprefix(self._rights.prefix)
+            self._proposals.submit(command.request_id, encoded, done, weight, permissions)
+            return done
+        told_id = first.request_id.removeprefix(self._permissions.prefix)
         done.set_result(Repeated.of(replace(first, request_id=told_id)))
         return done
 

@@ -12,7 +12,7 @@ from kvorum.errors import PermissionDenied, Unauthenticated, WatchEnded
 from kvorum.mvcc.commands import Access, AddUser, DeleteUser, RevokeRole, RevokeTokens
 from kvorum.mvcc.types import KeyRange, prefix_range
 from kvorum.node.auth.login import Caller
-from kvorum.node.auth.permissions import UserRights
+from kvorum.node.auth.permissions import UserPermissions
 from kvorum.node.service import KvService
 from kvorum.security import MergedRoles
 from tests.integration.node.users_bench import ANN, ROOT, Bench, bench_of
@@ -57,18 +57,18 @@ async def test_permissions_are_merged_only_when_roles_have_changed(
 async def test_the_end_of_a_token_ends_its_own_watches_and_asks_others_once(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    asked, check = list[UserRights](), UserRights.check_keys
+    asked, check = list[UserPermissions](), UserPermissions.check_keys
 
-    def checked(rights: UserRights, access: Access, keys: KeyRange) -> None:
-        asked.append(rights)
-        check(rights, access, keys)
+    def checked(permissions: UserPermissions, access: Access, keys: KeyRange) -> None:
+        asked.append(permissions)
+        check(permissions, access, keys)
 
     async with bench_of(1) as bench:
         (_, stays), (ends, gone) = await by_token(bench, "stays"), await by_token(bench, "ends")
         lasting = [stays.watch(JOBS) for _ in range(COUNT)]
         ended = [gone.watch(JOBS) for _ in range(COUNT)]
         with monkeypatch.context() as patched:
-            patched.setattr(UserRights, "check_keys", checked)
+            patched.setattr(UserPermissions, "check_keys", checked)
             await bench.change(RevokeTokens((ends,)))
         assert len(asked) == COUNT + 1
         for watch in ended:

@@ -23,7 +23,7 @@ from kvorum.mvcc.types import EVERYTHING, single_key
 from kvorum.node.auth.login import Caller
 from kvorum.node.service import KvService
 from kvorum.node.txn_results import Get
-from kvorum.node.types import Asked
+from kvorum.node.types import Action
 from kvorum.raft.membership import AddLearner
 from kvorum.raft.types import NodeId
 from kvorum.tls.peer_certificate import PeerCertificate
@@ -77,7 +77,7 @@ RULES: dict[str, tuple[Access | str | None, Call]] = {
     "newest_leases": (ALL, lambda s: s.newest_leases()),
     "local_store": (ALL, lambda s: s.local_store()),
     "checked": (READ, lambda s: s.checked((READ, single_key(b"k")))),
-    "check_role": ("kvorum:backup", lambda s: s.check_role("kvorum:backup", Asked("backup"))),
+    "check_role": ("kvorum:backup", lambda s: s.check_role("kvorum:backup", Action("backup"))),
     "compact": ("kvorum:operator", lambda s: s.compact("h", 1)),
     "set_alarm": ("kvorum:operator", lambda s: s.set_alarm("m", 1, is_on=True)),
     "change_members": ("kvorum:operator", lambda s: s.change_members(AddLearner("n9"))),

@@ -5,9 +5,11 @@ to peers are only recorded.
 """
 
 import asyncio
+import dataclasses
 from asyncio import Future
 from collections.abc import Callable, Sequence
 from itertools import pairwise
+from typing import Any
 
 import msgspec
 from prometheus_client import CollectorRegistry
@@ -17,15 +19,19 @@ from kvorum.mvcc.format_level import FIRST_LEVEL
 from kvorum.mvcc.members import Introduction
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import Outcome, Status
-from kvorum.node.leader import KnownLeader
+from kvorum.node.context import NodeContext
+from kvorum.node.leader import Fence, KnownLeader
 from kvorum.node.linearizable import LinearizableReads, RoundPause
+from kvorum.node.member import core_options
 from kvorum.node.options import NodeOptions
 from kvorum.node.proposals import Proposals
+from kvorum.raft.core import Core
+from kvorum.raft.membership import Membership
 from kvorum.raft.messages import Message
 from kvorum.raft.types import Entry, EntryId, EntryKind, HardState, Index, NodeId, Term
-from kvorum.telemetry.metrics.raft import RaftMetrics
+from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 from kvorum.testing.sim_cluster import NODE_OPTIONS
-from tests.support.memory_snapshots import done
+from tests.support.memory_snapshots import MemorySnapshots, done
 
 SELF, OTHER, THIRD = NodeId("a:1"), NodeId("b:1"), NodeId("c:1")
 STAMP = Stamp(1_000, 100, 60)
@@ -165,6 +171,28 @@ class RecordingPeers:
         return taken
 
 
+def node_context(
+    node_options: NodeOptions = OPTIONS, registry: CollectorRegistry | None = None, **fields: Any
+) -> NodeContext:
+    """Return the context of an empty follower in a cluster of three; ``fields`` override it."""
+    clock = fields.pop("clock", None) or FakeClock()
+    context = NodeContext(
+        options=node_options,
+        core=Core(core_options(node_options), Membership((SELF, OTHER, THIRD)), max, HardState()),
+        machine=StateMachine(),
+        leadership=KnownLeader(node_options, clock),
+        fence=Fence(),
+        clock=clock,
+        peers=RecordingPeers(),
+        log=ManualLog(),
+        snapshots=MemorySnapshots(),
+        metrics=MemberMetrics(registry or CollectorRegistry()),
+        name_of=str,
+        wake=lambda: None,
+    )
+    return dataclasses.replace(context, **fields)
+
+
 class Bench:
     """Proposals and reads with a clock, a leader of the test's choice and a counter of wakes."""
 
@@ -172,19 +200,21 @@ class Bench:
         self.options = node_options
         self.clock = FakeClock()
         self.registry = CollectorRegistry()
-        self.leadership = KnownLeader(node_options, self.clock)
+        self.context = node_context(node_options, self.registry, clock=self.clock)
+        self.leadership = self.context.leadership
         self.leadership.report(OTHER)
-        metrics = RaftMetrics(self.registry)
         self.wakes = 0
-        self.proposals = Proposals(node_options, self.clock, self.leadership, metrics, self._wake)
+        self.proposals = Proposals(self.context, self._wake)
         self.timers = FakeTimers()
-        self.reads = LinearizableReads(
-            node_options,
-            self.clock,
-            self.leadership,
-            metrics,
-            RoundPause(self.timers.later, self._wake),
-        )
+        self.reads = LinearizableReads(self.context, RoundPause(self.timers.later, self._wake))
+
+    def submit(
+        self, request_id: str, command: bytes, *args: Any, **named: Any
+    ) -> "Future[Outcome]":
+        """Submit an encoded command and return a future for its outcome."""
+        future: Future[Outcome] = Future()
+        self.proposals.submit(request_id, command, future, *args, **named)
+        return future
 
     def _wake(self) -> None:
         self.wakes += 1

@@ -224,7 +224,7 @@ class FakeService(KvService):
     def _intercept(self) -> None:
         """Apply ``raised``, ``failure``, ``held`` and ``hidden`` to the member's entry points."""
         proposals, reads = self.member.proposals, self.member.reads
-        queue, submit = proposals.queue, reads.submit
+        queue, submit = proposals.submit, reads.submit
         catch_up, find_command = self.catch_up, self.find_command
 
         def write(request_id: str, command: bytes, waiter: Waiter[Outcome], *more: Any) -> None:
@@ -255,7 +255,7 @@ class FakeService(KvService):
             index, age_ms = self.machine.applied_index, 0 if self.leads else None
             return Staleness(age_ms, index, index, age_ms)
 
-        vars(proposals)["queue"], vars(reads)["submit"] = write, read
+        vars(proposals)["submit"], vars(reads)["submit"] = write, read
         vars(cast("Any", self.staleness).__self__)["staleness"] = staleness
         vars(self).update(
             staleness=staleness,

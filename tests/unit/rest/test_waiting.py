@@ -30,7 +30,7 @@ def waiting_at(answers: list[DirectRequest[Any]]) -> DirectRequest[Any]:
 
 
 def queue(bench: Bench, waiting: DirectRequest[Any]) -> None:
-    bench.proposals.queue("r", put_command("r"), waiting)
+    bench.proposals.submit("r", put_command("r"), waiting)
     bench.proposals.take_batches(STAMP)
 
 
@@ -72,7 +72,7 @@ async def test_a_refusal_is_a_result() -> None:
 async def test_an_id_that_a_client_had_guessed_is_answered_to_both() -> None:
     """As if both had chosen it; neither waits in vain, and nothing is counted for ever."""
     bench, answers = Bench(), list[DirectRequest[Any]]()
-    guessed = bench.proposals.submit("r", put_command("r"))
+    guessed = bench.submit("r", put_command("r"))
     waiting = waiting_at(answers)
     queue(bench, waiting)
     bench.proposals.on_applied(entry(1, 2, batch("r")), [outcome("r")])

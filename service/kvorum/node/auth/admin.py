@@ -31,7 +31,7 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.format_level import USERS_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import EVERYTHING, KeyRange, Outcome, Status, single_key
-from kvorum.node.access import Rights
+from kvorum.node.access import Permissions
 from kvorum.node.auth.login import Passwords
 from kvorum.node.health import is_new, levels_of_peers
 from kvorum.node.log_time import TOKENS_CHECKPOINT_MS
@@ -274,12 +274,12 @@ class Users:
     def __init__(
         self,
         parts: UsersParts,
-        rights: Rights,
+        permissions: Permissions,
         writes: WriteService,
         catch_up: Callable[[], Awaitable[None]],
     ) -> None:
         self._parts = parts
-        self._rights = rights
+        self._permissions = permissions
         self._writes = writes
         self._catch_up = catch_up
 
@@ -287,7 +287,7 @@ class Users:
 
     def check(self, change: Change) -> None:
         """Whether the caller may do that: for who asks something else first."""
-        self._rights.check_change(change)
+        self._permissions.check_change(change)
 
     async def change(self, change: Change, request_id: str = "") -> None:
         """Any of :mod:`kvorum.mvcc.commands` that needs neither a hash nor a secret."""
@@ -313,7 +313,9 @@ class Users:
         return (change,)
 
     async def _make(self, change: Change, request_id: str) -> None:
-        if isinstance(change, AddToken | RotateToken) and self._rights.end_ms(self._parts.now_ms()):
+        if isinstance(change, AddToken | RotateToken) and self._permissions.end_ms(
+            self._parts.now_ms()
+        ):
             await self._catch_up()  # a node that starts takes the time of its last batch for now
         if isinstance(change, _NARROWING):
             await self._parts.pause()
@@ -322,7 +324,7 @@ class Users:
             change,
             self._parts.machine.users.tokens,
             now_ms=now_ms,
-            end_ms=self._rights.end_ms(now_ms),
+            end_ms=self._permissions.end_ms(now_ms),
             wait_ms=self._parts.wait_ms,
         )
         outcome = await self._writes.change_users(request_id, change)
@@ -338,7 +340,7 @@ class Users:
         characters_min: int = 12,
     ) -> None:
         """Without a password the user comes by token or certificate."""
-        self._rights.check_change(AddUser(name))
+        self._permissions.check_change(AddUser(name))
         password_hash = "" if password is None else await self._hashed(password, characters_min)
         await self.change(AddUser(name, password_hash, roles), request_id)
 
@@ -367,7 +369,7 @@ class Users:
         self, name: str, password: str, *, request_id: str = "", characters_min: int = 12
     ) -> None:
         """Ends all tokens of the user. Others than ``root`` may set their own."""
-        self._rights.check_change(SetPassword(name, ""))
+        self._permissions.check_change(SetPassword(name, ""))
         password_hash = await self._hashed(password, characters_min)
         await self.change(SetPassword(name, password_hash), request_id)
 
@@ -410,7 +412,7 @@ class Users:
     async def own(self) -> UserView | None:
         """Whoever asks; None if nobody signed in, or that does not count."""
         await self._catch_up()
-        name = self._rights.user
+        name = self._permissions.user
         if not name:
             return None
         user = self._parts.machine.users.users.get(name)
@@ -464,7 +466,7 @@ class Users:
     async def count_ending(self, change: RevokeTokens | RevokeAllTokens) -> int:
         """How many tokens that would end now. Raises as the change itself."""
         await self._catch_up()
-        self._rights.check_change(change)
+        self._permissions.check_change(change)
         table = self._parts.machine.users
         if isinstance(change, RevokeTokens):
             return sum(token in table.tokens.by_id for token in change.ids)
@@ -474,7 +476,7 @@ class Users:
 
     async def _see(self, user: str | None, role: str | None) -> None:
         await self._catch_up()
-        self._rights.check_view(user, role)
+        self._permissions.check_view(user, role)
 
     async def _hashed(self, password: str, characters_min: int) -> str:
         check_password(password, characters_min)

@@ -1,6 +1,6 @@
 """Rights of a user who signed in, by the table as this node has it."""
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from math import inf
 from typing import Final, NoReturn
 
@@ -13,10 +13,8 @@ from kvorum.mvcc.commands import (
     ChangeUsers,
     Command,
     Compact,
-    Compare,
     CompareAndSet,
     Delete,
-    DeleteOp,
     LeaseGrant,
     LeaseKeepAlive,
     LeaseRevoke,
@@ -29,13 +27,12 @@ from kvorum.mvcc.commands import (
     SetAlarm,
     SetPassword,
     Txn,
-    WriteOp,
 )
 from kvorum.mvcc.leases import Lease
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Record, prefix_range, single_key
-from kvorum.node.access import Need, Rights
-from kvorum.node.types import Asked, Identity
+from kvorum.node.access import Need, Permissions, needs_of
+from kvorum.node.types import Action, Identity
 from kvorum.security import Grants, MergedRanges, MergedRoles
 
 # --- needs:
@@ -43,21 +40,6 @@ from kvorum.security import Grants, MergedRanges, MergedRoles
 
 _READ: Final = Access.READ  # fetching a member of an enum costs more than a name
 _WRITE: Final = Access.WRITE
-
-
-def needs_of(command: Put | CompareAndSet | Delete | Txn) -> Iterator[Need]:
-    """To keys; those of a transaction in both branches."""
-    match command:
-        case Txn(_, compares, then, orelse):
-            for compare in compares:
-                yield _READ, _keys(compare)
-            for op in (*then, *orelse):
-                yield _WRITE, _keys(op)
-        case CompareAndSet(_, key):
-            yield _READ, single_key(key)
-            yield _WRITE, single_key(key)
-        case _:
-            yield _WRITE, single_key(command.key)
 
 
 def new_leases_of(
@@ -81,12 +63,6 @@ def _has(record: Record | None, lease: str) -> bool:
     return record is not None and record.lease == lease
 
 
-def _keys(one: Compare | WriteOp) -> KeyRange:
-    if isinstance(one, Compare | DeleteOp) and one.end is not None:
-        return KeyRange(one.key, one.end or None)
-    return single_key(one.key)
-
-
 # --- user_rights
 
 _VERBS: Final = {Access.READ: "read", Access.WRITE: "write"}
@@ -101,11 +77,11 @@ _NOTHING: Final = Grants(MergedRanges(), MergedRanges())
 
 Tolerated = Callable[[str, str], None]
 """Told of a user's name, and of what would be refused if users were not optional."""
-Refused = Callable[[Rights, str, Asked], None]
+Refused = Callable[[Permissions, str, Action], None]
 """Told of whose request is refused, why, and what it was."""
 
 
-class UserRights(Rights):
+class UserPermissions(Permissions):
     """One object for each credential, which looks at the table again whenever that changed."""
 
     __slots__ = (
@@ -164,12 +140,12 @@ class UserRights(Rights):
             verb, found = _VERBS[access], single_key(refused)
             message = f"user {self.user!r} may not {verb} all keys of this lease"
             # The user did not name the key, and may not be told of it.
-            self._deny(message, Asked(verb, keys=found), _described(found))
+            self._deny(message, Action(verb, keys=found), _described(found))
 
-    def check_role(self, role: str, asked: Asked) -> None:
+    def check_role(self, role: str, action: Action) -> None:
         self.refresh()
         if not self._is_free and role not in self._roles:
-            self._deny(f"user {self.user!r} lacks the role {role}, which this takes", asked)
+            self._deny(f"user {self.user!r} lacks the role {role}, which this takes", action)
 
     def check_age(self, behind_ms: int | None) -> None:
         if not self._stale_ms_max or self._machine.users.mode is not _ON:
@@ -205,9 +181,9 @@ class UserRights(Rights):
             case LeaseGrant():
                 self.refresh()
             case Compact():
-                self.check_role(OPERATOR, Asked("compact"))
+                self.check_role(OPERATOR, Action("compact"))
             case SetAlarm():
-                self.check_role(OPERATOR, Asked("setAlarm"))
+                self.check_role(OPERATOR, Action("setAlarm"))
             case ChangeUsers(_, change):
                 self.check_change(change)
             case _:
@@ -233,8 +209,8 @@ class UserRights(Rights):
         self.refresh()
         return not self._is_free
 
-    def narrowed(self, needs: Sequence[Need]) -> Rights:
-        return CheckedRights(self, needs, self._machine) if self.is_bounded else self
+    def for_request(self, needs: Sequence[Need]) -> Permissions:
+        return CheckedPermissions(self, needs, self._machine) if self.is_bounded else self
 
     # --- users: nobody is tolerated here -----------------------------------------------
 
@@ -249,7 +225,7 @@ class UserRights(Rights):
             case SetPassword(user):
                 is_own = user == self.user
                 if is_own and not self.identity.generation and not self._is_free:
-                    self._deny_it(_NO_PASSWORD, Asked(change=change))
+                    self._deny_it(_NO_PASSWORD, Action(change=change))
             case AddToken(user=user):
                 is_own = user == self.user
             case RotateToken(token) | RevokeTokens((token,)):
@@ -258,16 +234,16 @@ class UserRights(Rights):
             case _:
                 is_own = False
         if not is_own and not self._is_free:
-            self._need_root(Asked(change=change))
+            self._need_root(Action(change=change))
 
     def check_view(self, user: str | None, role: str | None) -> None:
         """Everybody may be told of themselves and of their roles."""
         self.refresh()
         if not self._is_free and user != self.user and role not in self._roles:
-            self._need_root(Asked("view", user or role or ""))
+            self._need_root(Action("view", user or role or ""))
 
-    def _need_root(self, asked: Asked) -> None:
-        self._deny_it(f"user {self.user!r} lacks the role root, which this takes", asked)
+    def _need_root(self, action: Action) -> None:
+        self._deny_it(f"user {self.user!r} lacks the role root, which this takes", action)
 
     # --- the table ---------------------------------------------------------------------
 
@@ -308,32 +284,34 @@ class UserRights(Rights):
     def _refuse(self, access: Access, keys: KeyRange) -> None:
         verb = _VERBS[access]
         message = f"user {self.user!r} may not {verb} {_described(keys)}"
-        self._deny(message, Asked(verb, keys=keys))
+        self._deny(message, Action(verb, keys=keys))
 
-    def _deny_it(self, message: str, asked: Asked, detail: str = "") -> NoReturn:
-        """``asked`` and ``detail`` are for those who may see everything."""
-        self._refused(self, f"{message}: {detail}" if detail else message, asked)
+    def _deny_it(self, message: str, action: Action, detail: str = "") -> NoReturn:
+        """``action`` and ``detail`` are for those who may see everything."""
+        self._refused(self, f"{message}: {detail}" if detail else message, action)
         raise PermissionDenied(message)
 
-    def _deny(self, message: str, asked: Asked, detail: str = "") -> None:
+    def _deny(self, message: str, action: Action, detail: str = "") -> None:
         if self._machine.users.counters.mode is _ON:
-            self._deny_it(message, asked, detail)
+            self._deny_it(message, action, detail)
         self._tolerated(self.user, message)
 
 
-class CheckedRights(Rights):
+class CheckedPermissions(Permissions):
     """For one request whose front end said beforehand what all of it needs.
 
     While nothing is taken away, nothing more is asked: to answer, a front end may have to look at
     keys that the user will not see.
     """
 
-    __slots__ = ("_counters", "_machine", "_needs", "_rights")
+    __slots__ = ("_counters", "_machine", "_needs", "_permissions")
 
-    def __init__(self, rights: UserRights, needs: Sequence[Need], machine: StateMachine) -> None:
+    def __init__(
+        self, permissions: UserPermissions, needs: Sequence[Need], machine: StateMachine
+    ) -> None:
         """Raises ``PermissionDenied`` and ``Unauthenticated``."""
-        super().__init__(rights.prefix, rights.user, rights.via)
-        self._rights = rights
+        super().__init__(permissions.prefix, permissions.user, permissions.via)
+        self._permissions = permissions
         self._needs = tuple(needs)
         self._machine = machine
         self._counters: Counters | None = None
@@ -342,9 +320,9 @@ class CheckedRights(Rights):
     def _check(self) -> None:
         counters = self._machine.users.counters
         if counters is not self._counters:
-            self._rights.refresh()
+            self._permissions.refresh()
             for access, keys in self._needs:
-                self._rights.check_keys(access, keys)
+                self._permissions.check_keys(access, keys)
             self._counters = counters
 
     def check_command(self, command: Command) -> None:
@@ -354,7 +332,7 @@ class CheckedRights(Rights):
             for lease in new_leases_of(command, self._machine):
                 self.check_lease(_WRITE, self._machine.lease(lease))
         else:
-            self._rights.check_command(command)
+            self._permissions.check_command(command)
 
     def check_key(self, _key: bytes) -> None:
         self._check()
@@ -363,19 +341,19 @@ class CheckedRights(Rights):
         self._check()
 
     def check_lease(self, access: Access, lease: Lease | None) -> None:
-        self._rights.check_lease(access, lease)
+        self._permissions.check_lease(access, lease)
 
-    def check_role(self, role: str, asked: Asked) -> None:
-        self._rights.check_role(role, asked)
+    def check_role(self, role: str, action: Action) -> None:
+        self._permissions.check_role(role, action)
 
     def check_change(self, change: Change) -> None:
-        self._rights.check_change(change)
+        self._permissions.check_change(change)
 
     def check_view(self, user: str | None, role: str | None) -> None:
-        self._rights.check_view(user, role)
+        self._permissions.check_view(user, role)
 
     def check_age(self, behind_ms: int | None) -> None:
-        self._rights.check_age(behind_ms)
+        self._permissions.check_age(behind_ms)
 
 
 def prefix_of(user: int) -> str:
@@ -407,7 +385,7 @@ SIGN_IN: Final = (
 )
 
 
-class StrangersRights(Rights):
+class AnonymousPermissions(Permissions):
     """Also of those who were let in before this node knew that users count.
 
     They may have brought credentials at which nobody looked: they are asked to come again.
@@ -437,7 +415,7 @@ class StrangersRights(Rights):
     def check_lease(self, _access: Access, _lease: Lease | None) -> None:
         self.check_key(b"")
 
-    def check_role(self, _role: str, _asked: Asked) -> None:
+    def check_role(self, _role: str, _asked: Action) -> None:
         self.check_key(b"")
 
     def check_change(self, _change: Change) -> None:

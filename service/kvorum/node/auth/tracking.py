@@ -14,9 +14,9 @@ from kvorum.mvcc.auth import LOGINS_MAX, User
 from kvorum.mvcc.commands import Access, ChangeUsers, UseTokens, encode_command
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import Outcome
-from kvorum.node.access import Rights
-from kvorum.node.auth.permissions import UserRights
-from kvorum.node.options import NodeOptions
+from kvorum.node.access import Permissions
+from kvorum.node.auth.permissions import UserPermissions
+from kvorum.node.context import NodeContext
 from kvorum.node.ports import Clock
 from kvorum.node.proposals import Proposals
 from kvorum.node.types import ADDRESS
@@ -177,28 +177,21 @@ PAUSE_S: Final = 0.1
 
 
 class TokenUses:
-    def __init__(
-        self,
-        options: NodeOptions,
-        machine: StateMachine,
-        proposals: Proposals,
-        hub: WatchHub,
-        clock: Clock,
-    ) -> None:
-        self._incarnation = options.incarnation
+    def __init__(self, context: NodeContext, proposals: Proposals, hub: WatchHub) -> None:
+        self._incarnation = context.options.incarnation
         self._told = 0
-        self._machine = machine
+        self._machine = context.machine
         self._proposals = proposals
         self._hub = hub
-        self._clock = clock
+        self._clock = context.clock
         self._used: dict[str, None] = {}
         self._untold: list[str] = []  # of those that were used until the last interval ended
         self._due_s = 0.0
 
-    def note(self, rights: UserRights) -> None:
+    def note(self, permissions: UserPermissions) -> None:
         """Somebody was served by them."""
-        if rights.identity.token:
-            self._used[rights.identity.token] = None
+        if permissions.identity.token:
+            self._used[permissions.identity.token] = None
 
     def look(self) -> None:
         """At every tick."""
@@ -206,9 +199,9 @@ class TokenUses:
         if not self._machine.users.tokens or now_s < self._due_s:
             return
         if not self._untold:
-            for rights in {watch.rights for watch in self._hub.watches}:
-                if isinstance(rights, UserRights):
-                    self.note(rights)
+            for permissions in {watch.permissions for watch in self._hub.watches}:
+                if isinstance(permissions, UserPermissions):
+                    self.note(permissions)
             self._untold, self._used = list(self._used), {}
         told = tuple(self._untold[-TOLD_MAX:])
         del self._untold[-TOLD_MAX:]
@@ -220,8 +213,9 @@ class TokenUses:
         self._told += 1
         request_id = f"{self._incarnation:x}-uses-{self._told:x}"
         command = ChangeUsers(request_id, UseTokens(tokens), self._machine.applied_index)
+        future: Future[Outcome] = Future()
         try:
-            future = self._proposals.submit(request_id, encode_command(command), len(tokens))
+            self._proposals.submit(request_id, encode_command(command), future, len(tokens))
         except Rejected as error:  # they will be used again, or end
             _log.debug("uses of tokens were not told: %s", error)
         else:
@@ -244,17 +238,15 @@ PAUSES_MAX: Final = 4
 class Narrowing:
     """Told of each entry that is applied, before the watches are."""
 
-    def __init__(
-        self, options: NodeOptions, machine: StateMachine, proposals: Proposals, hub: WatchHub
-    ) -> None:
-        self._pause_s = min(options.election_timeout_s_min / 2, PAUSE_S_MAX)
+    def __init__(self, context: NodeContext, proposals: Proposals, hub: WatchHub) -> None:
+        self._pause_s = min(context.options.election_timeout_s_min / 2, PAUSE_S_MAX)
         self._is_over = asyncio.Event()
         self._is_over.set()
         self._timer: asyncio.TimerHandle | None = None
-        self._machine = machine
+        self._machine = context.machine
         self._proposals = proposals
         self._hub = hub
-        self._seen = machine.users.counters
+        self._seen = context.machine.users.counters
 
     def applied(self, _index: Index, _size_bytes: int, /) -> None:
         counters, former = self._machine.users.counters, self._seen
@@ -265,7 +257,7 @@ class Narrowing:
             if counters.mode:  # else no write is refused for it
                 self._begin_pause()
             is_of_tokens = counters.allows_as(former)
-            self._proposals.on_rights_narrowed(is_of_tokens)
+            self._proposals.on_permissions_revoked(is_of_tokens)
             self._end_watches(is_of_tokens)
 
     async def pause(self) -> None:
@@ -290,20 +282,20 @@ class Narrowing:
 
         ``is_of_tokens``: if one watch of a caller may go on, so may the others.
         """
-        lasting = set[Rights]()
+        lasting = set[Permissions]()
         for watch in tuple(self._hub.watches):
-            if watch.rights in lasting:
+            if watch.permissions in lasting:
                 continue
             served = ADDRESS.set(watch.address)
             try:
-                watch.rights.check_keys(Access.READ, watch.selector.keys)
+                watch.permissions.check_keys(Access.READ, watch.selector.keys)
             except UsersCountNow:
                 self._hub.leave(watch, "stopping")  # its reader comes again, and is asked who it is
             except InvalidRequest:
                 self._hub.leave(watch, "forbidden")
             else:
                 if is_of_tokens:
-                    lasting.add(watch.rights)
+                    lasting.add(watch.permissions)
             finally:
                 ADDRESS.reset(served)
 

@@ -16,13 +16,12 @@ from kvorum.errors import Compacted, InvalidRequest, Overloaded, Stopped, UserLi
 from kvorum.mvcc.commands import Access, Mode
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange
-from kvorum.node.access import NODE, Rights
+from kvorum.node.access import UNRESTRICTED, Permissions
+from kvorum.node.context import NodeContext
 from kvorum.node.latency import StallDetector
-from kvorum.node.leader import KnownLeader
 from kvorum.node.watches.fanout import Fanout
 from kvorum.node.watches.feed import History, Link, PastChanges, Portion, Selector
 from kvorum.node.watches.watch import EndReason, Watch
-from kvorum.raft.core import Core
 from kvorum.telemetry.metrics.requests import UserMetrics
 from kvorum.telemetry.metrics.store import WatchMetrics
 
@@ -39,23 +38,23 @@ class UserWatches:
         self._metrics = metrics
         self._open: Counter[str] = Counter()  # by the prefix of the user's request ids
 
-    def check(self, rights: Rights) -> None:
+    def check(self, permissions: Permissions) -> None:
         """Before one begins. Raises ``UserLimited``, once users count."""
-        has_most = rights.user and self._open[rights.prefix] >= self._watches_max
+        has_most = permissions.user and self._open[permissions.prefix] >= self._watches_max
         if has_most and self._machine.users.mode is Mode.ON:
             self._metrics.limited.inc("watches")
             raise UserLimited(
-                f"user {rights.user!r} has {self._watches_max} watches open at this node "
+                f"user {permissions.user!r} has {self._watches_max} watches open at this node "
                 "(USER_WATCHES_MAX); close one, or watch more keys by each"
             )
 
-    def began(self, rights: Rights) -> None:
-        self._open[rights.prefix] += 1
+    def began(self, permissions: Permissions) -> None:
+        self._open[permissions.prefix] += 1
 
-    def ended(self, rights: Rights) -> None:
-        self._open[rights.prefix] -= 1
-        if not self._open[rights.prefix]:
-            del self._open[rights.prefix]
+    def ended(self, permissions: Permissions) -> None:
+        self._open[permissions.prefix] -= 1
+        if not self._open[permissions.prefix]:
+            del self._open[permissions.prefix]
 
 
 # --- hub
@@ -117,29 +116,34 @@ class WatchHub:
         from_revision: int | None = None,
         puts: bool = True,
         deletes: bool = True,
-        rights: Rights = NODE,
+        permissions: Permissions = UNRESTRICTED,
     ) -> Watch:
         """Changes at ``from_revision`` and later; None: those after the present.
 
         A revision that this node has not reached is waited for. Raises ``Compacted`` (with
         the oldest revision that can be watched from), ``Overloaded`` if there are too many
         watches or ranges, ``Rejected`` while the node stops, ``InvalidRequest``,
-        and what ``rights`` raise, which have to allow it for as long as it lasts.
+        and what ``permissions`` raise, which have to allow it for as long as it lasts.
         """
-        rights.check_keys(Access.READ, keys)
+        permissions.check_keys(Access.READ, keys)
         revision = self._machine.revision
         position = revision if from_revision is None else from_revision - 1
         self._check(position, is_empty=not (puts or deletes))
         if self._of_users is not None:
-            self._of_users.check(rights)
+            self._of_users.check(permissions)
         selector = Selector(keys, puts, deletes)
         self._feeds.places.take(selector)
         watch = Watch(
-            self, selector, self._loop, revision=revision, position=position, rights=rights
+            self,
+            selector,
+            self._loop,
+            revision=revision,
+            position=position,
+            permissions=permissions,
         )
         self.watches[watch] = None
         if self._of_users is not None:
-            self._of_users.began(rights)
+            self._of_users.began(permissions)
         self._metrics.watchers = len(self.watches)
         if position >= revision:
             self._fanout.join(watch)
@@ -231,7 +235,7 @@ class WatchHub:
         watch.end(reason, resume_revision)
         self.watches.pop(watch, None)
         if self._of_users is not None:
-            self._of_users.ended(watch.rights)
+            self._of_users.ended(watch.permissions)
         self._metrics.watchers = len(self.watches)
         self._metrics.ended(reason)
         if feed is not None:
@@ -304,11 +308,9 @@ _log = logging.getLogger("kvorum.node")
 class CutOff:
     """Looked after at every tick. ``send_away`` ends connections that outlast their watches."""
 
-    def __init__(
-        self, core: Core, leadership: KnownLeader, stall: StallDetector, hub: WatchHub
-    ) -> None:
-        self._core = core
-        self._leadership = leadership
+    def __init__(self, context: NodeContext, stall: StallDetector, hub: WatchHub) -> None:
+        self._core = context.core
+        self._leadership = context.leadership
         self._stall = stall
         self._hub = hub
         self._rounds = 0  # in which watches have ended since it hears no news

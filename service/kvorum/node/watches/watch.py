@@ -10,7 +10,7 @@ from asyncio import AbstractEventLoop, Future, TimerHandle
 from typing import Literal, Protocol
 
 from kvorum.errors import WatchEnded
-from kvorum.node.access import NODE, Rights
+from kvorum.node.access import UNRESTRICTED, Permissions
 from kvorum.node.watches.feed import Change, Changes, Feed, Link, Portion, Selector
 
 EndReason = Literal["compacted", "lagging", "stopping", "forbidden", "closed"]
@@ -47,7 +47,7 @@ class Watch:
 
     __slots__ = (
         *("_alarm", "_alarm_s", "_deadline_s", "_end", "_hub", "_has_more", "_is_over", "_link"),
-        *("_loop", "_ready", "_waiter", "feed", "is_queued", "position", "revision", "rights"),
+        *("_loop", "_ready", "_waiter", "feed", "is_queued", "position", "revision", "permissions"),
         *("address", "selector", "tells_level", "woken_s"),
     )
 
@@ -59,13 +59,13 @@ class Watch:
         *,
         revision: int,
         position: int,
-        rights: Rights = NODE,
+        permissions: Permissions = UNRESTRICTED,
     ) -> None:
         """``position``: changes up to this revision are not wanted, or were had before.
 
-        ``rights`` are those by which it is read.
+        ``permissions`` are those by which it is read.
         """
-        self.rights = rights
+        self.permissions = permissions
         self.address = ""
         """Where its reader is, if the audit log is to say so."""
         self.revision = revision

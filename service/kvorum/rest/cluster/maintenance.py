@@ -9,7 +9,7 @@ from kvorum.mvcc.auth import OPERATOR
 from kvorum.mvcc.types import Status
 from kvorum.node.service import KvService
 from kvorum.node.snapshots import Backup
-from kvorum.node.types import Asked
+from kvorum.node.types import Action
 from kvorum.rest.cluster.schemas import CompactAnswer, CompactBody
 from kvorum.rest.http.answer import Answer, Headers, json_answer, replay_headers
 from kvorum.rest.http.asgi import HTTPScope
@@ -31,7 +31,7 @@ async def _compact(exchange: Exchange) -> Answer:
     service = exchange.service
     revision, keep_revisions = parse_compact(await exchange.json_body())
     request_id = exchange.begin()
-    service.check_role(OPERATOR, Asked("compact"))
+    service.check_role(OPERATOR, Action("compact"))
     is_chosen = bool(revision)
     if not is_chosen:
         await service.catch_up()

@@ -15,19 +15,20 @@ from tests.unit.node.fakes import (
     batch,
     eid,
     entry,
+    node_context,
     put_command,
 )
 
 
 def applier_of(machine: StateMachine, bench: Bench) -> Applier:
-    return Applier(machine, bench.proposals, LogTime(FakeClock()))
+    return Applier(node_context(machine=machine), bench.proposals, LogTime(FakeClock()))
 
 
 async def test_commands_and_noops_advance_the_index_and_answer() -> None:
     bench, machine = Bench(), StateMachine()
     applier = applier_of(machine, bench)
-    first = bench.proposals.submit("a", put_command("a"))
-    second = bench.proposals.submit("b", put_command("b"))
+    first = bench.submit("a", put_command("a"))
+    second = bench.submit("b", put_command("b"))
     assert applier.applied == 0
     applier.apply([entry(1, 1), entry(1, 2, batch("a", "b")), entry(1, 3)])
     assert applier.applied == 3
@@ -38,7 +39,7 @@ async def test_commands_and_noops_advance_the_index_and_answer() -> None:
 async def test_a_noop_in_the_place_of_a_batch_supersedes_it() -> None:
     bench = Bench()
     applier = applier_of(StateMachine(), bench)
-    _ = bench.proposals.submit("a", put_command("a"))
+    _ = bench.submit("a", put_command("a"))
     [(ticket, _)] = bench.proposals.take_batches(STAMP)
     bench.proposals.on_receipt(Receipt(ticket, eid(1, 1)), Index(0))
     applier.apply([entry(2, 1)])

@@ -11,7 +11,7 @@ from kvorum.node.log_time import (
     LogTime,
     Stamps,
 )
-from tests.unit.node.fakes import OPTIONS, FakeClock
+from tests.unit.node.fakes import OPTIONS, FakeClock, node_context
 
 AGE_S = 3600
 
@@ -29,7 +29,7 @@ class Leader:
             outcomes_count_max=outcomes_count_max,
             pending_writes_max=5000,
         )
-        self.stamps = Stamps(options, self.time, self.machine)
+        self.stamps = Stamps(node_context(options, machine=self.machine), self.time)
         self._puts = first_id
 
     def put(self, *keys: bytes) -> Stamp:

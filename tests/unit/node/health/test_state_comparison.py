@@ -15,9 +15,8 @@ from kvorum.raft.core import Core
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import StateHash
 from kvorum.raft.types import HardState, Index, NodeId, Term
-from kvorum.telemetry.metrics.store import StateMetrics
 from tests.support.node_cluster import MemoryMark
-from tests.unit.node.fakes import OTHER, SELF, THIRD, RecordingPeers, settle
+from tests.unit.node.fakes import OTHER, SELF, THIRD, RecordingPeers, node_context, options, settle
 
 
 class CheckBench:
@@ -36,16 +35,15 @@ class CheckBench:
             lambda _low, high: high,
             HardState(),
         )
-        self.check = StateComparison(
-            core,
-            self.machine,
+        context = node_context(
+            options(state_check_interval_s=1.0),
+            self.registry,
+            core=core,
+            machine=self.machine,
             peers=self.peers,
             fence=self.fence,
-            mark=mark,
-            metrics=StateMetrics(self.registry),
-            name_of=str,
-            interval_s=1.0,
         )
+        self.check = StateComparison(context, mark=mark)
 
     def apply(self, time_ms: int) -> Index:
         index = self.machine.applied_index + 1

@@ -2,7 +2,7 @@
 
 import asyncio
 
-from kvorum.node.driver import PATIENCE, WAIT_S_MAX, Gathering
+from kvorum.node.driver import PATIENCE, WAIT_S_MAX, BatchDelay
 from tests.support.virtual_time import in_virtual_time
 from tests.unit.node.fakes import OTHER, settle
 from tests.unit.node.loop.driver_bench import DriverBench
@@ -11,7 +11,7 @@ from tests.unit.node.loop.test_turns import Counted, running
 
 async def test_a_write_leaves_at_once_if_nobody_else_was_answered() -> None:
     kit = Counted()
-    gathering = Gathering(kit.turns)
+    gathering = BatchDelay(kit.turns)
     async with running(kit.turns, kit):
         for _ in range(3):
             gathering.answered(1)
@@ -24,7 +24,7 @@ async def test_a_write_leaves_at_once_if_nobody_else_was_answered() -> None:
 @in_virtual_time
 async def test_those_who_were_answered_together_share_a_turn() -> None:
     kit = Counted()
-    gathering = Gathering(kit.turns)
+    gathering = BatchDelay(kit.turns)
     async with running(kit.turns, kit):
         gathering.answered(3)
         for left in (2, 1, 0):
@@ -41,7 +41,7 @@ async def test_those_who_were_answered_together_share_a_turn() -> None:
 @in_virtual_time
 async def test_whoever_does_not_come_back_is_waited_for_once_and_briefly() -> None:
     kit = Counted()
-    gathering = Gathering(kit.turns)
+    gathering = BatchDelay(kit.turns)
     async with running(kit.turns, kit):
         gathering.answered(1000)
         gathering.came()
@@ -55,7 +55,7 @@ async def test_whoever_does_not_come_back_is_waited_for_once_and_briefly() -> No
 
 async def test_nobody_waits_for_long_for_others_who_come_one_by_one() -> None:
     kit = Counted()
-    gathering = Gathering(kit.turns)
+    gathering = BatchDelay(kit.turns)
     async with running(kit.turns, kit):
         gathering.answered(1_000_000)
         before_s = kit.turns.now_s()
@@ -67,7 +67,7 @@ async def test_nobody_waits_for_long_for_others_who_come_one_by_one() -> None:
 
 async def test_while_a_batch_is_out_no_time_is_spent_on_waiting() -> None:
     kit = Counted()
-    gathering = Gathering(kit.turns)
+    gathering = BatchDelay(kit.turns)
     async with running(kit.turns, kit):
         kit.turns.is_batch_out = True
         gathering.answered(5)

@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
-from kvorum.node.driver import Step, Turns
+from kvorum.node.driver import Scheduler, Step
 from kvorum.raft.messages import AppendEntries
 from tests.support.virtual_time import in_virtual_time
-from tests.unit.node.fakes import OTHER, put_command, settle
+from tests.unit.node.fakes import OTHER, settle
 from tests.unit.node.loop.driver_bench import DriverBench
 
 WHERE: ContextVar[str] = ContextVar("WHERE", default="outside")
@@ -20,7 +20,7 @@ LONG_S = 3600.0
 
 
 @asynccontextmanager
-async def running(turns: Turns, turn: Step, tick_s: float = LONG_S) -> AsyncIterator[None]:
+async def running(turns: Scheduler, turn: Step, tick_s: float = LONG_S) -> AsyncIterator[None]:
     task = asyncio.create_task(turns.run(turn, tick_s))
     await settle()
     yield
@@ -33,7 +33,7 @@ class Counted:
     """Counts the turns by the context that they run in."""
 
     def __init__(self) -> None:
-        self.turns = Turns()
+        self.turns = Scheduler()
         self.taken: list[str] = []
 
     def __call__(self) -> None:
@@ -63,7 +63,7 @@ async def test_a_turn_that_is_taken_at_once_is_the_one_that_was_asked_for() -> N
 
 
 async def test_what_is_asked_for_during_a_turn_is_another_one() -> None:
-    turns, taken = Turns(), list[int]()
+    turns, taken = Scheduler(), list[int]()
 
     def turn() -> None:
         taken.append(len(taken))
@@ -78,7 +78,7 @@ async def test_what_is_asked_for_during_a_turn_is_another_one() -> None:
 
 
 async def test_time_passes_in_turns_that_nobody_asks_for() -> None:
-    turns, third = Turns(), asyncio.Event()
+    turns, third = Scheduler(), asyncio.Event()
     taken: list[int] = []
 
     def turn() -> None:
@@ -92,7 +92,7 @@ async def test_time_passes_in_turns_that_nobody_asks_for() -> None:
 
 @in_virtual_time
 async def test_at_rest_turns_are_rare_until_something_begins() -> None:
-    turns, taken = Turns(), list[int]()
+    turns, taken = Scheduler(), list[int]()
     events = [asyncio.Event() for _ in range(4)]
 
     def turn() -> None:
@@ -129,7 +129,7 @@ async def test_after_the_end_there_are_none() -> None:
 
 
 async def test_what_a_turn_raises_is_raised_and_ends_them() -> None:
-    turns, taken = Turns(), list[int]()
+    turns, taken = Scheduler(), list[int]()
 
     def fail() -> None:
         taken.append(1)
@@ -199,7 +199,7 @@ async def test_what_is_sent_has_left_before_the_save_begins_in_the_same_turn() -
             return append(*batch)
 
         bench.log.append = recorded  # type: ignore[method-assign, assignment]
-        waiting = bench.proposals.submit("a", put_command("a"))
+        waiting = bench.service.put("a", b"k", b"1")
         await asyncio.sleep(0)
         assert sent_before == [1]
         await bench.saved()
@@ -210,7 +210,7 @@ async def test_what_is_sent_has_left_before_the_save_begins_in_the_same_turn() -
 async def test_a_save_is_told_to_the_core_when_it_has_ended() -> None:
     async with DriverBench() as bench:
         await bench.lead()
-        waiting = bench.proposals.submit("a", put_command("a"))
+        waiting = bench.service.put("a", b"k", b"1")
         await asyncio.sleep(0)
         bench.turns.take()
         assert bench.core.state.log.stable == 1

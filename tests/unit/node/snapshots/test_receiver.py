@@ -20,10 +20,17 @@ from kvorum.raft.messages import AppendEntries, InstallSnapshot, InstallSnapshot
 from kvorum.raft.snapshot import Snapshot
 from kvorum.raft.types import EntryId, HardState, Index, Term
 from kvorum.storage.datadir import Storage, open_storage
-from kvorum.telemetry.metrics.store import StateMetrics
 from kvorum.testing.memory_fs import MemoryFileSystem, no_fault
 from tests.support.memory_snapshots import done
-from tests.unit.node.fakes import OPTIONS, OTHER, SELF, THIRD, FakeClock, RecordingPeers
+from tests.unit.node.fakes import (
+    OPTIONS,
+    OTHER,
+    SELF,
+    THIRD,
+    FakeClock,
+    RecordingPeers,
+    node_context,
+)
 from tests.unit.storage.inline_worker import InlineWorker
 from tests.unit.storage.logs import entry, flipped, state
 from tests.unit.storage.snaps import a_snapshot, at, snaps, taken
@@ -103,17 +110,16 @@ class Bench:
             HardState(Term(1), None, Index(60)),
             [entry(index) for index in range(1, 61)],
         )
-        self.collector = SnapshotReceiver(
-            self.core,
-            machine_at(60),
+        context = node_context(
+            registry=self.registry,
+            core=self.core,
+            machine=machine_at(60),
             log=storage.log,
-            store=self.store,
+            snapshots=self.store,
             peers=self.peers,
             clock=self.clock,
-            metrics=StateMetrics(self.registry),
-            install=self._install,
-            freezing=asyncio.Lock(),
         )
+        self.collector = SnapshotReceiver(context, install=self._install, freezing=asyncio.Lock())
 
     def _install(self, snapshot: Snapshot, _machine: StateMachine) -> "Future[None]":
         self.installed.append((snapshot, list(self.store.kept)))

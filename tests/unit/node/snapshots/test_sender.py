@@ -4,7 +4,6 @@ import errno
 from asyncio import Future
 
 import pytest
-from prometheus_client import CollectorRegistry
 
 from kvorum.node.snapshots import SnapshotSender
 from kvorum.raft.membership import Membership
@@ -12,23 +11,17 @@ from kvorum.raft.messages import InstallSnapshot
 from kvorum.raft.ready import ChunkWanted
 from kvorum.raft.snapshot import Snapshot
 from kvorum.raft.types import Term
-from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 from tests.support.memory_snapshots import MemorySnapshots, done, failed
 from tests.support.raft_cores import make_leader
-from tests.unit.node.fakes import OTHER, SELF, RecordingPeers, eid
+from tests.unit.node.fakes import OTHER, SELF, RecordingPeers, eid, node_context
 
 CONTENT = b"abc"
 SNAPSHOT = Snapshot(eid(1, 9), Membership((SELF, OTHER)), len(CONTENT), 7)
 
 
 def sender_of(store: MemorySnapshots, peers: RecordingPeers) -> SnapshotSender:
-    return SnapshotSender(
-        make_leader(),  # sends nobody anything
-        store=store,
-        peers=peers,
-        metrics=MemberMetrics(CollectorRegistry()).state,
-        take_another=lambda _: None,
-    )
+    context = node_context(core=make_leader(), snapshots=store, peers=peers)
+    return SnapshotSender(context, take_another=lambda _: None)
 
 
 class CheckedDuringATick(MemorySnapshots):

@@ -5,7 +5,7 @@ from kvorum.node.log_time import LogTime
 from kvorum.node.tracing import NodeTracing, TracedApplier, TracedLog, log_store
 from kvorum.raft.types import EntryId, HardState, Index, Term
 from tests.support.recorded_spans import RecordedSpans
-from tests.unit.node.fakes import Bench, ManualLog, batch, entry, settle
+from tests.unit.node.fakes import Bench, ManualLog, batch, entry, node_context, settle
 
 
 class ApplierBench(Bench):
@@ -15,7 +15,9 @@ class ApplierBench(Bench):
         self.tracing = NodeTracing(self.spans, str)
         self.machine = StateMachine()
         log_time = LogTime(self.clock, lambda: False)
-        self.applier = TracedApplier(self.tracing, self.machine, self.proposals, log_time)
+        self.applier = TracedApplier(
+            self.tracing, node_context(machine=self.machine), self.proposals, log_time
+        )
 
     def follow(self, index: int) -> None:
         place = EntryId(Term(1), Index(index))

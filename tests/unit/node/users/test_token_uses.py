@@ -6,24 +6,26 @@ from typing import cast
 from kvorum.mvcc.auth import change_users
 from kvorum.mvcc.commands import AddToken, AddUser, ChangeUsers, UseTokens, decode_batch
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.auth.permissions import UserRights
+from kvorum.node.auth.permissions import UserPermissions
 from kvorum.node.auth.tracking import INTERVAL_S, PAUSE_S, TOLD_MAX, TokenUses
 from kvorum.node.types import Identity
 from tests.support.fake_history import HubKit
-from tests.unit.node.fakes import STAMP, Bench
+from tests.unit.node.fakes import STAMP, Bench, node_context
 
 
 async def test_many_uses_are_told_bit_by_bit_and_each_once() -> None:
     bench, machine = Bench(), StateMachine()
     for change in (AddUser("app", "x"), AddToken("t", "app", b"d")):
         change_users(machine.users, change, 1, 0, has_keys=True)
-    uses = TokenUses(bench.options, machine, bench.proposals, HubKit().hub, bench.clock)
+    uses = TokenUses(
+        node_context(machine=machine, clock=bench.clock), bench.proposals, HubKit().hub
+    )
     used = [f"t{number}" for number in range(2 * TOLD_MAX + 1)]
 
     def use_all() -> None:
         for token in used:
-            rights = SimpleNamespace(identity=Identity(1, token=token))
-            uses.note(cast("UserRights", rights))
+            permissions = SimpleNamespace(identity=Identity(1, token=token))
+            uses.note(cast("UserPermissions", permissions))
 
     def told() -> list[str]:
         uses.look()

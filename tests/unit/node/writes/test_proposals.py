@@ -6,7 +6,7 @@ import pytest
 
 from kvorum.errors import NoLeader, Overloaded, Unauthenticated
 from kvorum.mvcc.commands import Command, decode_batch
-from kvorum.node.access import Rights
+from kvorum.node.access import Permissions
 from kvorum.node.proposals import (
     BATCH_BYTES_MAX,
     BATCH_WEIGHT_MAX,
@@ -49,7 +49,7 @@ def assert_empty(bench: Bench) -> None:
 async def test_all_that_waits_becomes_one_stamped_batch_in_order() -> None:
     bench = Bench()
     for number in range(5):
-        _ = bench.proposals.submit(f"r{number}", put_command(f"r{number}"))
+        _ = bench.submit(f"r{number}", put_command(f"r{number}"))
     [(_, data)] = bench.proposals.take_batches(STAMP)
     assert ids_of(data) == ["r0", "r1", "r2", "r3", "r4"]
     assert decode_batch(data)[0] == STAMP
@@ -58,7 +58,7 @@ async def test_all_that_waits_becomes_one_stamped_batch_in_order() -> None:
 
 async def test_a_submission_wakes_the_driver() -> None:
     bench = Bench()
-    _ = bench.proposals.submit("r", put_command("r"))
+    _ = bench.submit("r", put_command("r"))
     assert bench.wakes == 1
 
 
@@ -66,7 +66,7 @@ async def test_a_batch_closes_at_its_number_of_commands() -> None:
     bench = Bench()
     wanted = [f"r{number}" for number in range(BATCH_WEIGHT_MAX + 3)]
     for request_id in wanted:
-        _ = bench.proposals.submit(request_id, put_command(request_id))
+        _ = bench.submit(request_id, put_command(request_id))
     batches = bench.proposals.take_batches(STAMP)
     assert [len(ids_of(data)) for _, data in batches] == [BATCH_WEIGHT_MAX, 3]
     assert [request_id for _, data in batches for request_id in ids_of(data)] == wanted
@@ -78,7 +78,7 @@ async def test_a_batch_closes_at_what_its_commands_cost() -> None:
     bench = Bench()
     for number, weight in enumerate((1, 400, 400, 400, 1, 5000, 1)):
         request_id = f"r{number}"
-        _ = bench.proposals.submit(request_id, put_command(request_id), weight)
+        _ = bench.submit(request_id, put_command(request_id), weight)
     batches = bench.proposals.take_batches(STAMP)
     assert [ids_of(data) for _, data in batches] == [
         ["r0", "r1", "r2"],
@@ -92,16 +92,16 @@ async def test_a_batch_closes_at_its_bytes() -> None:
     bench = Bench()
     half = b"x" * (BATCH_BYTES_MAX // 2)
     for request_id in ("a", "b", "c"):
-        _ = bench.proposals.submit(request_id, put_command(request_id, half))
+        _ = bench.submit(request_id, put_command(request_id, half))
     batches = bench.proposals.take_batches(STAMP) + bench.proposals.take_batches(STAMP)
     assert [ids_of(data) for _, data in batches] == [["a"], ["b"], ["c"]]
 
 
 async def test_a_command_larger_than_a_batch_goes_alone() -> None:
     bench = Bench()
-    _ = bench.proposals.submit("small", put_command("small"))
-    _ = bench.proposals.submit("huge", put_command("huge", b"x" * (2 * BATCH_BYTES_MAX)))
-    _ = bench.proposals.submit("last", put_command("last"))
+    _ = bench.submit("small", put_command("small"))
+    _ = bench.submit("huge", put_command("huge", b"x" * (2 * BATCH_BYTES_MAX)))
+    _ = bench.submit("last", put_command("last"))
     batches = bench.proposals.take_batches(STAMP) + bench.proposals.take_batches(STAMP)
     assert [ids_of(data) for _, data in batches] == [["small"], ["huge"], ["last"]]
 
@@ -110,7 +110,7 @@ async def test_tickets_are_never_used_twice() -> None:
     bench = Bench()
     tickets = []
     for number in range(4):
-        _ = bench.proposals.submit(f"r{number}", put_command(f"r{number}"))
+        _ = bench.submit(f"r{number}", put_command(f"r{number}"))
         [(ticket, _)] = bench.proposals.take_batches(STAMP)
         tickets.append(ticket)
     assert ascending(tickets)
@@ -121,8 +121,8 @@ async def test_tickets_are_never_used_twice() -> None:
 
 async def test_the_outcome_arrives_by_request_id_and_nothing_is_left() -> None:
     bench = Bench()
-    first = bench.proposals.submit("a", put_command("a"))
-    second = bench.proposals.submit("b", put_command("b"))
+    first = bench.submit("a", put_command("a"))
+    second = bench.submit("b", put_command("b"))
     [(ticket, data)] = bench.proposals.take_batches(STAMP)
     bench.proposals.on_receipt(Receipt(ticket, eid(1, 7)), NOTHING_APPLIED)
     assert not first.done()
@@ -137,12 +137,12 @@ async def test_the_outcome_arrives_by_request_id_and_nothing_is_left() -> None:
 
 async def test_the_same_id_waits_for_the_same_outcome() -> None:
     bench = Bench()
-    first = bench.proposals.submit("a", put_command("a"))
-    again = bench.proposals.submit("a", put_command("a", b"2"))
+    first = bench.submit("a", put_command("a"))
+    again = bench.submit("a", put_command("a", b"2"))
     assert bench.proposals.pending == 1
     [(_, data)] = bench.proposals.take_batches(STAMP)
     assert ids_of(data) == ["a"]
-    late = bench.proposals.submit("a", put_command("a"))
+    late = bench.submit("a", put_command("a"))
     assert bench.proposals.take_batches(STAMP) == []
     bench.proposals.on_applied(entry(1, 1, data), [outcome("a")])
     assert first.result() == again.result() == late.result()
@@ -150,7 +150,7 @@ async def test_the_same_id_waits_for_the_same_outcome() -> None:
 
 async def test_an_id_applied_through_another_node_answers_here_too() -> None:
     bench = Bench()
-    future = bench.proposals.submit("a", put_command("a"))
+    future = bench.submit("a", put_command("a"))
     bench.proposals.on_applied(entry(1, 1, batch("a")), [outcome("a")])
     assert future.result() == outcome("a")
     assert bench.proposals.take_batches(STAMP) == []
@@ -159,7 +159,7 @@ async def test_an_id_applied_through_another_node_answers_here_too() -> None:
 
 async def test_outcomes_of_other_nodes_requests_are_none_of_our_business() -> None:
     bench = Bench()
-    future = bench.proposals.submit("a", put_command("a"))
+    future = bench.submit("a", put_command("a"))
     bench.proposals.on_applied(entry(1, 1, batch("x")), [outcome("x")])
     assert not future.done()
     assert bench.committed() == 0
@@ -168,7 +168,7 @@ async def test_outcomes_of_other_nodes_requests_are_none_of_our_business() -> No
 async def test_an_outcome_before_the_receipt_counts() -> None:
     """The entry may be replicated and applied here before the leader's answer arrives."""
     bench = Bench()
-    future = bench.proposals.submit("a", put_command("a"))
+    future = bench.submit("a", put_command("a"))
     [(ticket, data)] = bench.proposals.take_batches(STAMP)
     bench.proposals.on_applied(entry(1, 1, data), [outcome("a")])
     assert future.result() == outcome("a")
@@ -189,33 +189,33 @@ async def test_a_receipt_nobody_waits_for_is_ignored() -> None:
 
 async def test_too_many_writes_are_refused_until_one_is_answered() -> None:
     bench = Bench(options(pending_writes_max=2))
-    _ = bench.proposals.submit("a", put_command("a"))
-    _ = bench.proposals.submit("b", put_command("b"))
+    _ = bench.submit("a", put_command("a"))
+    _ = bench.submit("b", put_command("b"))
     with pytest.raises(Overloaded, match=r"PENDING_WRITES_MAX.*nothing was applied"):
-        _ = bench.proposals.submit("c", put_command("c"))
+        _ = bench.submit("c", put_command("c"))
     assert bench.failed("overloaded") == 1
-    _ = bench.proposals.submit("a", put_command("a"))  # no new one: it may join
+    _ = bench.submit("a", put_command("a"))  # no new one: it may join
     bench.proposals.on_applied(entry(1, 1, batch("a")), [outcome("a")])
-    _ = bench.proposals.submit("c", put_command("c"))
+    _ = bench.submit("c", put_command("c"))
 
 
 async def test_too_many_bytes_are_refused_until_some_are_answered() -> None:
     command = put_command("a", b"x" * 100)
     bench = Bench(options(pending_bytes_max=2 * len(command)))
-    _ = bench.proposals.submit("a", command)
-    _ = bench.proposals.submit("b", put_command("b", b"x" * 100))
+    _ = bench.submit("a", command)
+    _ = bench.submit("b", put_command("b", b"x" * 100))
     with pytest.raises(Overloaded, match="PENDING_BYTES_MAX"):
-        _ = bench.proposals.submit("c", put_command("c", b""))
+        _ = bench.submit("c", put_command("c", b""))
     bench.proposals.on_applied(entry(1, 1, batch("a")), [outcome("a")])
-    _ = bench.proposals.submit("c", put_command("c", b""))
+    _ = bench.submit("c", put_command("c", b""))
 
 
 async def test_bytes_return_to_zero_however_a_write_ends() -> None:
     bench = Bench()
-    applied = bench.proposals.submit("applied", put_command("applied"))
+    applied = bench.submit("applied", put_command("applied"))
     bench.proposals.take_batches(STAMP)
     bench.proposals.on_applied(entry(1, 1, batch("applied")), [outcome("applied")])
-    refused = bench.proposals.submit("refused", put_command("refused"))
+    refused = bench.submit("refused", put_command("refused"))
     bench.pass_grace()
     bench.proposals.expire()
     assert applied.done()
@@ -226,10 +226,10 @@ async def test_bytes_return_to_zero_however_a_write_ends() -> None:
 async def test_answered_writes_free_their_memory_while_an_older_one_waits() -> None:
     """PENDING_BYTES_MAX bounds what is kept, not only what is counted."""
     bench = Bench()
-    _ = bench.proposals.submit("old", put_command("old"))
+    _ = bench.submit("old", put_command("old"))
     for number in range(10):
         request_id = f"r{number}"
-        _ = bench.proposals.submit(request_id, put_command(request_id, b"x" * 1000))
+        _ = bench.submit(request_id, put_command(request_id, b"x" * 1000))
         bench.proposals.on_applied(entry(1, number + 1, b"x"), [outcome(request_id)])
         bench.proposals.expire()
     kept_bytes = sum(len(pending.command) for pending in bench.proposals.writes._by_age)
@@ -240,7 +240,7 @@ async def test_without_a_leader_a_write_is_refused_at_once() -> None:
     bench = Bench()
     bench.pass_grace()
     with pytest.raises(NoLeader, match="nothing was applied"):
-        _ = bench.proposals.submit("a", put_command("a"))
+        _ = bench.submit("a", put_command("a"))
     assert bench.failed("no_leader") == 1
     assert_empty(bench)
 
@@ -250,8 +250,8 @@ async def test_without_a_leader_a_write_is_refused_at_once() -> None:
 
 async def test_a_cancelled_write_is_not_proposed() -> None:
     bench = Bench()
-    bench.proposals.submit("a", put_command("a")).cancel()
-    kept = bench.proposals.submit("b", put_command("b"))
+    bench.submit("a", put_command("a")).cancel()
+    kept = bench.submit("b", put_command("b"))
     [(_, data)] = bench.proposals.take_batches(STAMP)
     assert ids_of(data) == ["b"]
     bench.proposals.on_applied(entry(1, 1, data), [outcome("b")])
@@ -260,7 +260,7 @@ async def test_a_cancelled_write_is_not_proposed() -> None:
 
 async def test_a_cancelled_write_that_was_sent_leaves_nothing_behind() -> None:
     bench = Bench()
-    future = bench.proposals.submit("a", put_command("a"))
+    future = bench.submit("a", put_command("a"))
     [(ticket, data)] = bench.proposals.take_batches(STAMP)
     bench.proposals.on_receipt(Receipt(ticket, eid(1, 1)), NOTHING_APPLIED)
     future.cancel()
@@ -271,7 +271,7 @@ async def test_a_cancelled_write_that_was_sent_leaves_nothing_behind() -> None:
 async def test_a_cancelled_write_that_was_never_sent_leaves_nothing_behind() -> None:
     """Otherwise each of them holds a place and its bytes until the node is restarted."""
     bench = Bench()
-    bench.proposals.submit("a", put_command("a")).cancel()
+    bench.submit("a", put_command("a")).cancel()
     bench.proposals.take_batches(STAMP)
     bench.clock.advance(bench.options.request_timeout_s + 0.001)
     bench.proposals.expire()
@@ -280,8 +280,8 @@ async def test_a_cancelled_write_that_was_never_sent_leaves_nothing_behind() -> 
 
 async def test_a_request_id_can_be_used_again_after_its_client_went_away() -> None:
     bench = Bench()
-    bench.proposals.submit("a", put_command("a")).cancel()
-    again = bench.proposals.submit("a", put_command("a"))
+    bench.submit("a", put_command("a")).cancel()
+    again = bench.submit("a", put_command("a"))
     [(_, data)] = bench.proposals.take_batches(STAMP)
     bench.proposals.on_applied(entry(1, 1, data), [outcome("a")])
     assert again.result() == outcome("a")
@@ -292,7 +292,7 @@ async def test_one_client_going_away_does_not_take_another_with_it() -> None:
     bench = Bench()
 
     async def client() -> str:
-        return (await bench.proposals.submit("a", put_command("a"))).request_id
+        return (await bench.submit("a", put_command("a"))).request_id
 
     leaving, staying = asyncio.create_task(client()), asyncio.create_task(client())
     await asyncio.sleep(0)
@@ -306,11 +306,11 @@ async def test_one_client_going_away_does_not_take_another_with_it() -> None:
 async def test_a_write_under_the_id_of_a_cancelled_one_has_a_clock_of_its_own() -> None:
     """The first attempt is on its way, its client gone: the second must not wait for ever."""
     bench = Bench()
-    first = bench.proposals.submit("a", put_command("a"))
+    first = bench.submit("a", put_command("a"))
     bench.proposals.take_batches(STAMP)
     first.cancel()
     bench.proposals.expire()
-    second = bench.proposals.submit("a", put_command("a"))
+    second = bench.submit("a", put_command("a"))
     bench.clock.advance(bench.options.request_timeout_s + 0.001)
     bench.proposals.expire()
     assert second.done()
@@ -320,7 +320,7 @@ async def test_only_so_many_bytes_are_handed_over_at_once() -> None:
     """A follower's queue to its leader is bounded; what it dropped would be unknown for nothing."""
     bench = Bench(options(pending_bytes_max=100 << 20))
     for number in range(40):
-        _ = bench.proposals.submit(f"r{number}", put_command(f"r{number}", b"1" * (1 << 20)))
+        _ = bench.submit(f"r{number}", put_command(f"r{number}", b"1" * (1 << 20)))
     assert [hand_over(bench, 0) for _ in range(5)] == [1, 2, 4, 8, 8]
     assert HANDED_OVER_BYTES_MAX == 8 << 20
 
@@ -329,7 +329,7 @@ async def test_the_slower_the_receipts_come_the_less_is_handed_over() -> None:
     """On a slow link a node's acknowledgements wait behind what it hands over."""
     bench = Bench(options(pending_bytes_max=100 << 20))
     for number in range(40):
-        _ = bench.proposals.submit(f"r{number}", put_command(f"r{number}", b"1" * (1 << 20)))
+        _ = bench.submit(f"r{number}", put_command(f"r{number}", b"1" * (1 << 20)))
     for _ in range(3):
         hand_over(bench, 0)
     slow_s = 0.6 * bench.options.election_timeout_s_max
@@ -340,7 +340,7 @@ async def test_whoever_is_refused_hands_over_little() -> None:
     """A refusal comes fast, but what leaves is in vain, and leaves again."""
     bench = Bench(options(pending_bytes_max=100 << 20))
     for number in range(40):
-        _ = bench.proposals.submit(f"r{number}", put_command(f"r{number}", b"1" * (1 << 20)))
+        _ = bench.submit(f"r{number}", put_command(f"r{number}", b"1" * (1 << 20)))
     for _ in range(3):
         hand_over(bench, 0)
     for expected in (8, 1, 1):
@@ -356,9 +356,9 @@ async def test_after_a_refusal_small_commands_come_first_in_a_small_batch() -> N
     """A leader takes that for longer, and leases are renewed by such commands."""
     bench = Bench()
     for request_id in ("a", "b", "c"):
-        _ = bench.proposals.submit(request_id, put_command(request_id, b"1" * 40_000))
+        _ = bench.submit(request_id, put_command(request_id, b"1" * 40_000))
         small = f"small {request_id}"
-        _ = bench.proposals.submit(small, put_command(small))
+        _ = bench.submit(small, put_command(small))
     [(ticket, _)] = bench.proposals.take_batches(STAMP)
     bench.proposals.on_receipt(Receipt(ticket, None), NOTHING_APPLIED)
     bench.clock.advance(bench.options.heartbeat_ticks * bench.options.tick_s)
@@ -379,7 +379,7 @@ def hand_over(bench: Bench, receipts_after_s: float) -> int:
 async def test_after_a_refusal_slow_receipts_do_not_raise_what_is_handed_over() -> None:
     bench = Bench()
     for number in range(20):
-        _ = bench.proposals.submit(f"r{number}", put_command(f"r{number}", b"1" * (20 << 10)))
+        _ = bench.submit(f"r{number}", put_command(f"r{number}", b"1" * (20 << 10)))
     [(ticket, _)] = bench.proposals.take_batches(STAMP)
     bench.proposals.on_receipt(Receipt(ticket, None), NOTHING_APPLIED)
     bench.clock.advance(bench.options.heartbeat_ticks * bench.options.tick_s)
@@ -395,7 +395,7 @@ async def test_after_a_refusal_slow_receipts_do_not_raise_what_is_handed_over() 
 # --- rights ----------------------------------------------------------------------------
 
 
-class Asked(Rights):
+class Asked(Permissions):
     """Of a token that may have ended; counts how often it is asked."""
 
     def __init__(self, *, has_ended: bool = False) -> None:
@@ -412,14 +412,14 @@ class Asked(Rights):
 async def test_when_a_token_ends_its_writes_are_refused_and_others_are_asked_once() -> None:
     bench, lasting, ended = Bench(), Asked(), Asked(has_ended=True)
     futures = [
-        (rights, bench.proposals.submit(f"r{number}", put_command(f"r{number}"), 1, rights))
-        for number, rights in enumerate((lasting, ended) * 5)
+        (permissions, bench.submit(f"r{number}", put_command(f"r{number}"), 1, permissions))
+        for number, permissions in enumerate((lasting, ended) * 5)
     ]
-    bench.proposals.on_rights_narrowed(is_of_tokens=True)
+    bench.proposals.on_permissions_revoked(is_of_tokens=True)
     assert lasting.times == 1
-    for rights, future in futures:
-        assert future.done() is rights.has_ended
-        if rights.has_ended:
+    for permissions, future in futures:
+        assert future.done() is permissions.has_ended
+        if permissions.has_ended:
             with pytest.raises(Unauthenticated):
                 await future
     [(_, data)] = bench.proposals.take_batches(STAMP)
@@ -427,8 +427,8 @@ async def test_when_a_token_ends_its_writes_are_refused_and_others_are_asked_onc
 
 
 async def test_when_a_role_loses_something_each_write_is_looked_at() -> None:
-    bench, rights = Bench(), Asked()
+    bench, permissions = Bench(), Asked()
     for number in range(5):
-        _ = bench.proposals.submit(f"r{number}", put_command(f"r{number}"), 1, rights)
-    bench.proposals.on_rights_narrowed(is_of_tokens=False)
-    assert rights.times == 5
+        _ = bench.submit(f"r{number}", put_command(f"r{number}"), 1, permissions)
+    bench.proposals.on_permissions_revoked(is_of_tokens=False)
+    assert permissions.times == 5

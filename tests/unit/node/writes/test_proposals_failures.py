@@ -35,9 +35,9 @@ def run_out_of_patience(bench: Bench) -> None:
 async def test_a_batch_that_was_appended_nowhere_is_proposed_again_in_order() -> None:
     bench = Bench()
     for request_id in ("a", "b"):
-        _ = bench.proposals.submit(request_id, put_command(request_id))
+        _ = bench.submit(request_id, put_command(request_id))
     ticket, _ = send(bench)
-    _ = bench.proposals.submit("younger", put_command("younger"))
+    _ = bench.submit("younger", put_command("younger"))
     bench.proposals.on_receipt(Receipt(ticket, None), NOTHING_APPLIED)
     assert bench.proposals.take_batches(STAMP) == [], "whoever refused would refuse again"
     bench.clock.advance(bench.options.heartbeat_ticks * bench.options.tick_s / 2 + 0.001)
@@ -49,7 +49,7 @@ async def test_a_batch_that_was_appended_nowhere_is_proposed_again_in_order() ->
 
 async def test_an_entry_that_lost_its_place_is_proposed_again() -> None:
     bench = Bench()
-    _ = bench.proposals.submit("a", put_command("a"))
+    _ = bench.submit("a", put_command("a"))
     ticket, _ = send(bench)
     bench.proposals.on_receipt(Receipt(ticket, eid(1, 5)), NOTHING_APPLIED)
     bench.proposals.on_applied(entry(2, 5), ())
@@ -64,7 +64,7 @@ async def test_an_entry_that_can_no_longer_commit_is_proposed_again_at_once() ->
     In a quiet cluster nothing else may ever be applied at its index.
     """
     bench = Bench()
-    _ = bench.proposals.submit("a", put_command("a"))
+    _ = bench.submit("a", put_command("a"))
     ticket, _ = send(bench)
     bench.proposals.on_receipt(Receipt(ticket, eid(1, 5)), NOTHING_APPLIED)
     bench.proposals.on_applied(entry(2, 4), ())
@@ -74,7 +74,7 @@ async def test_an_entry_that_can_no_longer_commit_is_proposed_again_at_once() ->
 
 async def test_a_receipt_for_a_place_already_taken_means_again() -> None:
     bench = Bench()
-    _ = bench.proposals.submit("a", put_command("a"))
+    _ = bench.submit("a", put_command("a"))
     ticket, _ = send(bench)
     bench.proposals.on_receipt(Receipt(ticket, eid(1, 5)), Index(5))
     _, data = send(bench)
@@ -83,10 +83,10 @@ async def test_a_receipt_for_a_place_already_taken_means_again() -> None:
 
 async def test_two_leaders_entries_for_one_place_each_find_their_batch() -> None:
     bench = Bench()
-    lost = bench.proposals.submit("lost", put_command("lost"))
+    lost = bench.submit("lost", put_command("lost"))
     first, _ = send(bench)
     bench.proposals.on_receipt(Receipt(first, eid(1, 5)), NOTHING_APPLIED)
-    kept = bench.proposals.submit("kept", put_command("kept"))
+    kept = bench.submit("kept", put_command("kept"))
     second, data = send(bench)
     bench.proposals.on_receipt(Receipt(second, eid(2, 5)), NOTHING_APPLIED)
     bench.proposals.on_applied(entry(2, 5, data), [outcome("kept")])
@@ -98,11 +98,11 @@ async def test_two_leaders_entries_for_one_place_each_find_their_batch() -> None
 
 async def test_a_new_leader_gets_what_the_former_one_did_not_acknowledge() -> None:
     bench = Bench()
-    _ = bench.proposals.submit("a", put_command("a"))
+    _ = bench.submit("a", put_command("a"))
     send(bench)
-    _ = bench.proposals.submit("b", put_command("b"))
+    _ = bench.submit("b", put_command("b"))
     send(bench)
-    _ = bench.proposals.submit("c", put_command("c"))
+    _ = bench.submit("c", put_command("c"))
     bench.proposals.on_new_leader()
     _, data = send(bench)
     assert ids_of(data) == ["a", "b", "c"]
@@ -111,7 +111,7 @@ async def test_a_new_leader_gets_what_the_former_one_did_not_acknowledge() -> No
 
 async def test_what_was_acknowledged_is_not_sent_to_the_new_leader() -> None:
     bench = Bench()
-    future = bench.proposals.submit("a", put_command("a"))
+    future = bench.submit("a", put_command("a"))
     ticket, data = send(bench)
     bench.proposals.on_receipt(Receipt(ticket, eid(1, 5)), NOTHING_APPLIED)
     bench.proposals.on_new_leader()
@@ -122,7 +122,7 @@ async def test_what_was_acknowledged_is_not_sent_to_the_new_leader() -> None:
 
 async def test_a_late_receipt_of_the_former_leader_changes_nothing() -> None:
     bench = Bench()
-    future = bench.proposals.submit("a", put_command("a"))
+    future = bench.submit("a", put_command("a"))
     former, _ = send(bench)
     bench.proposals.on_new_leader()
     send(bench)
@@ -135,7 +135,7 @@ async def test_a_late_receipt_of_the_former_leader_changes_nothing() -> None:
 async def test_without_a_receipt_a_batch_is_repeated_less_and_less_often() -> None:
     """On a busy link every copy makes the receipts come even later."""
     bench = Bench()
-    future = bench.proposals.submit("a", put_command("a"))
+    future = bench.submit("a", put_command("a"))
     sent_s = []
     while not future.done():
         if bench.proposals.take_batches(STAMP):
@@ -151,7 +151,7 @@ async def test_without_a_receipt_a_batch_is_repeated_less_and_less_often() -> No
 async def test_after_a_long_silence_a_batch_is_soon_repeated_all_the_same() -> None:
     """Nothing else leaves meanwhile, also if the way to the leader works again."""
     bench = Bench(options(request_timeout_s=60.0))
-    _ = bench.proposals.submit("a", put_command("a"))
+    _ = bench.submit("a", put_command("a"))
     patience_s = 4 * bench.options.election_timeout_s_max + 0.001
     for _ in range(9):
         send(bench)
@@ -165,11 +165,11 @@ async def test_where_receipts_took_long_the_next_ones_may_as_well(
 ) -> None:
     bench = Bench()
     patience_s = bench.options.election_timeout_s_max
-    _ = bench.proposals.submit("a", put_command("a"))
+    _ = bench.submit("a", put_command("a"))
     ticket, _ = send(bench)
     bench.clock.advance(took * patience_s)
     bench.proposals.on_receipt(Receipt(ticket, eid(1, 5)), NOTHING_APPLIED)
-    _ = bench.proposals.submit("b", put_command("b"))
+    _ = bench.submit("b", put_command("b"))
     send(bench)
     bench.clock.advance(1.5 * patience_s)
     bench.proposals.expire()
@@ -181,7 +181,7 @@ async def test_where_receipts_took_long_the_next_ones_may_as_well(
 
 async def test_a_write_never_sent_is_refused_for_certain() -> None:
     bench = Bench()
-    future = bench.proposals.submit("a", put_command("a"))
+    future = bench.submit("a", put_command("a"))
     run_out_of_patience(bench)
     assert isinstance(future.exception(), NoLeader)
     assert bench.failed("no_leader") == 1
@@ -191,9 +191,9 @@ async def test_a_write_never_sent_is_refused_for_certain() -> None:
 @pytest.mark.parametrize("is_former", [False, True])
 async def test_writes_that_a_leader_refuses_until_the_end_met_an_overload(is_former: bool) -> None:
     bench = Bench()
-    refused = bench.proposals.submit("a", put_command("a"))
+    refused = bench.submit("a", put_command("a"))
     ticket, _ = send(bench)
-    behind = bench.proposals.submit("b", put_command("b"))
+    behind = bench.submit("b", put_command("b"))
     bench.proposals.on_receipt(Receipt(ticket, None), NOTHING_APPLIED)
     if is_former:
         bench.proposals.on_new_leader()
@@ -201,14 +201,14 @@ async def test_writes_that_a_leader_refuses_until_the_end_met_an_overload(is_for
     for write in (refused, behind):
         assert isinstance(write.exception(), NoLeader if is_former else Overloaded)
     assert bench.failed("no_leader" if is_former else "overloaded") == 2
-    late = bench.proposals.submit("c", put_command("c"))
+    late = bench.submit("c", put_command("c"))
     run_out_of_patience(bench)
     assert isinstance(late.exception(), NoLeader), "nothing was refused while it waited"
 
 
 async def test_nobody_is_given_up_on_before_the_time() -> None:
     bench = Bench()
-    future = bench.proposals.submit("a", put_command("a"))
+    future = bench.submit("a", put_command("a"))
     bench.clock.advance(bench.options.request_timeout_s - 0.001)
     bench.proposals.expire()
     assert not future.done()
@@ -217,9 +217,9 @@ async def test_nobody_is_given_up_on_before_the_time() -> None:
 
 async def test_only_those_whose_time_has_come_are_given_up_on() -> None:
     bench = Bench()
-    old = bench.proposals.submit("old", put_command("old"))
+    old = bench.submit("old", put_command("old"))
     bench.clock.advance(bench.options.request_timeout_s / 2)
-    young = bench.proposals.submit("young", put_command("young"))
+    young = bench.submit("young", put_command("young"))
     bench.clock.advance(bench.options.request_timeout_s / 2 + 0.001)
     bench.proposals.expire()
     assert isinstance(old.exception(), NoLeader)
@@ -228,7 +228,7 @@ async def test_only_those_whose_time_has_come_are_given_up_on() -> None:
 
 async def test_a_write_that_was_expired_is_not_proposed() -> None:
     bench = Bench()
-    future = bench.proposals.submit("a", put_command("a"))
+    future = bench.submit("a", put_command("a"))
     run_out_of_patience(bench)
     assert bench.proposals.take_batches(STAMP) == []
     assert isinstance(future.exception(), NoLeader)
@@ -238,9 +238,9 @@ async def test_writes_given_up_on_do_not_pile_up_while_no_batch_is_taken() -> No
     """As on a leader whose disk hangs: only those who wait may take memory."""
     bench = Bench()
     for number in range(5):
-        _ = bench.proposals.submit(f"r{number}", put_command("r"))
+        _ = bench.submit(f"r{number}", put_command("r"))
         run_out_of_patience(bench)
-    last = bench.proposals.submit("last", put_command("last"))
+    last = bench.submit("last", put_command("last"))
     bench.proposals.expire()
     assert [write.request_id for write in bench.proposals._queue] == ["last"]
     assert not last.done()
@@ -248,7 +248,7 @@ async def test_writes_given_up_on_do_not_pile_up_while_no_batch_is_taken() -> No
 
 async def test_a_lost_receipt_means_unknown_and_leaves_no_batch() -> None:
     bench = Bench()
-    future = bench.proposals.submit("a", put_command("a"))
+    future = bench.submit("a", put_command("a"))
     send(bench)
     run_out_of_patience(bench)
     error = future.exception()
@@ -260,7 +260,7 @@ async def test_a_lost_receipt_means_unknown_and_leaves_no_batch() -> None:
 
 async def test_a_placed_write_that_is_not_applied_in_time_is_unknown() -> None:
     bench = Bench()
-    future = bench.proposals.submit("a", put_command("a"))
+    future = bench.submit("a", put_command("a"))
     ticket, _ = send(bench)
     bench.proposals.on_receipt(Receipt(ticket, eid(1, 5)), NOTHING_APPLIED)
     run_out_of_patience(bench)
@@ -272,7 +272,7 @@ async def test_a_placed_write_that_is_not_applied_in_time_is_unknown() -> None:
 
 async def test_a_superseded_write_that_finds_no_leader_is_refused_for_certain() -> None:
     bench = Bench()
-    future = bench.proposals.submit("a", put_command("a"))
+    future = bench.submit("a", put_command("a"))
     ticket, _ = send(bench)
     bench.proposals.on_receipt(Receipt(ticket, eid(1, 5)), NOTHING_APPLIED)
     bench.proposals.on_applied(entry(2, 5), ())
@@ -283,7 +283,7 @@ async def test_a_superseded_write_that_finds_no_leader_is_refused_for_certain() 
 
 async def test_a_write_appended_nowhere_that_finds_no_leader_is_refused_for_certain() -> None:
     bench = Bench()
-    future = bench.proposals.submit("a", put_command("a"))
+    future = bench.submit("a", put_command("a"))
     ticket, _ = send(bench)
     bench.proposals.on_receipt(Receipt(ticket, None), NOTHING_APPLIED)
     bench.pass_grace()
@@ -296,7 +296,7 @@ async def test_a_write_appended_nowhere_that_finds_no_leader_is_refused_for_cert
 async def test_doubt_stays_whatever_becomes_of_later_attempts(second_attempt: str) -> None:
     """The first leader vanished without a word: it may have appended the write."""
     bench = Bench()
-    future = bench.proposals.submit("a", put_command("a"))
+    future = bench.submit("a", put_command("a"))
     send(bench)
     bench.proposals.on_new_leader()
     if second_attempt != "queued":
@@ -312,10 +312,10 @@ async def test_doubt_stays_whatever_becomes_of_later_attempts(second_attempt: st
 
 async def test_doubt_is_per_write_not_per_batch() -> None:
     bench = Bench()
-    doubtful = bench.proposals.submit("a", put_command("a"))
+    doubtful = bench.submit("a", put_command("a"))
     send(bench)
     bench.proposals.on_new_leader()
-    certain = bench.proposals.submit("b", put_command("b"))
+    certain = bench.submit("b", put_command("b"))
     ticket, data = send(bench)
     assert ids_of(data) == ["a", "b"]
     bench.proposals.on_receipt(Receipt(ticket, None), NOTHING_APPLIED)
@@ -326,9 +326,9 @@ async def test_doubt_is_per_write_not_per_batch() -> None:
 
 async def test_without_a_leader_everyone_is_answered_long_before_the_timeout() -> None:
     bench = Bench()
-    sent = bench.proposals.submit("sent", put_command("sent"))
+    sent = bench.submit("sent", put_command("sent"))
     send(bench)
-    waiting = bench.proposals.submit("waiting", put_command("waiting"))
+    waiting = bench.submit("waiting", put_command("waiting"))
     bench.pass_grace()
     bench.proposals.expire()
     assert isinstance(sent.exception(), OutcomeUnknown)
@@ -338,9 +338,9 @@ async def test_without_a_leader_everyone_is_answered_long_before_the_timeout() -
 
 async def test_a_batch_with_one_late_member_is_kept_until_the_last() -> None:
     bench = Bench()
-    early = bench.proposals.submit("a", put_command("a"))
+    early = bench.submit("a", put_command("a"))
     bench.clock.advance(1)
-    late = bench.proposals.submit("b", put_command("b"))
+    late = bench.submit("b", put_command("b"))
     ticket, data = send(bench)
     bench.clock.advance(bench.options.request_timeout_s - 0.999)
     bench.proposals.expire()
@@ -359,7 +359,7 @@ async def test_a_repetition_is_not_refused_for_certain_while_the_first_may_be_ap
     batch_is: str,
 ) -> None:
     bench = Bench()
-    first = bench.proposals.submit("a", put_command("a"))
+    first = bench.submit("a", put_command("a"))
     ticket, _ = send(bench)
     if batch_is == "placed":
         bench.proposals.on_receipt(Receipt(ticket, eid(1, 5)), NOTHING_APPLIED)
@@ -367,42 +367,42 @@ async def test_a_repetition_is_not_refused_for_certain_while_the_first_may_be_ap
         bench.proposals.on_new_leader()
     first.cancel()
     bench.proposals.expire()
-    again = bench.proposals.submit("a", put_command("a"))
+    again = bench.submit("a", put_command("a"))
     bench.pass_grace()
     bench.proposals.expire()
     assert isinstance(again.exception(), OutcomeUnknown)
     for _ in range(2):
         with pytest.raises(OutcomeUnknown) as unknown:
-            _ = bench.proposals.submit("a", put_command("a"))
+            _ = bench.submit("a", put_command("a"))
         assert unknown.value.request_id == "a"
     with pytest.raises(NoLeader):
-        _ = bench.proposals.submit("b", put_command("b"))
+        _ = bench.submit("b", put_command("b"))
 
 
 async def test_nor_is_it_when_too_many_wait_or_the_node_stops() -> None:
     bench = Bench(options(pending_writes_max=1))
-    first = bench.proposals.submit("a", put_command("a"))
+    first = bench.submit("a", put_command("a"))
     send(bench)
     run_out_of_patience(bench)
     assert isinstance(first.exception(), OutcomeUnknown)
-    _ = bench.proposals.submit("b", put_command("b"))
+    _ = bench.submit("b", put_command("b"))
     with pytest.raises(OutcomeUnknown):
-        _ = bench.proposals.submit("a", put_command("a"))
+        _ = bench.submit("a", put_command("a"))
     bench.proposals.close()
     with pytest.raises(OutcomeUnknown):
-        _ = bench.proposals.submit("a", put_command("a"))
+        _ = bench.submit("a", put_command("a"))
 
 
 async def test_a_repetition_is_refused_once_the_outcome_of_the_first_is_known() -> None:
     """Whoever asks is then told that outcome, and never comes here."""
     bench = Bench()
-    _ = bench.proposals.submit("a", put_command("a"))
+    _ = bench.submit("a", put_command("a"))
     send(bench)
     run_out_of_patience(bench)
     bench.proposals.on_applied(entry(1, 1, batch("a")), [outcome("a")])
     bench.pass_grace()
     with pytest.raises(NoLeader):
-        _ = bench.proposals.submit("a", put_command("a"))
+        _ = bench.submit("a", put_command("a"))
 
 
 async def test_only_so_many_doubts_are_remembered(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -410,43 +410,43 @@ async def test_only_so_many_doubts_are_remembered(monkeypatch: pytest.MonkeyPatc
     monkeypatch.setattr(proposals, "IN_DOUBT_FACTOR", 0)
     bench = Bench()
     for request_id in ("a", "b", "c"):
-        _ = bench.proposals.submit(request_id, put_command(request_id))
+        _ = bench.submit(request_id, put_command(request_id))
     send(bench)
     bench.pass_grace()
     bench.proposals.expire()
     with pytest.raises(NoLeader):
-        _ = bench.proposals.submit("a", put_command("a"))
+        _ = bench.submit("a", put_command("a"))
     for request_id in ("b", "c"):
         with pytest.raises(OutcomeUnknown):
-            _ = bench.proposals.submit(request_id, put_command(request_id))
+            _ = bench.submit(request_id, put_command(request_id))
 
 
 async def test_as_many_doubts_are_remembered_as_writes_may_wait() -> None:
     count = 10_001
     bench = Bench(options(pending_writes_max=count))
-    writes = [bench.proposals.submit(str(number), put_command("k")) for number in range(count)]
+    writes = [bench.submit(str(number), put_command("k")) for number in range(count)]
     while bench.proposals.take_batches(STAMP):
         pass
     bench.pass_grace()
     bench.proposals.expire()
     assert all(isinstance(write.exception(), OutcomeUnknown) for write in writes)
     with pytest.raises(OutcomeUnknown):
-        _ = bench.proposals.submit("0", put_command("k"))
+        _ = bench.submit("0", put_command("k"))
 
 
 async def test_doubts_are_forgotten_with_outcomes() -> None:
     """A command that comes later than that is refused where it is applied."""
     bench = Bench()
-    _ = bench.proposals.submit("a", put_command("a"))
+    _ = bench.submit("a", put_command("a"))
     send(bench)
     run_out_of_patience(bench)
     bench.pass_grace()
     with pytest.raises(OutcomeUnknown):
-        _ = bench.proposals.submit("a", put_command("a"))
+        _ = bench.submit("a", put_command("a"))
     bench.clock.advance(bench.options.outcomes_age_s_max + 1)
     bench.proposals.expire()
     with pytest.raises(NoLeader):
-        _ = bench.proposals.submit("a", put_command("a"))
+        _ = bench.submit("a", put_command("a"))
 
 
 async def test_many_doubts_are_forgotten_without_holding_up_anybody() -> None:
@@ -470,10 +470,10 @@ async def test_many_doubts_are_forgotten_without_holding_up_anybody() -> None:
 
 async def test_close_leaves_nobody_waiting() -> None:
     bench = Bench()
-    sent = bench.proposals.submit("sent", put_command("sent"))
+    sent = bench.submit("sent", put_command("sent"))
     send(bench)
-    queued = bench.proposals.submit("queued", put_command("queued"))
-    cancelled = bench.proposals.submit("cancelled", put_command("cancelled"))
+    queued = bench.submit("queued", put_command("queued"))
+    cancelled = bench.submit("cancelled", put_command("cancelled"))
     cancelled.cancel()
     bench.proposals.close()
     assert isinstance(sent.exception(), OutcomeUnknown)
@@ -486,12 +486,12 @@ async def test_after_close_nobody_begins_to_wait() -> None:
     bench = Bench()
     bench.proposals.close()
     with pytest.raises(Rejected):
-        _ = bench.proposals.submit("a", put_command("a"))
+        _ = bench.submit("a", put_command("a"))
 
 
 async def test_answers_that_come_after_the_end_of_patience_are_harmless() -> None:
     bench = Bench()
-    future = bench.proposals.submit("a", put_command("a"))
+    future = bench.submit("a", put_command("a"))
     ticket, _ = send(bench)
     run_out_of_patience(bench)
     assert isinstance(future.exception(), OutcomeUnknown)
