@@ -8,9 +8,10 @@ from hypothesis import strategies as st
 from kvorum.mvcc import apply
 from kvorum.mvcc import keys as frozen_map
 from kvorum.mvcc.commands import Command, LeaseGrant, LeaseKeepAlive, Put, Stamp
-from kvorum.mvcc.leases import LeaseRow, Leases
+from kvorum.mvcc.leases import LeaseRow, Leases, lease_rows
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import Status
+from tests.support.compiled import skip_if_compiled
 from tests.support.mvcc_commands import entry
 
 KEEP = (100_000,) * 5
@@ -50,6 +51,7 @@ REAPED = 10
 @given(st.lists(st.integers(0, 25), min_size=1, max_size=6), st.integers(0, 3))
 def test_all_that_is_due_ends_within_the_bound(key_counts: list[int], empty: int) -> None:
     """As many batches as their keys need at ``REAPED`` each, leases without keys like one."""
+    skip_if_compiled(apply.__name__)
     machine = StateMachine()
     commands: list[Command] = [
         LeaseGrant(f"g{number}", f"l{number}", 1_000 + number)
@@ -94,7 +96,7 @@ def test_a_view_shows_the_leases_of_its_moment(
         leases.grant(lease_id, 1_000, 0)
     with patch.object(frozen_map, "READ_ITEMS", 2):
         view = leases.freeze()
-        rows = view.rows()
+        rows = lease_rows(view)
         seen: list[LeaseRow] = []
         for now_ms, (change, lease_id) in enumerate(changes, start=1):
             lease = leases.find(lease_id)

@@ -41,7 +41,6 @@ def small_limits() -> Iterator[None]:
     with ExitStack() as stack:
         for module, name, value in (
             (apply, "DELETE_KEYS_MAX", LIMITS.deleted),
-            (apply, "DELETE_KEYS_MAX", LIMITS.deleted),
             (apply, "COMPARED_KEYS_MAX", LIMITS.compared),
             (apply, "EXPIRE_KEYS_MAX", LIMITS.reaped),
             (leases, "_FEW_KEYS", 2),

@@ -87,16 +87,15 @@ LeaseRow = tuple[str, int, int]
 """A lease as stored in a snapshot: ID, ttl_ms and deadline_ms."""
 
 
-class LeasesView(FrozenMap[str, LeaseRow]):
-    """A point-in-time view of the leases, which can be read once."""
+LeasesView = FrozenMap[str, LeaseRow]
+"""A point-in-time view of the leases, which can be read once."""
 
-    __slots__ = ()
 
-    def rows(self) -> Iterator[LeaseRow]:
-        """Yield the leases in ID order."""
-        while items := self.read():
-            for _, row in items:
-                yield row
+def lease_rows(view: LeasesView) -> Iterator[LeaseRow]:
+    """Yield the leases of a view in ID order."""
+    while items := view.read():
+        for _, row in items:
+            yield row
 
 
 class LeaseTable:
@@ -179,7 +178,7 @@ class LeaseTable:
     def freeze(self) -> LeasesView:
         """Return a view that later changes do not affect, in O(1). Only one may be open."""
         assert self._view is None, "one view of the leases at a time"
-        self._view = LeasesView(self._ids, self._row_of)
+        self._view = FrozenMap(self._ids, self._row_of)
         return self._view
 
     def thaw(self, view: LeasesView) -> None:

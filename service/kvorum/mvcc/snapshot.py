@@ -40,7 +40,7 @@ from msgspec import Meta
 
 from kvorum.mvcc.auth import Counters, Role, Token, User, UsersView
 from kvorum.mvcc.format_level import decode_level, encode_level
-from kvorum.mvcc.leases import LeaseRow, Leases
+from kvorum.mvcc.leases import LeaseRow, Leases, lease_rows
 from kvorum.mvcc.members import Introduction
 from kvorum.mvcc.store import Store
 from kvorum.mvcc.types import Event, Outcome, Record, Row, Status, StoreView
@@ -171,7 +171,7 @@ class FrozenState:
         self._leases_view = leases.freeze()
         self._store = store
         self._view = store.freeze(with_past=with_past)
-        rest = _blocks(outcomes, self._leases_view.rows(), self._view)
+        rest = _blocks(outcomes, lease_rows(self._leases_view), self._view)
         self._blocks = chain(_first_blocks(level, head, users, alarms, etcd_addresses), rest)
         self._closed = False
 
@@ -219,15 +219,15 @@ def _blocks(
 ) -> Iterator[bytes]:
     while outcome_rows := [_outcome_row(*one) for one in islice(outcomes, BLOCK_ITEMS)]:
         yield _encode(OutcomeBlock(outcome_rows))
-    while lease_rows := list(islice(leases, BLOCK_ITEMS)):
-        yield _encode(LeaseBlock(lease_rows))
+    while rows := list(islice(leases, BLOCK_ITEMS)):
+        yield _encode(LeaseBlock(rows))
     present: dict[bytes, Record] = {}
     for items in _packed(_sized_records(view)):
         # Remember the records that retained events wrote, so that those events can omit them.
         present.update((k, r) for k, r in items if r.mod_revision > view.compacted_revision)
         yield _encode(RecordBlock([key for key, _ in items], [record for _, record in items]))
-    for rows in _packed(_sized_events(view, present)):
-        yield _encode(EventBlock(rows))
+    for events in _packed(_sized_events(view, present)):
+        yield _encode(EventBlock(events))
 
 
 def _users_blocks(view: UsersView) -> Iterator[UsersBlock]:
