@@ -1,4 +1,4 @@
-"""A client that speaks HTTP/1.1, as ASGI has it."""
+"""A fake HTTP/1.1 client that calls an ASGI application directly."""
 
 import asyncio
 import json
@@ -9,7 +9,7 @@ from kvorum.etcd.gateway import Scope
 
 
 class Client:
-    """One request; :meth:`leave` hangs up."""
+    """One HTTP request. :meth:`leave` disconnects the client."""
 
     def __init__(self, method: str, path: str, body: bytes = b"", query: bytes = b"") -> None:
         self.scope: Scope = {

@@ -1,4 +1,4 @@
-"""Calls without a network: what a handler is given, and what it did with it."""
+"""Fake gRPC calls, for testing handlers without a network."""
 
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
@@ -14,7 +14,7 @@ _Answer = TypeVar("_Answer", bound=Message)
 
 
 class FakeCall:
-    """What all calls have."""
+    """The attributes that unary and streaming calls share."""
 
     def __init__(self, path: str = "", metadata: Mapping[str, str] | None = None) -> None:
         self.path = path
@@ -28,13 +28,13 @@ class FakeCall:
         self._ended.append(ended)
 
     def give_up(self) -> None:
-        """The client does."""
+        """Cancel the call, as a client would."""
         for ended in self._ended:
             ended()
 
 
 class FakeUnaryCall(FakeCall):
-    """``result`` is done with the answer, or fails as the call does."""
+    """A unary call. The future ``result`` gets its response or error."""
 
     def __init__(self, path: str = "", metadata: Mapping[str, str] | None = None) -> None:
         super().__init__(path, metadata)
@@ -51,14 +51,14 @@ class FakeUnaryCall(FakeCall):
 
 
 class FakeStreamCall(FakeCall):
-    """A client that sends when the test does; :meth:`finish` is its last word."""
+    """A streaming call whose requests come from the test. :meth:`finish` half-closes it."""
 
     def __init__(self, path: str = "", metadata: Mapping[str, str] | None = None) -> None:
         super().__init__(path, metadata)
         self._requests: asyncio.Queue[bytes | None] = asyncio.Queue()
         self._answers: asyncio.Queue[bytes] = asyncio.Queue()
         self.reads = asyncio.Event()
-        """Only while it is set the client takes answers."""
+        """The client reads responses only while this is set."""
         self.reads.set()
 
     async def receive(self) -> bytes | None:
@@ -78,14 +78,14 @@ class FakeStreamCall(FakeCall):
         self._requests.put_nowait(None)
 
     async def answered(self, answer_type: type[_Answer]) -> _Answer:
-        """The next answer, once it is there."""
+        """Wait for the next response and return it."""
         return answer_type.FromString(await self.answered_bytes())
 
     async def answered_bytes(self) -> bytes:
         return await self._answers.get()
 
     def sent(self, answer_type: type[_Answer]) -> Sequence[_Answer]:
-        """All answers that nobody took yet."""
+        """Return the responses that the test has not read yet."""
         return [
             answer_type.FromString(self._answers.get_nowait()) for _ in range(self._answers.qsize())
         ]
@@ -94,7 +94,7 @@ class FakeStreamCall(FakeCall):
 async def ask(
     handlers: Handlers, path: str, request: Message, answer_type: type[_Answer]
 ) -> _Answer:
-    """One request, one answer, however the method is made. Raises ``CallFailed``."""
+    """Send one request to a unary or stream handler, and return its response or raise its error."""
     if path in handlers.unary:
         unary = FakeUnaryCall(path)
         handlers.unary[path](unary, request.SerializeToString())

@@ -1,4 +1,4 @@
-"""All services of a node in memory."""
+"""Builds the etcd services of an in-memory node."""
 
 from kvorum.etcd.cluster import Promotions
 from kvorum.etcd.server import services
@@ -12,7 +12,7 @@ PROGRESS_S = 5.0
 
 
 def node_services(node: KvService, *, progress_s: float = PROGRESS_S) -> Handlers:
-    """For everybody; of its cluster only the node itself is known to serve this API."""
+    """Return all handlers. This node is the only member with a known etcd address."""
     return guarded_services(guarding(node), progress_s=progress_s)
 
 

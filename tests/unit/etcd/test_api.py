@@ -1,4 +1,4 @@
-"""Handlers with messages: parsing, answering at once and later, errors."""
+"""The handler adapters (parsing, immediate and deferred responses, errors) and cached responses."""
 
 import asyncio
 import logging
@@ -21,7 +21,7 @@ def granted(ttl: int) -> bytes:
     return pb.LeaseGrantResponse(TTL=ttl).SerializeToString()
 
 
-async def test_a_reply_answers_with_what_a_future_gives() -> None:
+async def test_a_reply_responds_with_the_result_of_a_future() -> None:
     future: asyncio.Future[int] = asyncio.get_running_loop().create_future()
     call = FakeUnaryCall()
     Reply(call, granted).wait_for(future)
@@ -50,7 +50,7 @@ async def test_a_result_that_means_an_error_fails_the_call() -> None:
         await call.result
 
 
-async def test_what_nobody_expected_is_logged_and_not_shown(
+async def test_an_unexpected_error_is_logged_and_not_shown(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     def broken(_: int) -> bytes:
@@ -66,7 +66,7 @@ async def test_what_nobody_expected_is_logged_and_not_shown(
     assert "a secret" in caplog.text
 
 
-async def test_errors_of_the_service_raised_at_once_are_told_in_etcds_words() -> None:
+async def test_synchronous_errors_use_etcds_strings() -> None:
     def refuse(_call: UnaryCall, _request: pb.PutRequest) -> None:
         raise NoLeader("nobody leads")
 
@@ -74,7 +74,7 @@ async def test_errors_of_the_service_raised_at_once_are_told_in_etcds_words() ->
         unary(pb.PutRequest, refuse)(FakeUnaryCall(), b"")
 
 
-async def test_bytes_that_are_no_message_are_refused() -> None:
+async def test_an_undecodable_request_is_rejected() -> None:
     def never(_call: UnaryCall, _request: pb.PutRequest) -> None:
         raise AssertionError("there is no request")
 
@@ -125,7 +125,7 @@ async def client() -> Client:
 
 
 async def test_reads_of_one_key(client: Client) -> None:
-    """One after the other: nothing stays of the answer before."""
+    """A reused response message keeps nothing from the previous response."""
     for key in (b"leased", b"plain", b"none", LONG, b"leased"):
         quick, long = await client.get(key), await client.get(key, max_mod_revision=NEVER)
         assert quick == long
@@ -161,7 +161,7 @@ async def test_guarded_puts(client: Client, version: int, reads: int) -> None:
     assert quick == long
 
 
-async def test_what_is_wrong_is_refused(client: Client) -> None:
+async def test_invalid_requests_are_rejected(client: Client) -> None:
     without_key = _txn(b"plain", 2)
     without_key.compare[0].key = b""
     too_large = _txn(b"plain", 2)

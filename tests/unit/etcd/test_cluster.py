@@ -1,4 +1,4 @@
-"""``etcdserverpb.Cluster`` on a node in memory."""
+"""The ``etcdserverpb.Cluster`` service on an in-memory node, and the promotion of new voters."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -18,8 +18,6 @@ from tests.support.wait import soon
 from tests.unit.etcd.fake_calls import ask
 from tests.unit.etcd.node_services import ETCD_ADDRESS, node_services
 from tests.unit.rest.fake_service import FakeService
-
-# --- test_cluster
 
 PATH = "/etcdserverpb.Cluster/"
 
@@ -89,7 +87,7 @@ async def test_a_member_comes_is_promoted_and_goes() -> None:
 
 
 class LaggingService(FakeService):
-    """Hears only when it catches up that another node has added a member."""
+    """A node that learns of a new member only when it catches up."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -132,7 +130,7 @@ async def test_a_member_has_one_plain_address(urls: tuple[str, ...]) -> None:
         await add(FakeService(), *urls)
 
 
-async def test_numbers_are_never_those_of_nobody() -> None:
+async def test_ids_are_never_zero() -> None:
     assert member_number("localhost:8001") != member_number("localhost:8001#17")
 
 
@@ -156,14 +154,13 @@ async def test_a_member_keeps_its_address() -> None:
         await update(node, 4711, "http://localhost:8001")
 
 
-# --- test_promotions:
-# A member that was added as a voter becomes one once it has caught up.
+# --- Promotions -----------------------------------------------------------------------------------
 
 ADDRESS = "localhost:8004"
 
 
 class SlowLearner(FakeService):
-    """Refuses the first two promotions; counts how often somebody looks who the members are."""
+    """A node that rejects the first two promotions, and counts reads of the member list."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -172,7 +169,7 @@ class SlowLearner(FakeService):
         self.comes_at = 0  # that look: the new member, if nobody adds it before
 
     def role(self) -> str:
-        """Of the member at ``ADDRESS``."""
+        """Return the role of the member at ``ADDRESS``."""
         members = super().members().members
         return next((member.role for member in members if member.address == ADDRESS), "")
 
@@ -208,7 +205,7 @@ async def test_it_is_asked_for_until_it_is_done() -> None:
     assert node.refusals == 0
 
 
-async def test_a_client_may_leave_before_the_answer() -> None:
+async def test_a_client_may_leave_before_the_response() -> None:
     node = SlowLearner()
     node.held = []
     promotions = Promotions(node, interval_s=0)
@@ -222,7 +219,7 @@ async def test_a_client_may_leave_before_the_answer() -> None:
         await soon(lambda: node.role() == "voter")
 
 
-async def test_it_may_come_although_nobody_could_say_so() -> None:
+async def test_a_member_added_with_unknown_outcome_is_promoted() -> None:
     node = SlowLearner()
     node.failure = OutcomeUnknown("no answer in time", request_id="")
     promotions = Promotions(node, interval_s=0)
@@ -233,7 +230,7 @@ async def test_it_may_come_although_nobody_could_say_so() -> None:
         await soon(lambda: node.role() == "voter")
 
 
-async def test_a_learner_that_comes_much_later_is_somebody_elses() -> None:
+async def test_a_learner_that_appears_much_later_is_not_promoted() -> None:
     node = SlowLearner()
     promotions = Promotions(node, interval_s=0)
     promotions.want(ADDRESS)

@@ -1,4 +1,4 @@
-"""``v3lockpb.Lock`` and ``v3electionpb.Election`` on a node in memory."""
+"""The ``v3lockpb.Lock`` and ``v3electionpb.Election`` services on an in-memory node."""
 
 import asyncio
 from asyncio import Task
@@ -22,7 +22,7 @@ _Answer = TypeVar("_Answer", bound=Message)
 
 
 class Clients:
-    """Each call is a client's of its own."""
+    """Makes each call as a separate client."""
 
     def __init__(self, node: FakeService) -> None:
         self.node = node
@@ -68,7 +68,7 @@ async def clients() -> AsyncIterator[Clients]:
 
 
 async def turns() -> None:
-    """Everything that can happen now, has happened."""
+    """Run the event loop until all ready work is done."""
     for _ in range(50):
         await asyncio.sleep(0)
 
@@ -96,7 +96,7 @@ async def test_who_gives_up_leaves_the_queue(clients: Clients) -> None:
     assert (await third).key == b"n/3"
 
 
-async def test_who_gives_up_before_the_claim_is_made_leaves_none(clients: Clients) -> None:
+async def test_cancelling_before_the_key_is_written_leaves_no_key(clients: Clients) -> None:
     clients.node.held = []
     task = clients.lock(1)
     await turns()
@@ -120,7 +120,7 @@ async def test_a_failed_repetition_does_not_take_the_lock_away(clients: Clients)
 
 
 async def test_a_request_that_was_given_up_does_not_take_the_lock_away(clients: Clients) -> None:
-    """Its end may be noticed long after the client has asked again."""
+    """The server can notice the cancellation long after the client has retried."""
     first = await clients.lock(1)
     given_up, again = clients.lock(2), clients.lock(2)
     await turns()
@@ -166,7 +166,7 @@ async def test_a_lock_without_a_lease_gets_one_that_ends(clients: Clients) -> No
 
 @in_virtual_time
 async def test_a_release_during_a_renewal_is_not_missed() -> None:
-    """Although somebody else looks at the queue meanwhile, which all follow together."""
+    """Another waiter advances the shared queue during the renewal."""
     clients = Clients(FakeService())
     node, held = clients.node, await clients.lock(1)
     waiting = clients.lock(0)

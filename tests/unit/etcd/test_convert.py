@@ -1,4 +1,4 @@
-"""What a value is to other front ends."""
+"""Conversions of content types, lease IDs and key ranges."""
 
 from itertools import pairwise
 
@@ -18,8 +18,6 @@ from kvorum.etcd.convert import (
     union,
 )
 from kvorum.mvcc.types import KeyRange
-
-# --- test_pairs
 
 
 @pytest.mark.parametrize("value", [b"1", b'"a"', b'{"a": [1, null]}', '"ü"'.encode(), b"true"])
@@ -51,10 +49,6 @@ def test_everything_else_is_bytes(value: bytes) -> None:
     assert content_type_of(value) == BYTES_TYPE
 
 
-# --- test_lease_numbers:
-# Leases by number and by id.
-
-
 @pytest.mark.parametrize("number", [0, 1, 77, (1 << 63) - 1, -1, -(1 << 63)])
 def test_every_number_comes_back(number: int) -> None:
     assert lease_number(lease_id(number)) == number
@@ -65,9 +59,6 @@ def test_other_leases_have_numbers_too(lease: str) -> None:
     assert 0 < lease_number(lease) < 1 << 63
     assert lease_number(lease) == lease_number(lease)
 
-
-# --- test_key_ranges:
-# Several ranges together, against sets of keys.
 
 KEYS = [bytes((letter,)) for letter in b"abcdefgh"]
 keys = st.sampled_from(KEYS)

@@ -1,4 +1,4 @@
-"""Every error has a status, and etcd's words."""
+"""Every kvorum error maps to a gRPC status and an etcd error string."""
 
 import pytest
 
@@ -60,6 +60,6 @@ def test_an_outcome_that_was_asked_for_passes(status: Ending) -> None:
     assert check(outcome(status)).status is status
 
 
-def test_a_refused_write_is_an_error() -> None:
+def test_a_rejected_write_is_an_error() -> None:
     with pytest.raises(CallFailed, match="etcdserver: requested lease not found"):
         check(outcome(Ending.LEASE_NOT_FOUND))

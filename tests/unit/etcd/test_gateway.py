@@ -1,4 +1,4 @@
-"""What clients on etcd's port get that speak HTTP/1.1."""
+"""The JSON gateway, probes and metrics on the etcd port."""
 
 import asyncio
 import json
@@ -25,7 +25,7 @@ from tests.unit.rest.fake_guard import guarding
 from tests.unit.rest.fake_service import FakeService
 
 HISTORY_AGE_S = 3600
-"""After which the node forgets."""
+"""The age at which the node compacts its history."""
 
 
 def app(node: FakeService, handlers: Handlers | None = None) -> EtcdHttp:
@@ -46,7 +46,7 @@ async def ask(node: FakeService, method: str, path: str, **options: bytes) -> Cl
 
 
 @pytest.mark.parametrize("body", [b"{", b"[]", b'{"key": 5}', b"\xff", b'{"ID": "x"}'])
-async def test_a_body_that_is_no_request_is_refused(body: bytes) -> None:
+async def test_an_invalid_body_is_rejected(body: bytes) -> None:
     answer = await ask(FakeService(), "POST", "/v3/cluster/member/remove", body=body)
     assert (answer.status, answer.json["code"]) in ((400, 3), (404, 5))
 
@@ -66,7 +66,7 @@ async def test_routes_are_posted_to() -> None:
         ("GET", "/v3/nothing", 404, b'{"code":5,"message":"Not Found"}'),
     ],
 )
-async def test_what_is_not_there_is_told_as_etcd_does(
+async def test_unknown_routes_get_etcds_responses(
     method: str, path: str, status: int, body: bytes
 ) -> None:
     answer = await ask(FakeService(), method, path)
@@ -134,7 +134,7 @@ async def test_all_forms_of_base64_are_read(key: str) -> None:
     assert node.value(b"a/?") == b"a"
 
 
-async def test_whoever_stops_waiting_for_a_lock_does_not_get_it() -> None:
+async def test_a_client_that_disconnects_does_not_get_the_lock() -> None:
     ended = asyncio.Event()
 
     async def lock(call: StreamCall) -> None:
@@ -194,7 +194,7 @@ async def test_a_stream_that_fails_later_says_so_on_its_last_line() -> None:
         raise Refused
 
     class Refused(Exception):
-        """Stands for what no handler should raise."""
+        """An exception that no handler should raise."""
 
     client = Client("POST", "/v3/lease/keepalive", b"{}")
     serve = app(FakeService(), Handlers({}, {METHODS["LeaseKeepAlive"].path: keep_alive}))
@@ -203,7 +203,7 @@ async def test_a_stream_that_fails_later_says_so_on_its_last_line() -> None:
     assert not client.has_end
 
 
-async def test_health_is_a_leader_room_and_an_answer() -> None:
+async def test_health_needs_a_leader_free_space_and_a_read() -> None:
     node = FakeService()
     assert (await ask(node, "GET", "/health")).json == {"health": "true", "reason": ""}
     node.failure = NoLeader("nobody answers")
@@ -225,7 +225,7 @@ async def test_probes() -> None:
     assert (answer.status, answer.body) == (503, b"[-]serving failed: catching up\n")
 
 
-async def test_pages_of_other_sites_are_refused() -> None:
+async def test_cross_site_requests_are_rejected() -> None:
     def refuse(_: Scope) -> None:
         raise InvalidRequest("a page of another site")
 
@@ -278,8 +278,8 @@ async def test_a_transaction_within_its_limits_is_read_however_many_objects_it_h
 
 
 @in_virtual_time
-async def test_a_quiet_watch_hears_only_of_changes() -> None:
-    """Some programs take each line for changes."""
+async def test_an_idle_watch_gets_no_unrequested_progress() -> None:
+    """Some clients treat every line as a change."""
     node = FakeService()
     node.append(Put("p", b"a", b"1"))
     client = Client("POST", "/v3/watch", b'{"create_request": {"key": "YQ"}}')
@@ -315,7 +315,7 @@ _RANGE = pb.RangeResponse(
     ],
     ids=lambda answer: type(answer).__name__,
 )
-async def test_others_have_turns_while_a_long_answer_is_written(
+async def test_a_large_response_is_converted_in_slices(
     answer: Message, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("kvorum.etcd.gateway.TIME_SLICE_S", 0)
@@ -326,7 +326,7 @@ async def test_others_have_turns_while_a_long_answer_is_written(
 
 
 class Unsized:
-    """A range that must not be asked for its size: to tell it, all of it is encoded."""
+    """A range response that forbids ``ByteSize``, which would encode all of it."""
 
     def __init__(self, message: Message) -> None:
         self.ListFields = message.ListFields
@@ -339,13 +339,13 @@ class Unsized:
         raise AssertionError
 
 
-async def test_a_long_answer_is_not_encoded_at_once_to_tell_its_size() -> None:
+async def test_a_large_response_is_not_encoded_to_find_its_size() -> None:
     encoded = pb.RangeResponse(kvs=_PAIRS).SerializeToString()
     written = json.loads(await to_json(cast("type[Message]", Unsized), encoded))
     assert len(written["kvs"]) == len(_PAIRS)
 
 
-async def test_a_long_list_of_keys_takes_many_turns(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_long_list_of_keys_takes_many_slices(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("kvorum.etcd.gateway.TIME_SLICE_S", 0)
     lease = pb.LeaseTimeToLiveResponse(keys=[b"%d" % number for number in range(20_000)])
     writing, turns = asyncio.ensure_future(to_json(type(lease), lease.SerializeToString())), 0
@@ -355,7 +355,7 @@ async def test_a_long_list_of_keys_takes_many_turns(monkeypatch: pytest.MonkeyPa
     assert turns >= 20
 
 
-async def test_a_short_answer_takes_one_turn() -> None:
+async def test_a_short_response_takes_one_slice() -> None:
     writing = asyncio.ensure_future(
         to_json(pb.RangeResponse, pb.RangeResponse(count=1).SerializeToString())
     )

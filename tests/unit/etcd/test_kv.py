@@ -1,4 +1,4 @@
-"""``etcdserverpb.KV`` on a node in memory; what etcd answers stands in ``tests/etcd``."""
+"""The ``etcdserverpb.KV`` service on an in-memory node. ``tests/etcd`` compares it with etcd."""
 
 import asyncio
 from collections.abc import Iterable
@@ -19,8 +19,6 @@ from kvorum.mvcc.types import KeyRange
 from tests.unit.etcd.fake_calls import FakeUnaryCall, ask
 from tests.unit.etcd.node_services import node_services
 from tests.unit.rest.fake_service import INTERNAL_KEY, FakeService
-
-# --- test_kv
 
 MANY = 3 * SLICE_KEYS + 7
 
@@ -76,7 +74,7 @@ def keys_of(pairs: Iterable[pb.KeyValue]) -> list[bytes]:
 # --- reading ---------------------------------------------------------------------------------
 
 
-async def test_a_long_answer_is_whole_and_of_one_revision(
+async def test_a_large_response_is_complete_and_from_one_revision(
     node: FakeService, client: Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("kvorum.etcd.slicing.TIME_SLICE_S", 0)
@@ -149,7 +147,7 @@ async def test_filters_reach_over_slices(node: FakeService, client: Client) -> N
     assert answer.count == MANY
 
 
-async def test_history_too_short_for_a_long_answer(node: FakeService, client: Client) -> None:
+async def test_compaction_during_a_large_response(node: FakeService, client: Client) -> None:
     fill(node)
     call = client.begin("Range", pb.RangeRequest(key=b"k", range_end=b"l"))
     number = 0
@@ -186,9 +184,7 @@ async def test_keys_of_the_past_are_counted_in_slices(
         assert answer.count == node.machine.count(keys, revision)
 
 
-async def test_a_transaction_that_reads_the_stores_own_key_is_answered(
-    node: FakeService, client: Client
-) -> None:
+async def test_a_transaction_can_read_the_stores_own_key(node: FakeService, client: Client) -> None:
     request = pb.TxnRequest(success=[put_op(b"a", b"1"), range_op(INTERNAL_KEY)])
     assert not (await client.txn(request)).responses[1].response_range.kvs
     assert node.value(b"a") == b"1"
@@ -224,7 +220,7 @@ async def test_a_store_without_a_write_gets_a_revision_and_stays_empty(
 
 
 async def test_a_store_without_a_write_gets_a_revision_before_a_local_read(client: Client) -> None:
-    """Patroni begins with one, and watches from the revision that it tells."""
+    """Patroni starts with such a read, and watches from the revision in its response."""
     assert (await client.get(b"a", b"b", serializable=True)).header.revision == 2
 
 
@@ -259,7 +255,7 @@ async def test_an_unknown_outcome_is_never_called_no_leader(
         assert failure.value.text == "etcdserver: request timed out"
 
 
-async def test_many_keys_are_deleted_and_told(node: FakeService, client: Client) -> None:
+async def test_many_keys_are_deleted_and_returned(node: FakeService, client: Client) -> None:
     fill(node)
     answer = await client.delete(name(1), b"l")
     assert answer.deleted == MANY - 1
@@ -267,8 +263,8 @@ async def test_many_keys_are_deleted_and_told(node: FakeService, client: Client)
     assert node.machine.key_count == 1
 
 
-async def test_only_a_limit_of_its_own_is_told_beside_etcds_words(client: Client) -> None:
-    """Clients know the limit of 1.5 MiB by the exact text."""
+async def test_only_kvorums_own_limits_extend_the_error_string(client: Client) -> None:
+    """Clients recognize the 1.5 MiB limit by its exact error string."""
     with pytest.raises(CallFailed, match=r"request is too large: the key has .* KEY_BYTES_MAX"):
         await client.put(b"k" * 10_000, b"1")
     with pytest.raises(CallFailed, match=r"request is too large$"):
@@ -283,8 +279,8 @@ async def test_more_than_one_command_may_delete(node: FakeService, client: Clien
     assert node.machine.key_count == 10_001
 
 
-async def test_whoever_compares_too_many_keys_is_told_so(node: FakeService, client: Client) -> None:
-    """But for those that write nothing: they are no entries of the log."""
+async def test_comparing_too_many_keys_is_rejected(node: FakeService, client: Client) -> None:
+    """Read-only transactions are exempt, because they create no log entry."""
     fill(node, 10_001)
     compare = pb.Compare(
         key=b"k", range_end=b"l", target=pb.Compare.VERSION, result=pb.Compare.GREATER
@@ -367,7 +363,7 @@ async def test_reads_see_the_writes_before_them_and_no_others(
 
 
 @pytest.mark.parametrize("keys", [(b"a", b""), (b"a", b"b")])
-async def test_a_transaction_that_reads_too_much_for_an_answer_fails(
+async def test_a_transaction_with_too_large_a_response_fails(
     client: Client, monkeypatch: pytest.MonkeyPatch, keys: tuple[bytes, bytes]
 ) -> None:
     monkeypatch.setattr("kvorum.etcd.txn.RESULTS_BYTES_MAX", 150)
@@ -378,7 +374,7 @@ async def test_a_transaction_that_reads_too_much_for_an_answer_fails(
         await client.txn(pb.TxnRequest(success=[inner, inner]))
 
 
-async def test_who_is_not_told_what_was_overwritten_knows_that_it_was(
+async def test_an_oversized_response_says_that_the_write_was_applied(
     client: Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("kvorum.etcd.txn.RESULTS_BYTES_MAX", 100)
@@ -413,18 +409,17 @@ async def test_a_new_store_can_be_compacted_to_its_first_revision(
     assert not (await client.get(b"a", revision=1)).kvs
 
 
-# --- test_guarded_txns:
-# Transactions worked out by the front end, while others write.
+# --- Optimistic transactions with concurrent writers ----------------------------------------------
 
 
 class Contended(FakeService):
-    """``rivals`` are quicker: each is applied just before a command that a front end proposes."""
+    """A node that applies one of ``rivals`` just before each proposed command."""
 
     def __init__(self, *rivals: Command) -> None:
         super().__init__()
         self.rivals = list(rivals)
         self.failures: list[Exception | None] = []
-        """Of the commands that are proposed, in order."""
+        """The error, or None, for each proposed command in order."""
 
     def before_write(self) -> None:
         if self.rivals:
@@ -472,7 +467,7 @@ async def test_what_else_changed_does_not_matter() -> None:
     "rival", [Put("r", b"b", b"2"), Put("r", b"a", b"2"), Delete("r", b"a")], ids=str
 )
 async def test_a_range_that_was_compared_has_changed(rival: Command) -> None:
-    """All keys had the value; now there is another one, or one less, so that none is left."""
+    """All keys had the value, but a concurrent write adds another or empties the range."""
     node = Contended(rival)
     node.append(Put("1", b"a", b"1"))
     request = pb.TxnRequest(compare=[by_value(b"c")], success=[put(b"d")])
@@ -536,8 +531,8 @@ async def test_more_than_one_command_may_hold(count: int, limit: int) -> None:
     assert not node.machine.key_count
 
 
-async def test_whoever_fails_in_a_line_lets_the_others_go_on() -> None:
-    """Both have lost a race; the write of the first one then fails."""
+async def test_a_failed_retry_releases_the_queue() -> None:
+    """Both transactions lose a race, and then the first one's write fails."""
     node = Contended(Put("r1", b"a", b"2"), Put("r2", b"a", b"3"))
     node.append(Put("1", b"a", b"1"))
     node.failures = [None, None, Rejected("x")]
@@ -550,8 +545,8 @@ async def test_whoever_fails_in_a_line_lets_the_others_go_on() -> None:
     assert [type(answer) for answer in answers] == [CallFailed, pb.PutResponse]
 
 
-async def test_whoever_gives_up_in_a_line_tries_no_more(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Both have lost a race; then the second one's client goes away."""
+async def test_a_cancelled_transaction_is_not_retried(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Both transactions lose a race, and then the second one's client leaves."""
     monkeypatch.setattr("kvorum.etcd.slicing.TIME_SLICE_S", 60)  # both lose in the same one
     node = Contended(Put("r1", b"a", b"2"), Put("r2", b"a", b"3"))
     node.append(Put("1", b"a", b"1"))
@@ -571,8 +566,7 @@ async def test_whoever_gives_up_in_a_line_tries_no_more(monkeypatch: pytest.Monk
     assert len(node.log) == entries
 
 
-# --- test_lines:
-# Who waits for whom.
+# --- Retry queues ---------------------------------------------------------------------------------
 
 
 async def test_one_after_the_other_and_each_key_by_itself() -> None:

@@ -1,4 +1,4 @@
-"""``etcdserverpb.Lease`` on a node in memory; what etcd answers stands in ``tests/etcd``."""
+"""The ``etcdserverpb.Lease`` service on an in-memory node. ``tests/etcd`` compares it with etcd."""
 
 import asyncio
 
@@ -33,7 +33,7 @@ async def look(node: FakeService, number: int) -> pb.LeaseTimeToLiveResponse:
 
 
 async def renew(node: FakeService, *numbers: int) -> list[int]:
-    """The times that the answers tell."""
+    """Send keepalives, and return the TTLs in the responses."""
     call = FakeStreamCall()
     for number in numbers:
         call.request(pb.LeaseKeepAliveRequest(ID=number))
@@ -58,7 +58,7 @@ async def test_a_lease_may_last_for_centuries() -> None:
     assert (await look(node, 7)).grantedTTL == 9_000_000_000
 
 
-async def test_each_request_to_renew_has_its_answer_in_order() -> None:
+async def test_keepalive_responses_are_in_request_order() -> None:
     node = FakeService()
     await grant(node, 60, 7)
     await grant(node, 30, -8)
@@ -147,7 +147,7 @@ async def test_a_node_without_a_leader_does_not_say_that_a_lease_is_gone() -> No
 
 
 class Counting(FakeService):
-    """How many leases are looked at."""
+    """A node that counts the leases that are scanned."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -160,7 +160,7 @@ class Counting(FakeService):
         return leases
 
 
-async def test_many_who_search_for_leases_share_one_look_at_all() -> None:
+async def test_concurrent_lookups_share_one_scan() -> None:
     node = Counting()
     names = [f"worker-{number}" for number in range(3000)]
     node.append(*(LeaseGrant(name, name, 60_000) for name in names))
@@ -171,7 +171,7 @@ async def test_many_who_search_for_leases_share_one_look_at_all() -> None:
     assert len(names) <= node.looked_at <= 2 * len(names)
 
 
-async def test_writes_with_a_lease_that_ended_do_not_look_at_all_leases_each_time() -> None:
+async def test_an_expired_lease_is_not_scanned_for_on_every_write() -> None:
     node = Counting()
     names = [f"worker-{number}" for number in range(3000)]
     node.append(*(LeaseGrant(name, name, 60_000) for name in names))
@@ -195,7 +195,7 @@ async def test_writes_with_a_lease_that_ended_do_not_look_at_all_leases_each_tim
     assert node.value(b"l") == b"", "one that came meanwhile is found at once"
 
 
-async def test_what_was_missed_is_looked_for_again_once_many_leases_came() -> None:
+async def test_a_cached_miss_is_rescanned_after_many_grants() -> None:
     node = FakeService()
     node.append(LeaseGrant("first", "first", 60_000))
     known, number = LeaseIndex(node), lease_number("worker")
@@ -208,7 +208,7 @@ async def test_what_was_missed_is_looked_for_again_once_many_leases_came() -> No
 
 
 async def test_a_long_list_is_made_while_others_are_served() -> None:
-    """It begins with the leases that end first."""
+    """The list starts with the leases that expire first."""
     node, turns = Counting(), 0
     ttls_ms = {f"worker-{number}": 60_000 + number * 7919 % 10_007 for number in range(10_000)}
     node.append(*(LeaseGrant(name, name, ttl_ms) for name, ttl_ms in ttls_ms.items()))
@@ -228,7 +228,7 @@ async def test_a_long_list_is_made_while_others_are_served() -> None:
     assert turns >= len(ttls_ms) // LEASES_PER_SLICE
 
 
-async def test_whoever_gives_up_leaves_the_search_to_the_others() -> None:
+async def test_a_cancelled_lookup_leaves_the_scan_to_the_others() -> None:
     node = Counting()
     names = [f"worker-{number}" for number in range(3000)]
     node.append(*(LeaseGrant(name, name, 60_000) for name in names))

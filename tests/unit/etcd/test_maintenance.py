@@ -1,4 +1,4 @@
-"""``etcdserverpb.Maintenance`` on a node in memory."""
+"""The ``etcdserverpb.Maintenance`` and gRPC health services on an in-memory node."""
 
 import asyncio
 
@@ -13,8 +13,6 @@ from kvorum.mvcc.commands import Put
 from tests.unit.etcd.fake_calls import FakeStreamCall, ask
 from tests.unit.etcd.node_services import node_services
 from tests.unit.rest.fake_service import FakeService
-
-# --- test_maintenance
 
 PATH = "/etcdserverpb.Maintenance/"
 
@@ -96,7 +94,7 @@ async def test_the_hash_is_of_keys_at_a_revision_whatever_came_later() -> None:
     assert (await hash_keys(node, 0)).checksum != after.checksum
 
 
-async def test_others_have_turns_while_keys_are_hashed() -> None:
+async def test_hashing_yields_to_the_event_loop() -> None:
     node = FakeService()
     node.append(*(Put(str(number), b"%d" % number, b"1") for number in range(2 * PAGE_KEYS)))
     hashing = asyncio.ensure_future(hash_keys(node, 0))
@@ -111,10 +109,6 @@ async def test_the_hash_of_a_revision_that_is_still_to_come_asks_no_other_member
     node.failure = NoLeader("none")
     with pytest.raises(FutureRevision):
         await hash_keys(node, 2)
-
-
-# --- test_health:
-# ``grpc.health.v1.Health``.
 
 
 async def test_a_node_serves_while_it_is_ready() -> None:
@@ -134,7 +128,7 @@ async def test_a_node_serves_while_it_is_ready() -> None:
     assert await status() == pb.HealthCheckResponse.NOT_SERVING
 
 
-async def test_a_client_that_watches_hears_of_changes_alone() -> None:
+async def test_a_health_watch_reports_only_changes() -> None:
     node, call = FakeService(), FakeStreamCall()
     [watch] = Health(node, interval_s=0).handlers().stream.values()
     call.request(pb.HealthCheckRequest())

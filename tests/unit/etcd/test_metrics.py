@@ -1,4 +1,4 @@
-"""Calls are counted once each, by how they ended."""
+"""Each call is counted once, by its status."""
 
 import asyncio
 
@@ -59,7 +59,7 @@ async def test_unary_calls() -> None:
 
 
 def test_methods_are_shown_before_they_are_called() -> None:
-    """Open streams are those that have started minus those that are handled."""
+    """Dashboards compute open streams as started minus handled calls."""
 
     async def watch(_: StreamCall) -> None:
         raise AssertionError

@@ -1,4 +1,4 @@
-"""Answers in slices."""
+"""Building responses in time slices."""
 
 import asyncio
 from contextvars import Context, ContextVar
@@ -20,13 +20,13 @@ def slices(done: list[str], name: str, count: int) -> Steps:
     return name.encode()
 
 
-async def test_a_short_answer_is_given_at_once() -> None:
+async def test_a_short_response_is_sent_immediately() -> None:
     call = FakeUnaryCall()
     Scheduler().start(call, slices([], "a", 1))
     assert call.result.result() == b"a"
 
 
-async def test_long_answers_take_turns_and_others_are_served_between(
+async def test_large_responses_interleave_with_other_work(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr("kvorum.etcd.slicing.TIME_SLICE_S", 0)
@@ -41,7 +41,7 @@ async def test_long_answers_take_turns_and_others_are_served_between(
     assert done == ["a0", "b0", "a1", "b1", "a2", "b2"]
 
 
-async def test_short_answers_that_come_together_share_a_turn() -> None:
+async def test_short_responses_share_a_loop_iteration() -> None:
     turns, calls = Scheduler(), [FakeUnaryCall() for _ in range(3)]
     for call in calls:
         turns.start_later(call, slices([], "a", 1))
@@ -50,7 +50,7 @@ async def test_short_answers_that_come_together_share_a_turn() -> None:
     assert all(call.result.done() for call in calls)
 
 
-async def test_an_answer_that_was_handed_on_is_left_to_others() -> None:
+async def test_a_delegated_call_is_not_completed() -> None:
     def hand_on() -> Steps:
         yield from ()
         return None
@@ -75,8 +75,8 @@ async def test_whatever_goes_wrong_ends_the_call_and_not_the_node() -> None:
             await call.result
 
 
-async def test_each_answer_is_made_in_the_context_of_its_request() -> None:
-    """The audit log names the address from there."""
+async def test_a_response_is_built_in_the_context_of_its_request() -> None:
+    """The audit log reads the client's address from that context."""
     asker: ContextVar[str] = ContextVar("asker")
     seen: list[str] = []
 

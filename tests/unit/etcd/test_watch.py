@@ -1,4 +1,4 @@
-"""``etcdserverpb.Watch`` on a node in memory; what etcd answers stands in ``tests/etcd``."""
+"""The ``etcdserverpb.Watch`` service on an in-memory node. ``tests/etcd`` compares it with etcd."""
 
 import asyncio
 from asyncio import Task
@@ -21,11 +21,11 @@ from tests.unit.rest.fake_service import FakeService
 
 PATH = "/etcdserverpb.Watch/Watch"
 HISTORY_AGE_S = 3600
-"""After which the node forgets."""
+"""The age at which the node compacts its history."""
 
 
 class Client:
-    """One stream; ``call`` is its own, ``task`` what the node does for it."""
+    """One watch stream. ``call`` is the fake call, and ``task`` runs its handler."""
 
     def __init__(
         self,
@@ -49,7 +49,7 @@ class Client:
         return await self.call.answered(pb.WatchResponse)
 
     async def revisions(self, count: int) -> Sequence[int]:
-        """Of the next events."""
+        """Return the revisions of the next events."""
         told: list[int] = []
         while len(told) < count:
             answer = await self.next()
@@ -81,7 +81,7 @@ def put(node: FakeService, count: int = 1, key: bytes = b"k") -> None:
 
 
 async def turns() -> None:
-    """Everything that can happen now, has happened."""
+    """Run the event loop until all ready work is done."""
     for _ in range(100):
         await asyncio.sleep(0)
 
@@ -167,7 +167,7 @@ async def test_a_slow_reader_misses_nothing() -> None:
     client.task.cancel()
 
 
-async def test_a_reader_is_told_when_what_it_misses_is_forgotten() -> None:
+async def test_a_slow_watch_is_cancelled_when_its_events_are_compacted() -> None:
     node = FakeService(watch_buffer_events_max=10)
     call = FakeStreamCall()
     client = Client(node, call)
@@ -188,7 +188,7 @@ async def test_a_reader_is_told_when_what_it_misses_is_forgotten() -> None:
     client.task.cancel()
 
 
-async def test_a_watch_from_a_forgotten_revision_says_where_to_go_on(
+async def test_a_watch_from_a_compacted_revision_gets_the_oldest_one(
     node: FakeService, client: Client
 ) -> None:
     put(node, 5)
@@ -210,14 +210,14 @@ async def test_a_node_that_stops_sends_its_clients_on(node: FakeService, client:
         await other.task
 
 
-async def test_whoever_wants_a_leader_is_refused_without_one(node: FakeService) -> None:
+async def test_require_leader_is_rejected_without_a_leader(node: FakeService) -> None:
     node.leader_id = ""
     with pytest.raises(CallFailed, match="UNAVAILABLE: etcdserver: no leader"):
         await Client(node, FakeStreamCall(metadata={"hasleader": "true"})).task
 
 
-async def test_whoever_wants_a_leader_is_served_between_two(node: FakeService) -> None:
-    """To Go's client the refusal is the end of a watch."""
+async def test_require_leader_survives_a_leader_change(node: FakeService) -> None:
+    """The Go client ends its watches on a "no leader" error."""
     node.leader_id, node.is_between_leaders = "", True
     client = Client(node, FakeStreamCall(metadata={"hasleader": "true"}))
     await turns()
@@ -229,7 +229,7 @@ async def test_whoever_wants_a_leader_is_served_between_two(node: FakeService) -
 
 
 @in_virtual_time
-async def test_whoever_wants_a_leader_is_sent_on_when_there_is_none_any_more() -> None:
+async def test_require_leader_ends_when_the_leader_is_lost() -> None:
     node = FakeService()
     handlers = node_services(node)
     wants, other = (
@@ -249,9 +249,7 @@ async def test_whoever_wants_a_leader_is_sent_on_when_there_is_none_any_more() -
     other.task.cancel()
 
 
-async def test_progress_is_not_told_before_what_it_covers(
-    node: FakeService, client: Client
-) -> None:
+async def test_progress_does_not_overtake_events(node: FakeService, client: Client) -> None:
     await client.create(start_revision=1)
     await client.create(b"other")
     for _ in range(20):
@@ -288,7 +286,7 @@ async def test_a_watch_that_has_not_begun_makes_no_progress(
     assert (last.watch_id, last.header.revision) == (-1, 4)
 
 
-async def test_the_last_answer_about_the_past_tells_how_far_that_goes(
+async def test_the_last_historical_response_has_the_progress_revision(
     node: FakeService, client: Client
 ) -> None:
     put(node)
@@ -340,7 +338,7 @@ async def test_quiet_watches_report_progress_if_they_are_to() -> None:
 
 
 def let_time_pass(node: FakeService, history_ages: float) -> None:
-    """Of the log, while others write."""
+    """Advance the log's clock, while other keys are written."""
     for _ in range(10):
         node.pass_time(history_ages * HISTORY_AGE_S / 10)
         put(node, key=b"other")
@@ -371,7 +369,7 @@ async def test_a_quiet_watch_can_be_resumed_after_any_time() -> None:
 
 
 @in_virtual_time
-async def test_progress_is_told_unasked_only_before_it_is_too_late() -> None:
+async def test_unrequested_progress_is_sent_only_before_compaction() -> None:
     node = FakeService()
     put(node)
     client = Client(node)
@@ -390,7 +388,7 @@ async def test_progress_is_told_unasked_only_before_it_is_too_late() -> None:
 
 @in_virtual_time
 async def test_a_watch_of_an_idle_store_can_be_resumed() -> None:
-    """Go's client goes on from the revision at which it was created, not from the next one."""
+    """The Go client resumes at the revision of the create response, not at the next one."""
     node = FakeService()
     put(node, 2)
     client = Client(node)
@@ -404,7 +402,7 @@ async def test_a_watch_of_an_idle_store_can_be_resumed() -> None:
 
 
 @in_virtual_time
-async def test_who_asks_for_progress_is_told_by_number_before_it_is_too_late() -> None:
+async def test_progress_notify_gets_progress_by_id_before_compaction() -> None:
     node = FakeService()
     put(node)
     client = Client(node, handlers=node_services(node, progress_s=1e6))
@@ -419,7 +417,7 @@ async def test_who_asks_for_progress_is_told_by_number_before_it_is_too_late() -
 async def test_a_node_that_cannot_know_who_may_watch_sends_its_clients_on(
     node: FakeService, client: Client
 ) -> None:
-    """They take a refused watch for its end."""
+    """Clients treat a rejected watch as final."""
     await client.create()
     node.raised = Rejected("this node is cut off")
     client.call.request(pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"k")))
@@ -447,7 +445,7 @@ async def test_a_change_is_encoded_once_for_all_who_watch_alike(
 
 
 @pytest.mark.parametrize("takes_parts", [False, True])
-async def test_a_deleted_folder_is_told_with_turns_for_others(
+async def test_a_large_deletion_is_sent_in_slices(
     node: FakeService, client: Client, monkeypatch: pytest.MonkeyPatch, *, takes_parts: bool
 ) -> None:
     monkeypatch.setattr("kvorum.etcd.watch.TIME_SLICE_S", 0)
@@ -476,7 +474,7 @@ async def test_a_deleted_folder_is_told_with_turns_for_others(
 
 
 async def test_a_client_may_cancel_what_progress_without_a_number_was_of(client: Client) -> None:
-    """As Erlang's does, which waits for an answer."""
+    """The Erlang client does this, and waits for a response."""
     await client.create()
     client.call.request(pb.WatchRequest(cancel_request=pb.WatchCancelRequest(watch_id=NO_WATCH)))
     answer = await client.next()

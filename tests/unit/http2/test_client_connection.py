@@ -1,4 +1,4 @@
-"""The client's side, against answers written by hand."""
+"""The client's connection state, tested against hand-built server frames."""
 
 import pytest
 

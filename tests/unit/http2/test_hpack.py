@@ -1,4 +1,4 @@
-"""Header blocks (RFC 7541): which ones no connection survives, and what is sent."""
+"""HPACK (RFC 7541): invalid header blocks, and the blocks that kvorum sends."""
 
 import hpack as other
 import pytest
@@ -56,7 +56,7 @@ def test_long_texts_are_sent_whole() -> None:
     ],
 )
 def test_who_has_no_table_reads_every_first_block(block: bytes) -> None:
-    """They insist on being told that it is not used."""
+    """A peer without a dynamic table requires a table size update first."""
     decoder = other.Decoder()
     decoder.max_allowed_table_size = 0
     assert decoder.decode(block)

@@ -1,4 +1,4 @@
-"""What one connection may cost, however much is asked of it."""
+"""The limits on the memory and CPU time of one connection."""
 
 import asyncio
 import gzip
@@ -31,7 +31,7 @@ from tests.unit.http2.wire import (
 
 
 def _until_refused(wire: Wire, sent: Iterator[bytes]) -> int:
-    """How many are taken before the connection ends for them."""
+    """Return how many inputs are accepted before the connection fails."""
     for count, each in enumerate(sent):
         try:
             wire.ask(each)
@@ -93,7 +93,7 @@ def test_calls_allow_for_the_frames_that_come_with_them() -> None:
         wire.ask(headers(stream_id), data(bytes(100), stream_id), beside)
 
 
-def test_a_client_may_take_a_long_answer_in_many_steps() -> None:
+def test_a_client_may_read_a_large_response_in_many_steps() -> None:
     wire = Wire(effort_max=10)
     wire.send(headers(path="/test/wait"), data(b""))
     wire.calls[0].respond(bytes(10 << 20))
@@ -103,7 +103,7 @@ def test_a_client_may_take_a_long_answer_in_many_steps() -> None:
     assert message(answer) == bytes(10 << 20)
 
 
-def test_streams_are_refused_above_their_number() -> None:
+def test_streams_above_the_limit_are_refused() -> None:
     wire = Wire(streams_max=3)
     for stream_id in (1, 3, 5):
         wire.send(headers(stream_id, path="/test/wait"), data(b"", stream_id))
@@ -131,7 +131,7 @@ class TestHeaderBlocks:
         assert _until_refused(wire, iter([headers(3, more=[*fields, ("one", "more")] * 2)])) == 0
 
     def test_a_few_bytes_do_not_become_many(self) -> None:
-        """A field of the table, named again and again."""
+        """The block refers to one table entry many times."""
         large = b"\x40\x01x\x7f" + bytes([4000 - 127 & 0x7F | 0x80, 4000 - 127 >> 7]) + b"a" * 4000
         block = headers()[frames.HEAD_BYTES :] + large + b"\xbe" * 20
         bomb = frame(frames.HEADERS, frames.END_HEADERS, 1, block)
@@ -149,7 +149,7 @@ class TestHeaderBlocks:
         wire.send(frames.reset(1, ErrorCode.CANCEL))
         assert wire.ask(headers(7, path="/test/wait", more=more)) == []
 
-    def test_long_ones_are_forgotten_with_the_answer(self) -> None:
+    def test_long_ones_are_released_with_the_response(self) -> None:
         wire = Wire()
         answer = wire.ask(headers(more=[("token", "x" * 4000)]), data(b"fine"))
         assert message(answer) == b"fine"
@@ -157,7 +157,7 @@ class TestHeaderBlocks:
 
 
 class TestRequests:
-    def test_those_that_do_not_end_are_refused_above_a_sum(self) -> None:
+    def test_incomplete_ones_are_rejected_above_a_total(self) -> None:
         wire = Wire(held_bytes_max=20_000)
         half = frame(frames.DATA, 0, 1, framed(bytes(16_000))[:9_000])
         assert wire.ask(headers(1), half) == []
@@ -176,7 +176,7 @@ class TestRequests:
         assert wire.ask(headers(), *[part] * (Limits().stream_window_bytes // 16_384)) == []
         assert resets(wire.ask(part)) == {1: ErrorCode.FLOW_CONTROL_ERROR}
 
-    async def test_empty_messages_that_nobody_reads_count_too(self) -> None:
+    async def test_unread_empty_messages_count_too(self) -> None:
         async def read_later(call: StreamCall) -> None:
             await may_read.wait()
             while await call.receive() is not None:

@@ -1,4 +1,4 @@
-"""What clients must not do (RFC 9113), and what they may."""
+"""Client behaviour that RFC 9113 forbids, and unusual behaviour that it allows."""
 
 import pytest
 
@@ -153,7 +153,7 @@ def test_the_server_says_what_it_takes_and_acknowledges_what_the_client_says() -
     assert acknowledged == [(frames.SETTINGS, frames.ACK, 0, b"")]
 
 
-def test_frames_and_settings_that_nobody_knows_are_ignored() -> None:
+def test_unknown_frames_and_settings_are_ignored() -> None:
     wire = Wire()
     unknown = frame(frames.SETTINGS, 0, 0, b"\x00\xff\x00\x00\x00\x01")
     assert len(wire.ask(frame(0xFA, 0xFF, 9, b"grease"), unknown)) == 1

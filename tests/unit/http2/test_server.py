@@ -1,4 +1,4 @@
-"""Unary calls: what clients get for what they send."""
+"""The server's handling of unary calls, of a connection's first call, and of closed connections."""
 
 import asyncio
 import gc
@@ -30,8 +30,6 @@ from tests.unit.http2.wire import (
     trailers,
 )
 
-# --- test_unary_calls
-
 
 def test_a_call_gets_headers_its_message_and_trailers() -> None:
     answer = Wire().ask(headers(), data(b"hello"))
@@ -43,7 +41,7 @@ def test_a_call_gets_headers_its_message_and_trailers() -> None:
     assert end.flags == frames.END_HEADERS | frames.END_STREAM
 
 
-def test_all_answers_of_a_turn_leave_together() -> None:
+def test_responses_of_one_iteration_are_written_together() -> None:
     wire = Wire()
     wire.send(headers(1, path="/test/wait"), data(b"", 1), headers(3, path="/test/wait"))
     wire.send(data(b"", 3))
@@ -129,7 +127,7 @@ def _break(call: UnaryCall, message: bytes) -> None:
     raise ZeroDivisionError("secret")
 
 
-def test_a_handler_that_breaks_is_logged_and_tells_nothing(
+def test_a_handler_exception_is_logged_and_not_shown(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     wire = Wire(Handlers({"/test/echo": _break, "/test/fine": echo}, {}))
@@ -142,7 +140,7 @@ def test_a_handler_that_breaks_is_logged_and_tells_nothing(
     assert message(wire.ask(headers(3, path="/test/fine"), data(b"a", 3)), 3) == b"a"
 
 
-def test_an_answer_counts_once() -> None:
+def test_only_the_first_response_counts() -> None:
     wire = Wire()
     wire.send(headers(path="/test/wait"), data(b""))
     (call,) = wire.calls
@@ -202,7 +200,7 @@ def test_what_gzip_cannot_have_made_is_an_error(packed: bytes) -> None:
         ("identity", "13", "grpc: compressed flag set with identity or empty encoding"),
     ],
 )
-def test_other_compressed_messages_are_refused(encoding: str, status: str, text: str) -> None:
+def test_other_compressed_messages_are_rejected(encoding: str, status: str, text: str) -> None:
     end = trailers(Wire().ask(packed_call(b"packed", encoding=encoding)))
     assert (end["grpc-status"], end["grpc-message"]) == (status, text)
     assert end["grpc-accept-encoding"] == "identity,gzip"
@@ -213,7 +211,7 @@ def test_an_encoding_that_is_not_used_does_not_matter() -> None:
     assert message(answer) == b"plain"
 
 
-def test_a_message_above_the_limit_is_refused_by_its_first_bytes() -> None:
+def test_an_oversized_message_is_rejected_by_its_prefix() -> None:
     wire = Wire(message_bytes_max=1000)
     answer = wire.ask(headers(), data(bytes(1001), end=False))
     end = trailers(answer)
@@ -243,7 +241,7 @@ def test_headers_that_end_the_stream_are_no_call() -> None:
     ("name", "value", "status"),
     [(":method", "GET", "405"), ("content-type", "text/html", "415")],
 )
-def test_what_is_not_grpc_gets_an_answer_of_http(name: str, value: str, status: str) -> None:
+def test_a_request_that_is_not_grpc_gets_an_http_error(name: str, value: str, status: str) -> None:
     block = hpack.encode([(each, value if each == name else own) for each, own in HEADERS])
     flags = frames.END_HEADERS | frames.END_STREAM
     (answer,) = Wire().ask(frames.frame(frames.HEADERS, flags, 1, block))
@@ -252,7 +250,7 @@ def test_what_is_not_grpc_gets_an_answer_of_http(name: str, value: str, status: 
 
 
 class TestGivingUp:
-    def test_a_cancelled_call_is_told_once_and_not_answered(self) -> None:
+    def test_a_cancelled_call_notifies_once_and_gets_no_response(self) -> None:
         wire = Wire()
         wire.send(headers(path="/test/wait"), data(b""))
         (call,) = wire.calls
@@ -268,7 +266,7 @@ class TestGivingUp:
         assert wire.read() == []
         assert len(told) == 3
 
-    def test_an_answered_call_is_not_given_up(self) -> None:
+    def test_a_completed_call_is_not_cancelled(self) -> None:
         wire = Wire()
         wire.send(headers(path="/test/wait"), data(b""))
         (call,) = wire.calls
@@ -279,7 +277,7 @@ class TestGivingUp:
         wire.connection.lost()
         assert told == []
 
-    def test_one_callback_that_breaks_does_not_keep_others_from_being_told(
+    def test_a_failing_callback_does_not_stop_the_others(
         self, caplog: pytest.LogCaptureFixture
     ) -> None:
         wire = Wire()
@@ -323,7 +321,7 @@ class TestGivingUp:
 
 
 class TestWindowsOfTheClient:
-    def test_a_long_answer_leaves_as_the_client_takes_it(self) -> None:
+    def test_a_large_response_is_sent_as_the_client_reads(self) -> None:
         wire = Wire()
         wire.send(headers(path="/test/wait"), data(b""))
         wire.calls[0].respond(bytes(100_000))
@@ -352,7 +350,7 @@ class TestWindowsOfTheClient:
         assert [f.payload for f in answer if f.kind == frames.DATA] == [b"2345"]
         assert trailers(answer) == {"grpc-status": "0"}
 
-    def test_an_empty_answer_waits_for_its_prefix_alone(self) -> None:
+    def test_an_empty_response_waits_only_for_its_prefix(self) -> None:
         wire = Wire()
         wire.ask(settings(INITIAL_WINDOW_SIZE=5), frames.window_update(0, 5))
         assert message(wire.ask(headers(), data(b""))) == b""
@@ -362,7 +360,7 @@ class TestWindowsOfTheClient:
         assert message(answer, 3) == b""
         assert trailers(answer) == {"grpc-status": "0"}
 
-    def test_streams_take_turns(self) -> None:
+    def test_streams_are_served_round_robin(self) -> None:
         wire = Wire()
         for stream_id in (1, 3):
             wire.send(headers(stream_id, path="/test/wait"), data(b"", stream_id))
@@ -375,7 +373,7 @@ class TestWindowsOfTheClient:
         assert order[:4] == [1, 3, 1, 3]
         assert message(answer, 1) == message(answer, 3) == bytes(40_000)
 
-    def test_a_cancelled_answer_leaves_room_for_others(self) -> None:
+    def test_a_cancelled_response_leaves_room_for_others(self) -> None:
         wire = Wire()
         wire.send(headers(path="/test/wait"), data(b""))
         wire.calls[0].respond(bytes(100_000))
@@ -386,8 +384,7 @@ class TestWindowsOfTheClient:
         assert message(wire.ask(headers(3), data(b"short", 3)), 3) == b"short"
 
 
-# --- test_first_call:
-# Waiting for a client's first call without touching its connection.
+# --- Routing by the first call --------------------------------------------------------------------
 
 PING = frame(frames.PING, 0, 0, b"12345678")
 PONG = frame(frames.PING, frames.ACK, 0, b"12345678")
@@ -439,8 +436,7 @@ def test_it_keeps_only_so_much() -> None:
     assert failed.value.code is ErrorCode.ENHANCE_YOUR_CALM
 
 
-# --- test_ended_connections:
-# What a connection leaves behind: nothing that only a full collection would find.
+# --- Closed connections leave no reference cycles -------------------------------------------------
 
 
 def connections() -> int:

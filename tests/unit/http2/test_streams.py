@@ -1,4 +1,4 @@
-"""Calls with messages in both directions, and a server that stops."""
+"""Streaming calls, and graceful shutdown."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -34,7 +34,7 @@ def _wire(handler: Callable[[StreamCall], Awaitable[None]]) -> Wire:
 
 
 async def _all(wire: Wire, answer: list[Frame] | None = None) -> list[Frame]:
-    """What is sent until all handlers have ended."""
+    """Return everything that the server sends until all handlers have ended."""
     await soon(lambda: not wire.connection.tasks)
     return (answer or []) + wire.read()
 

@@ -1,4 +1,4 @@
-"""A client that says frames by hand to a server's connection, without any network."""
+"""A fake client that feeds hand-built frames to a server connection, without a network."""
 
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
@@ -27,7 +27,7 @@ class Frame(NamedTuple):
 
 
 def split(data: bytes) -> list[Frame]:
-    """Frames as they were sent."""
+    """Split bytes into frames."""
     found = []
     at = 0
     while at < len(data):
@@ -47,19 +47,19 @@ def headers(
     more: Sequence[hpack.Field] = (),
     flags: int = frames.END_HEADERS,
 ) -> bytes:
-    """The headers of a call."""
+    """Encode the request headers of a call."""
     fields = [(name, path if name == ":path" else value) for name, value in HEADERS]
     return frames.frame(frames.HEADERS, flags, stream_id, hpack.encode([*fields, *more]))
 
 
 def data(message: bytes, stream_id: int = 1, *, end: bool = True) -> bytes:
-    """A message in one frame."""
+    """Encode a message as one DATA frame."""
     flags = frames.END_STREAM if end else 0
     return frames.frame(frames.DATA, flags, stream_id, framed(message))
 
 
 def packed_call(packed: bytes, stream_id: int = 1, *, encoding: str = "gzip") -> bytes:
-    """A call whose message has the flag for compression."""
+    """Encode a call whose message has the compression flag set."""
     body = b"\x01" + framed(packed)[1:]
     sent = frames.frame(frames.DATA, frames.END_STREAM, stream_id, body)
     return headers(stream_id, more=[("grpc-encoding", encoding)]) + sent
@@ -70,13 +70,13 @@ def settings(**values: int) -> bytes:
 
 
 def taken(outgoing: Outgoing) -> bytes:
-    """What leaves in one turn."""
+    """Return the bytes that would be written in one loop iteration."""
     data = outgoing.take()
     return data if isinstance(data, bytes) else b"".join(data)
 
 
 class Wire:
-    """``calls`` has the unary calls that were not answered at once."""
+    """A server connection under test. ``calls`` has the unary calls that await a response."""
 
     def __init__(self, handlers: Handlers | None = None, **limits: int) -> None:
         self.calls: list[UnaryCall] = []
@@ -102,7 +102,7 @@ class Wire:
         self.connection.receive(b"".join(sent))
 
     def read(self) -> list[Frame]:
-        """What the server sends in one turn."""
+        """Return the frames that the server sends in one loop iteration."""
         self.outgoing.awake = False
         return split(taken(self.outgoing))
 
@@ -121,18 +121,18 @@ async def echo_all(call: StreamCall) -> None:
 
 
 def fields(*blocks: bytes) -> dict[str, str]:
-    """All that these blocks say."""
+    """Return all fields of these header blocks."""
     decoder = hpack.Decoder(dict)
     return {name: value for block in blocks for name, value in decoder.read(block).items()}
 
 
 def trailers(answer: Iterable[Frame]) -> dict[str, str]:
-    """How a call ended: the headers that come last."""
+    """Return the last header block of a call, which has its status."""
     return fields([frame.payload for frame in answer if frame.kind == frames.HEADERS][-1])
 
 
 def message(answer: Iterable[Frame], stream_id: int = 1) -> bytes:
-    """The one message of an answer."""
+    """Return the single message of a response."""
     parts = [f.payload for f in answer if f.kind == frames.DATA and f.stream_id == stream_id]
     whole = b"".join(parts)
     assert whole[0] == 0
@@ -141,7 +141,7 @@ def message(answer: Iterable[Frame], stream_id: int = 1) -> bytes:
 
 
 def resets(answer: Iterable[Frame]) -> dict[int, ErrorCode]:
-    """By stream."""
+    """Return the RST_STREAM error codes by stream ID."""
     return {
         frame.stream_id: ErrorCode(int.from_bytes(frame.payload))
         for frame in answer
