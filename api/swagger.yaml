@@ -1,130 +1,168 @@
-openapi: 3.1.0
 info:
   title: kvorum
   version: 0.5.0
-  description: 'A Raft-replicated key-value store. Every node answers every request.
+  description: 'A key-value store replicated with Raft. Every node accepts every request.
 
 
-    Writes are answered when they are **applied**; reads are linearizable unless they ask not to be.
-
-    Every 4xx, 503 and 507 means **certainly not applied**; only a 504, a 500 or a broken connection
-
-    leaves the outcome of a write unknown. Then look at `/command/{id}`, or send the same request again
-
-    under the same `Idempotency-Key`: it is applied once at most.
+    A write returns after it is **applied**. Reads are linearizable by default.
 
 
-    Errors are problem details (RFC 9457) with the field `error` beside:
+    Every 4xx, 503 and 507 means that the write was **not applied**. After a 504, a 500 or a broken
+
+    connection its outcome is unknown. Look it up at `/command/{id}`, or retry with the same
+
+    `Idempotency-Key`, which applies it at most once.
 
 
-    | status | type | title |
+    Errors are RFC 9457 problem documents with an additional field `error`. An operation lists one
+
+    problem type for each status; these are all of them:
+
+
+    | status | type | meaning |
 
     |---|---|---|
 
-    | 400 | `urn:kvorum:problem:future-revision` | Future revision |
+    | 400 | `urn:kvorum:problem:invalid-request` | A parameter, a header or the body is invalid. |
 
-    | 400 | `urn:kvorum:problem:invalid-request` | Invalid request |
+    | 400 | `urn:kvorum:problem:malformed-json` | The body is not JSON; see `position`. |
 
-    | 400 | `urn:kvorum:problem:malformed-json` | Malformed JSON |
+    | 400 | `urn:kvorum:problem:future-revision` | The store has not reached this revision. |
 
-    | 400 | `urn:kvorum:problem:too-many-keys` | Too many keys |
+    | 400 | `urn:kvorum:problem:too-many-keys` | The request would delete too many keys at once. |
 
-    | 401 | `urn:kvorum:problem:unauthenticated` | Not signed in |
+    | 401 | `urn:kvorum:problem:unauthenticated` | Authentication is enabled, and the credentials are
+    missing or invalid. |
 
-    | 403 | `urn:kvorum:problem:foreign-page` | Page of another site |
+    | 403 | `urn:kvorum:problem:permission-denied` | The caller lacks a required permission. |
 
-    | 403 | `urn:kvorum:problem:internal-key` | Internal key |
+    | 403 | `urn:kvorum:problem:internal-key` | The key is reserved (EXECUTED_COMMANDS_KEY). |
 
-    | 403 | `urn:kvorum:problem:permission-denied` | Permission denied |
+    | 403 | `urn:kvorum:problem:foreign-page` | The origin is not in ALLOWED_ORIGINS. |
 
-    | 403 | `urn:kvorum:problem:unknown-host` | Unknown host name |
+    | 403 | `urn:kvorum:problem:unknown-host` | The Host header is not in ALLOWED_HOSTS. |
 
-    | 404 | `urn:kvorum:problem:key-not-found` | Key not found |
+    | 404 | `urn:kvorum:problem:unknown-route` | No route matches the path. |
 
-    | 404 | `urn:kvorum:problem:lease-not-found` | Lease not found |
+    | 404 | `urn:kvorum:problem:key-not-found` | The key does not exist. |
 
-    | 404 | `urn:kvorum:problem:unknown-member` | Unknown member |
+    | 404 | `urn:kvorum:problem:lease-not-found` | The lease does not exist or has expired. |
 
-    | 404 | `urn:kvorum:problem:unknown-route` | Unknown route |
+    | 404 | `urn:kvorum:problem:unknown-member` | No member has this id, address or name. |
 
-    | 405 | `urn:kvorum:problem:method-not-allowed` | Method not allowed |
+    | 405 | `urn:kvorum:problem:method-not-allowed` | The route does not support the method. |
 
-    | 409 | `urn:kvorum:problem:conflict` | Conflict |
+    | 409 | `urn:kvorum:problem:conflict` | The request conflicts with the current state, or with an earlier
+    request that used its Idempotency-Key. |
 
-    | 409 | `urn:kvorum:problem:user-change-refused` | Change of users refused |
+    | 409 | `urn:kvorum:problem:value-mismatch` | The key''s value is not `oldValue`. |
 
-    | 409 | `urn:kvorum:problem:value-mismatch` | Old value does not match |
+    | 409 | `urn:kvorum:problem:user-change-refused` | The request conflicts with the current users, roles
+    or tokens. |
 
-    | 410 | `urn:kvorum:problem:compacted` | Compacted |
+    | 410 | `urn:kvorum:problem:compacted` | The revision has been compacted; see `oldestRevision`. |
 
-    | 412 | `urn:kvorum:problem:precondition-failed` | Precondition failed |
+    | 412 | `urn:kvorum:problem:precondition-failed` | If-Match or If-None-Match is false. |
 
-    | 413 | `urn:kvorum:problem:too-large` | Too large |
+    | 413 | `urn:kvorum:problem:too-large` | A name, a key, a value or the body exceeds its limit. |
 
-    | 415 | `urn:kvorum:problem:unsupported-media-type` | Unsupported media type |
+    | 415 | `urn:kvorum:problem:unsupported-media-type` | The body''s Content-Type or Content-Encoding
+    is not supported. |
 
-    | 429 | `urn:kvorum:problem:overloaded` | Overloaded |
+    | 429 | `urn:kvorum:problem:overloaded` | The node has reached a limit. It is safe to retry. |
 
-    | 500 | `urn:kvorum:problem:internal-error` | Internal error |
+    | 500 | `urn:kvorum:problem:internal-error` | An unexpected error occurred; see the node''s log. |
 
-    | 501 | `urn:kvorum:problem:unknown-transfer-coding` | Unknown transfer coding |
+    | 501 | `urn:kvorum:problem:unknown-transfer-coding` | The Transfer-Encoding is not supported. |
 
-    | 503 | `urn:kvorum:problem:no-leader` | No leader |
+    | 503 | `urn:kvorum:problem:rejected` | This node cannot serve the request. Try another node. |
 
-    | 503 | `urn:kvorum:problem:not-ready` | Not ready |
+    | 503 | `urn:kvorum:problem:no-leader` | The node cannot reach a leader. It is safe to retry. |
 
-    | 503 | `urn:kvorum:problem:rejected` | Rejected |
+    | 503 | `urn:kvorum:problem:not-ready` | The node should not receive traffic now. |
 
-    | 504 | `urn:kvorum:problem:change-unconfirmed` | Change not confirmed |
+    | 504 | `urn:kvorum:problem:outcome-unknown` | The write timed out and may still be applied. Look
+    it up at `/command/{id}`, or retry with the same Idempotency-Key. |
 
-    | 504 | `urn:kvorum:problem:outcome-unknown` | Outcome unknown |
+    | 504 | `urn:kvorum:problem:change-unconfirmed` | The change timed out and may still take effect.
+    Check `/cluster/members` before retrying. |
 
-    | 507 | `urn:kvorum:problem:full` | Store full |
+    | 507 | `urn:kvorum:problem:full` | The write would exceed the quota or the lease limit. |
 
     '
   license:
     name: Apache 2.0
     identifier: Apache-2.0
+openapi: 3.1.0
 servers:
 - url: ..
   description: The node that serves this document.
-tags:
-- name: keys
-  description: Read and write keys.
-- name: watch
-  description: Be told of changes.
-- name: leases
-  description: Let keys end with whoever put them.
-- name: locks
-  description: One at a time, in order, with fencing tokens.
-- name: elections
-  description: One leader at a time.
-- name: commands
-  description: Find out what became of a request.
-- name: users
-  description: Sign in; say who may do what.
-- name: cluster
-  description: Look into the cluster, and change it.
-- name: operations
-  description: Probes, metrics, history and backups.
-security:
-- {}
-- token: []
-- password: []
 paths:
   /key/{key}:
     get:
       tags:
       - keys
-      operationId: getKey
       summary: Read a key
-      description: 'Linearizable unless `consistency=stale`. With `Prefer: respond-async` the value is
-        fetched from `/command/{requestId}` on the same node. With an `Accept` header that leaves no room
-        for JSON, for example `application/octet-stream`, the answer is the value itself: JSON text, or
-        the bytes with the media type under which they were stored.'
+      description: 'If `Accept` excludes JSON, for example `application/octet-stream`, the response is
+        the raw value with the media type it was stored with. With `Prefer: respond-async`, fetch the
+        value from `/command/{requestId}` on the same node.'
+      operationId: getKey
+      parameters:
+      - name: key
+        in: path
+        required: true
+        description: 'Percent-encoded UTF-8, at most KEY_BYTES_MAX bytes (default 1024) after decoding.
+          It may contain `/`, encoded or not, and is never normalized: `a//b` and `a/b` are two keys.'
+        example: colour
+        schema:
+          type: string
+          minLength: 1
+      - name: consistency
+        in: query
+        required: false
+        description: '`linearizable` includes every write acknowledged before the request, at the cost
+          of a round trip to a quorum. `stale` uses this node''s local state, and works without a leader.'
+        schema:
+          type: string
+          enum:
+          - linearizable
+          - stale
+          default: linearizable
+      - name: revision
+        in: query
+        required: false
+        description: Read as of this revision. A node that has not reached it yet waits for it.
+        schema:
+          type: integer
+          maximum: 9223372036854775807
+          minimum: 1
+          format: int64
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      - name: If-None-Match
+        in: header
+        required: false
+        description: Return 304 if the key still has this ETag.
+        schema:
+          type: string
+      - name: Prefer
+        in: header
+        required: false
+        description: '`respond-async` (RFC 7240) returns 202 at once. Look up the outcome at `/command/{requestId}`.'
+        schema:
+          type: string
       responses:
         '200':
-          description: The value.
+          description: The value of a key and its revisions.
           content:
             application/json:
               schema:
@@ -135,516 +173,143 @@ paths:
                 requestId: 2a599fd1f6949ec5-1
                 success: true
                 message: success
-                revision: 42
                 value:
                   colour: green
+                revision: 42
                 createRevision: 7
                 modRevision: 42
                 version: 3
             '*/*':
               schema: {}
-              example:
-                colour: green
+              example: text
           headers:
             ETag:
-              $ref: '#/components/headers/ETag'
-            Kvorum-Revision:
-              $ref: '#/components/headers/KeyStoreRevision'
-            Kvorum-Mod-Revision:
-              $ref: '#/components/headers/KeyModRevision'
+              description: The `modRevision` in quotes, for If-Match and If-None-Match. Raw values add
+                `-bytes`.
+              schema:
+                type: string
+              example: '"42"'
             Kvorum-Create-Revision:
-              $ref: '#/components/headers/KeyCreateRevision'
+              description: 'Raw values: the revision that created the key.'
+              schema:
+                type: integer
+                format: int64
+              example: 7
+            Kvorum-Mod-Revision:
+              description: 'Raw values: the revision of the last write.'
+              schema:
+                type: integer
+                format: int64
+              example: 42
+            Kvorum-Revision:
+              description: 'Raw values: the revision of the store.'
+              schema:
+                type: integer
+                format: int64
+              example: 42
             Kvorum-Version:
-              $ref: '#/components/headers/KeyVersion'
+              description: 'Raw values: the number of writes since creation.'
+              schema:
+                type: integer
+                format: int64
+              example: 3
         '202':
-          description: 'Taken, because of `Prefer: respond-async`; not yet committed.'
-          content:
-            application/json:
-              schema:
-                $ref: '#/components/schemas/AcceptedAnswer'
-              example:
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
-            Preference-Applied:
-              $ref: '#/components/headers/PreferenceApplied'
+          $ref: '#/components/responses/Accepted'
         '304':
-          description: The client has this state already (`If-None-Match`).
-          headers:
-            ETag:
-              $ref: '#/components/headers/ETag'
+          $ref: '#/components/responses/NotModified'
         '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: consistency='strong' is unknown; choose linearizable or stale
-                instance: /key/colour
-                error: consistency='strong' is unknown; choose linearizable or stale
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /key/colour
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: A key is the store's own (EXECUTED_COMMANDS_KEY).
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-key
-                title: Internal key
-                status: 403
-                detail: cannot get value of internal key
-                instance: /key/_executed
-                error: cannot get value of internal key
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '404':
-          description: There is no such key.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:key-not-found
-                title: Key not found
-                status: 404
-                detail: key "colour" doesn't exist
-                instance: /key/colour
-                error: key "colour" doesn't exist
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-                success: false
-                revision: 42
-                message: key not found
+          $ref: '#/components/responses/KeyNotFound'
         '410':
-          description: The state of that revision is forgotten; `oldestRevision` is the first that is
-            left.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:compacted
-                title: Compacted
-                status: 410
-                detail: revision 12 is compacted; the oldest one left is 9001
-                instance: /key/colour
-                error: revision 12 is compacted; the oldest one left is 9001
-                isLeader: true
-                leaderId: Node-1
-                oldestRevision: 9001
+          $ref: '#/components/responses/Compacted'
         '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the key has 2048 bytes; at most 1024 are allowed
-                instance: /key/colour
-                error: the key has 2048 bytes; at most 1024 are allowed
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/TooLarge'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /key/colour
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /key/colour
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /key/colour
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-      parameters:
-      - $ref: '#/components/parameters/Key'
-      - $ref: '#/components/parameters/Consistency'
-      - $ref: '#/components/parameters/AtRevision'
-      - $ref: '#/components/parameters/IfNoneMatchRead'
-      - $ref: '#/components/parameters/IdempotencyKey'
-      - $ref: '#/components/parameters/Prefer'
+          $ref: '#/components/responses/NoLeader'
     put:
       tags:
       - keys
+      summary: Set a key to JSON or to raw bytes
+      description: A JSON body, including a `+json` type, is handled as in POST. A body of any other type
+        is stored as it is, except that forms are rejected. To store bytes with a `+json` type, use `valueBase64`
+        and `contentType`.
       operationId: putKeyAgain
-      summary: Set a key (same as POST, or to bytes)
-      description: 'Stores a value, whatever the key held before. Answers when the write is applied. A
-        body of any other type than JSON is the value itself, and is given back as it is; a form is refused.
-        A body of a `+json` type is understood like `application/json`: bytes get such a type by `contentType`
-        beside `valueBase64`.'
-      responses:
-        '200':
-          description: Applied.
-          content:
-            application/json:
-              schema:
-                $ref: '#/components/schemas/WriteAnswer'
-              example:
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-                success: true
-                message: success
-                revision: 42
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
-        '202':
-          description: 'Taken, because of `Prefer: respond-async`; not yet committed.'
-          content:
-            application/json:
-              schema:
-                $ref: '#/components/schemas/AcceptedAnswer'
-              example:
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
-            Preference-Applied:
-              $ref: '#/components/headers/PreferenceApplied'
-        '400':
-          description: The key, a parameter, a header or the body cannot be understood; `position` says
-            where the body stops being JSON. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:malformed-json
-                title: Malformed JSON
-                status: 400
-                detail: 'the body is not valid JSON: trailing comma in object at byte 12 (line 1, column
-                  13); expected {"value": any JSON}'
-                instance: /key/colour
-                error: 'the body is not valid JSON: trailing comma in object at byte 12 (line 1, column
-                  13); expected {"value": any JSON}'
-                isLeader: true
-                leaderId: Node-1
-                position:
-                  byte: 12
-                  line: 1
-                  column: 13
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
-        '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /key/colour
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
-        '403':
-          description: A key is the store's own (EXECUTED_COMMANDS_KEY).
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-key
-                title: Internal key
-                status: 403
-                detail: cannot get value of internal key
-                instance: /key/_executed
-                error: cannot get value of internal key
-                isLeader: true
-                leaderId: Node-1
-        '404':
-          description: There is no such lease, or it has ended.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:lease-not-found
-                title: Lease not found
-                status: 404
-                detail: 'there is no lease ''worker-7'': it never was, or it has ended'
-                instance: /key/colour
-                error: 'there is no lease ''worker-7'': it never was, or it has ended'
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
-        '409':
-          description: It is unknown what became of an earlier attempt under the same Idempotency-Key.
-            Nothing was applied now.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:conflict
-                title: Conflict
-                status: 409
-                detail: an earlier attempt may have been applied and forgotten
-                instance: /key/colour
-                error: an earlier attempt may have been applied and forgotten
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
-        '412':
-          description: If-Match or If-None-Match does not hold. Nothing was changed.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:precondition-failed
-                title: Precondition failed
-                status: 412
-                detail: 'If-Match or If-None-Match does not hold: the key exists, last written at revision
-                  42'
-                instance: /key/colour
-                error: 'If-Match or If-None-Match does not hold: the key exists, last written at revision
-                  42'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-                success: false
-                revision: 42
-                message: 'If-Match or If-None-Match does not hold: the key exists, last written at revision
-                  42'
-                modRevision: 42
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
-        '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: value has 2000000 bytes; a value may have at most 1572864
-                instance: /key/colour
-                error: value has 2000000 bytes; a value may have at most 1572864
-                isLeader: true
-                leaderId: Node-1
-        '415':
-          description: The body is of a type, or encoded in a way, that is not understood here. Nothing
-            was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unsupported-media-type
-                title: Unsupported media type
-                status: 415
-                detail: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                instance: /key/colour
-                error: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                isLeader: true
-                leaderId: Node-1
-        '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /key/colour
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /key/colour
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
-        '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /key/colour
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '504':
-          description: 'The outcome is unknown: the write may yet be applied. `detail` says how to find
-            out.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:outcome-unknown
-                title: Outcome unknown
-                status: 504
-                detail: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                instance: /key/colour
-                error: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
-        '507':
-          description: The store is at its quota, or there is no room for this much. `detail` says how
-            much is used. Nothing was changed.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:full
-                title: Store full
-                status: 507
-                detail: 'the write does not fit: 2,040 of 2,048 MiB are used (QUOTA_BYTES); write less,
-                  delete keys, or raise the store''s quota'
-                instance: /key/colour
-                error: 'the write does not fit: 2,040 of 2,048 MiB are used (QUOTA_BYTES); write less,
-                  delete keys, or raise the store''s quota'
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
       parameters:
-      - $ref: '#/components/parameters/Key'
-      - $ref: '#/components/parameters/LeaseOfKey'
-      - $ref: '#/components/parameters/TtlSeconds'
-      - $ref: '#/components/parameters/IfMatch'
-      - $ref: '#/components/parameters/IfNoneMatch'
-      - $ref: '#/components/parameters/Previous'
-      - $ref: '#/components/parameters/IdempotencyKey'
-      - $ref: '#/components/parameters/Prefer'
-      requestBody:
+      - name: key
+        in: path
         required: true
-        description: JSON in UTF-8 (RFC 8259); a value may have VALUE_BYTES_MAX bytes (1.5 MiB unless
-          configured) and 100 levels of nesting. It is stored as it was sent.
+        description: 'Percent-encoded UTF-8, at most KEY_BYTES_MAX bytes (default 1024) after decoding.
+          It may contain `/`, encoded or not, and is never normalized: `a//b` and `a/b` are two keys.'
+        example: colour
+        schema:
+          type: string
+          minLength: 1
+      - name: lease
+        in: query
+        required: false
+        description: 'For raw values: the lease to attach the key to.'
+        schema:
+          type: string
+          pattern: ^[A-Za-z0-9._-]{1,64}$
+      - name: ttlSeconds
+        in: query
+        required: false
+        description: 'For raw values: delete the key after this many seconds, unless it is written again.
+          Cannot be combined with `lease`.'
+        schema:
+          type: number
+          maximum: 31536000
+          minimum: 1
+          format: double
+      - name: previous
+        in: query
+        required: false
+        description: Include each key as it was before the change.
+        schema:
+          type: boolean
+          default: false
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      - name: If-Match
+        in: header
+        required: false
+        description: Write only if the key has this ETag (its `modRevision`, as in `"42"`). `*` requires
+          the key to exist.
+        schema:
+          type: string
+          pattern: ^([*]|"[1-9][0-9]{0,17}")?$
+      - name: If-None-Match
+        in: header
+        required: false
+        description: Write only if the key does not have this ETag. `*` requires the key not to exist.
+        schema:
+          type: string
+          pattern: ^([*]|"[1-9][0-9]{0,17}")?$
+      - name: Prefer
+        in: header
+        required: false
+        description: '`respond-async` (RFC 7240) returns 202 at once. Look up the outcome at `/command/{requestId}`.'
+        schema:
+          type: string
+      requestBody:
         content:
           application/json:
             schema:
@@ -656,16 +321,10 @@ paths:
             schema:
               type: string
               format: binary
-            example: any bytes
-    post:
-      tags:
-      - keys
-      operationId: putKey
-      summary: Set a key
-      description: Stores a value, whatever the key held before. Answers when the write is applied.
+        required: true
       responses:
         '200':
-          description: Applied.
+          description: The write is committed and applied.
           content:
             application/json:
               schema:
@@ -679,289 +338,111 @@ paths:
                 revision: 42
           headers:
             Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+              description: Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.
+              schema:
+                type: string
+              example: 'true'
         '202':
-          description: 'Taken, because of `Prefer: respond-async`; not yet committed.'
-          content:
-            application/json:
-              schema:
-                $ref: '#/components/schemas/AcceptedAnswer'
-              example:
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
-            Preference-Applied:
-              $ref: '#/components/headers/PreferenceApplied'
+          $ref: '#/components/responses/Accepted'
         '400':
-          description: The key, a parameter, a header or the body cannot be understood; `position` says
-            where the body stops being JSON. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:malformed-json
-                title: Malformed JSON
-                status: 400
-                detail: 'the body is not valid JSON: trailing comma in object at byte 12 (line 1, column
-                  13); expected {"value": any JSON}'
-                instance: /key/colour
-                error: 'the body is not valid JSON: trailing comma in object at byte 12 (line 1, column
-                  13); expected {"value": any JSON}'
-                isLeader: true
-                leaderId: Node-1
-                position:
-                  byte: 12
-                  line: 1
-                  column: 13
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /key/colour
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: A key is the store's own (EXECUTED_COMMANDS_KEY).
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-key
-                title: Internal key
-                status: 403
-                detail: cannot get value of internal key
-                instance: /key/_executed
-                error: cannot get value of internal key
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '404':
-          description: There is no such lease, or it has ended.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:lease-not-found
-                title: Lease not found
-                status: 404
-                detail: 'there is no lease ''worker-7'': it never was, or it has ended'
-                instance: /key/colour
-                error: 'there is no lease ''worker-7'': it never was, or it has ended'
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+          $ref: '#/components/responses/LeaseNotFound'
         '409':
-          description: It is unknown what became of an earlier attempt under the same Idempotency-Key.
-            Nothing was applied now.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:conflict
-                title: Conflict
-                status: 409
-                detail: an earlier attempt may have been applied and forgotten
-                instance: /key/colour
-                error: an earlier attempt may have been applied and forgotten
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+          $ref: '#/components/responses/Conflict'
         '412':
-          description: If-Match or If-None-Match does not hold. Nothing was changed.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:precondition-failed
-                title: Precondition failed
-                status: 412
-                detail: 'If-Match or If-None-Match does not hold: the key exists, last written at revision
-                  42'
-                instance: /key/colour
-                error: 'If-Match or If-None-Match does not hold: the key exists, last written at revision
-                  42'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-                success: false
-                revision: 42
-                message: 'If-Match or If-None-Match does not hold: the key exists, last written at revision
-                  42'
-                modRevision: 42
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+          $ref: '#/components/responses/PreconditionFailed'
         '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: value has 2000000 bytes; a value may have at most 1572864
-                instance: /key/colour
-                error: value has 2000000 bytes; a value may have at most 1572864
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/TooLarge'
         '415':
-          description: The body is of a type, or encoded in a way, that is not understood here. Nothing
-            was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unsupported-media-type
-                title: Unsupported media type
-                status: 415
-                detail: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                instance: /key/colour
-                error: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/UnsupportedMediaType'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /key/colour
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /key/colour
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /key/colour
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/NoLeader'
         '504':
-          description: 'The outcome is unknown: the write may yet be applied. `detail` says how to find
-            out.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:outcome-unknown
-                title: Outcome unknown
-                status: 504
-                detail: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                instance: /key/colour
-                error: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
+          $ref: '#/components/responses/OutcomeUnknown'
         '507':
-          description: The store is at its quota, or there is no room for this much. `detail` says how
-            much is used. Nothing was changed.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:full
-                title: Store full
-                status: 507
-                detail: 'the write does not fit: 2,040 of 2,048 MiB are used (QUOTA_BYTES); write less,
-                  delete keys, or raise the store''s quota'
-                instance: /key/colour
-                error: 'the write does not fit: 2,040 of 2,048 MiB are used (QUOTA_BYTES); write less,
-                  delete keys, or raise the store''s quota'
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+          $ref: '#/components/responses/Full'
+    post:
+      tags:
+      - keys
+      summary: Set a key
+      description: Creates the key or replaces its value, and returns after the write is applied.
+      operationId: putKey
       parameters:
-      - $ref: '#/components/parameters/Key'
-      - $ref: '#/components/parameters/LeaseOfKey'
-      - $ref: '#/components/parameters/TtlSeconds'
-      - $ref: '#/components/parameters/IfMatch'
-      - $ref: '#/components/parameters/IfNoneMatch'
-      - $ref: '#/components/parameters/Previous'
-      - $ref: '#/components/parameters/IdempotencyKey'
-      - $ref: '#/components/parameters/Prefer'
-      requestBody:
+      - name: key
+        in: path
         required: true
-        description: JSON in UTF-8 (RFC 8259); a value may have VALUE_BYTES_MAX bytes (1.5 MiB unless
-          configured) and 100 levels of nesting. It is stored as it was sent.
+        description: 'Percent-encoded UTF-8, at most KEY_BYTES_MAX bytes (default 1024) after decoding.
+          It may contain `/`, encoded or not, and is never normalized: `a//b` and `a/b` are two keys.'
+        example: colour
+        schema:
+          type: string
+          minLength: 1
+      - name: lease
+        in: query
+        required: false
+        description: 'For raw values: the lease to attach the key to.'
+        schema:
+          type: string
+          pattern: ^[A-Za-z0-9._-]{1,64}$
+      - name: ttlSeconds
+        in: query
+        required: false
+        description: 'For raw values: delete the key after this many seconds, unless it is written again.
+          Cannot be combined with `lease`.'
+        schema:
+          type: number
+          maximum: 31536000
+          minimum: 1
+          format: double
+      - name: previous
+        in: query
+        required: false
+        description: Include each key as it was before the change.
+        schema:
+          type: boolean
+          default: false
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      - name: If-Match
+        in: header
+        required: false
+        description: Write only if the key has this ETag (its `modRevision`, as in `"42"`). `*` requires
+          the key to exist.
+        schema:
+          type: string
+          pattern: ^([*]|"[1-9][0-9]{0,17}")?$
+      - name: If-None-Match
+        in: header
+        required: false
+        description: Write only if the key does not have this ETag. `*` requires the key not to exist.
+        schema:
+          type: string
+          pattern: ^([*]|"[1-9][0-9]{0,17}")?$
+      - name: Prefer
+        in: header
+        required: false
+        description: '`respond-async` (RFC 7240) returns 202 at once. Look up the outcome at `/command/{requestId}`.'
+        schema:
+          type: string
+      requestBody:
         content:
           application/json:
             schema:
@@ -969,17 +450,10 @@ paths:
             example:
               value:
                 colour: green
-    patch:
-      tags:
-      - keys
-      operationId: compareAndSetKey
-      summary: Compare and set
-      description: Stores `newValue` if the key holds `oldValue`. Values are compared deeply; numbers
-        as numbers (`1` equals `1.0`), objects whatever the order of their members. The key stays in its
-        lease.
+        required: true
       responses:
         '200':
-          description: Applied.
+          description: The write is committed and applied.
           content:
             application/json:
               schema:
@@ -993,293 +467,187 @@ paths:
                 revision: 42
           headers:
             Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+              description: Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.
+              schema:
+                type: string
+              example: 'true'
         '202':
-          description: 'Taken, because of `Prefer: respond-async`; not yet committed.'
+          $ref: '#/components/responses/Accepted'
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '404':
+          $ref: '#/components/responses/LeaseNotFound'
+        '409':
+          $ref: '#/components/responses/Conflict'
+        '412':
+          $ref: '#/components/responses/PreconditionFailed'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '415':
+          $ref: '#/components/responses/UnsupportedMediaType'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
+        '507':
+          $ref: '#/components/responses/Full'
+    delete:
+      tags:
+      - keys
+      summary: Delete a key
+      description: Returns after the deletion is applied.
+      operationId: deleteKey
+      parameters:
+      - name: key
+        in: path
+        required: true
+        description: 'Percent-encoded UTF-8, at most KEY_BYTES_MAX bytes (default 1024) after decoding.
+          It may contain `/`, encoded or not, and is never normalized: `a//b` and `a/b` are two keys.'
+        example: colour
+        schema:
+          type: string
+          minLength: 1
+      - name: previous
+        in: query
+        required: false
+        description: Include each key as it was before the change.
+        schema:
+          type: boolean
+          default: false
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      - name: If-Match
+        in: header
+        required: false
+        description: Write only if the key has this ETag (its `modRevision`, as in `"42"`). `*` requires
+          the key to exist.
+        schema:
+          type: string
+          pattern: ^([*]|"[1-9][0-9]{0,17}")?$
+      - name: If-None-Match
+        in: header
+        required: false
+        description: Write only if the key does not have this ETag. `*` requires the key not to exist.
+        schema:
+          type: string
+          pattern: ^([*]|"[1-9][0-9]{0,17}")?$
+      - name: Prefer
+        in: header
+        required: false
+        description: '`respond-async` (RFC 7240) returns 202 at once. Look up the outcome at `/command/{requestId}`.'
+        schema:
+          type: string
+      responses:
+        '200':
+          description: The write is committed and applied.
           content:
             application/json:
               schema:
-                $ref: '#/components/schemas/AcceptedAnswer'
+                $ref: '#/components/schemas/WriteAnswer'
               example:
                 isLeader: true
                 leaderId: Node-1
                 requestId: 2a599fd1f6949ec5-1
+                success: true
+                message: success
+                revision: 42
           headers:
-            Location:
-              $ref: '#/components/headers/Location'
-            Preference-Applied:
-              $ref: '#/components/headers/PreferenceApplied'
+            Idempotent-Replayed:
+              description: Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.
+              schema:
+                type: string
+              example: 'true'
+        '202':
+          $ref: '#/components/responses/Accepted'
         '400':
-          description: The key, a parameter, a header or the body cannot be understood; `position` says
-            where the body stops being JSON. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:malformed-json
-                title: Malformed JSON
-                status: 400
-                detail: 'the body is not valid JSON: trailing comma in object at byte 12 (line 1, column
-                  13); expected {"value": any JSON}'
-                instance: /key/colour
-                error: 'the body is not valid JSON: trailing comma in object at byte 12 (line 1, column
-                  13); expected {"value": any JSON}'
-                isLeader: true
-                leaderId: Node-1
-                position:
-                  byte: 12
-                  line: 1
-                  column: 13
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /key/colour
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: A key is the store's own (EXECUTED_COMMANDS_KEY).
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-key
-                title: Internal key
-                status: 403
-                detail: cannot get value of internal key
-                instance: /key/_executed
-                error: cannot get value of internal key
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '404':
-          description: There is no such key.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:key-not-found
-                title: Key not found
-                status: 404
-                detail: key "colour" doesn't exist
-                instance: /key/colour
-                error: key "colour" doesn't exist
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-                success: false
-                revision: 42
-                message: key "colour" doesn't exist
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+          $ref: '#/components/responses/KeyNotFound'
         '409':
-          description: The key holds something else, perhaps bytes that are not JSON. Nothing was changed.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:value-mismatch
-                title: Old value does not match
-                status: 409
-                detail: old value does not match
-                instance: /key/colour
-                error: old value does not match
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-                success: false
-                revision: 42
-                message: old value does not match
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+          $ref: '#/components/responses/Conflict'
         '412':
-          description: If-Match or If-None-Match does not hold. Nothing was changed.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:precondition-failed
-                title: Precondition failed
-                status: 412
-                detail: 'If-Match or If-None-Match does not hold: the key exists, last written at revision
-                  42'
-                instance: /key/colour
-                error: 'If-Match or If-None-Match does not hold: the key exists, last written at revision
-                  42'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-                success: false
-                revision: 42
-                message: 'If-Match or If-None-Match does not hold: the key exists, last written at revision
-                  42'
-                modRevision: 42
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+          $ref: '#/components/responses/PreconditionFailed'
         '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: value has 2000000 bytes; a value may have at most 1572864
-                instance: /key/colour
-                error: value has 2000000 bytes; a value may have at most 1572864
-                isLeader: true
-                leaderId: Node-1
-        '415':
-          description: The body is of a type, or encoded in a way, that is not understood here. Nothing
-            was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unsupported-media-type
-                title: Unsupported media type
-                status: 415
-                detail: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                instance: /key/colour
-                error: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/TooLarge'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /key/colour
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /key/colour
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /key/colour
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/NoLeader'
         '504':
-          description: 'The outcome is unknown: the write may yet be applied. `detail` says how to find
-            out.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:outcome-unknown
-                title: Outcome unknown
-                status: 504
-                detail: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                instance: /key/colour
-                error: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
-        '507':
-          description: The store is at its quota, or there is no room for this much. `detail` says how
-            much is used. Nothing was changed.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:full
-                title: Store full
-                status: 507
-                detail: 'the write does not fit: 2,040 of 2,048 MiB are used (QUOTA_BYTES); write less,
-                  delete keys, or raise the store''s quota'
-                instance: /key/colour
-                error: 'the write does not fit: 2,040 of 2,048 MiB are used (QUOTA_BYTES); write less,
-                  delete keys, or raise the store''s quota'
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+          $ref: '#/components/responses/OutcomeUnknown'
+    patch:
+      tags:
+      - keys
+      summary: Compare and set a key
+      description: 'Stores `newValue` if the key''s value equals `oldValue`. Values are compared deeply:
+        `1` equals `1.0`, and the order of an object''s fields is irrelevant. The key keeps its lease.'
+      operationId: compareAndSetKey
       parameters:
-      - $ref: '#/components/parameters/Key'
-      - $ref: '#/components/parameters/IfMatch'
-      - $ref: '#/components/parameters/Previous'
-      - $ref: '#/components/parameters/IdempotencyKey'
-      - $ref: '#/components/parameters/Prefer'
-      requestBody:
+      - name: key
+        in: path
         required: true
-        description: JSON in UTF-8 (RFC 8259); a value may have VALUE_BYTES_MAX bytes (1.5 MiB unless
-          configured) and 100 levels of nesting. It is stored as it was sent.
+        description: 'Percent-encoded UTF-8, at most KEY_BYTES_MAX bytes (default 1024) after decoding.
+          It may contain `/`, encoded or not, and is never normalized: `a//b` and `a/b` are two keys.'
+        example: colour
+        schema:
+          type: string
+          minLength: 1
+      - name: previous
+        in: query
+        required: false
+        description: Include each key as it was before the change.
+        schema:
+          type: boolean
+          default: false
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      - name: If-Match
+        in: header
+        required: false
+        description: Write only if the key has this ETag (its `modRevision`, as in `"42"`). `*` requires
+          the key to exist.
+        schema:
+          type: string
+          pattern: ^([*]|"[1-9][0-9]{0,17}")?$
+      - name: Prefer
+        in: header
+        required: false
+        description: '`respond-async` (RFC 7240) returns 202 at once. Look up the outcome at `/command/{requestId}`.'
+        schema:
+          type: string
+      requestBody:
         content:
           application/json:
             schema:
@@ -1289,15 +657,10 @@ paths:
                 colour: green
               newValue:
                 colour: red
-    delete:
-      tags:
-      - keys
-      operationId: deleteKey
-      summary: Delete a key
-      description: Answers when the deletion is applied.
+        required: true
       responses:
         '200':
-          description: Applied.
+          description: The write is committed and applied.
           content:
             application/json:
               schema:
@@ -1311,253 +674,180 @@ paths:
                 revision: 42
           headers:
             Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+              description: Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.
+              schema:
+                type: string
+              example: 'true'
         '202':
-          description: 'Taken, because of `Prefer: respond-async`; not yet committed.'
-          content:
-            application/json:
-              schema:
-                $ref: '#/components/schemas/AcceptedAnswer'
-              example:
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
-            Preference-Applied:
-              $ref: '#/components/headers/PreferenceApplied'
+          $ref: '#/components/responses/Accepted'
         '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: consistency='strong' is unknown; choose linearizable or stale
-                instance: /key/colour
-                error: consistency='strong' is unknown; choose linearizable or stale
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /key/colour
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: A key is the store's own (EXECUTED_COMMANDS_KEY).
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-key
-                title: Internal key
-                status: 403
-                detail: cannot get value of internal key
-                instance: /key/_executed
-                error: cannot get value of internal key
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '404':
-          description: There is no such key.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:key-not-found
-                title: Key not found
-                status: 404
-                detail: key "colour" doesn't exist
-                instance: /key/colour
-                error: key "colour" doesn't exist
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-                success: false
-                revision: 42
-                message: key "colour" doesn't exist
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+          $ref: '#/components/responses/KeyNotFound'
         '409':
-          description: It is unknown what became of an earlier attempt under the same Idempotency-Key.
-            Nothing was applied now.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:conflict
-                title: Conflict
-                status: 409
-                detail: an earlier attempt may have been applied and forgotten
-                instance: /key/colour
-                error: an earlier attempt may have been applied and forgotten
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+          $ref: '#/components/responses/ValueMismatch'
         '412':
-          description: If-Match or If-None-Match does not hold. Nothing was changed.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:precondition-failed
-                title: Precondition failed
-                status: 412
-                detail: 'If-Match or If-None-Match does not hold: the key exists, last written at revision
-                  42'
-                instance: /key/colour
-                error: 'If-Match or If-None-Match does not hold: the key exists, last written at revision
-                  42'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-                success: false
-                revision: 42
-                message: 'If-Match or If-None-Match does not hold: the key exists, last written at revision
-                  42'
-                modRevision: 42
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+          $ref: '#/components/responses/PreconditionFailed'
         '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the key has 2048 bytes; at most 1024 are allowed
-                instance: /key/colour
-                error: the key has 2048 bytes; at most 1024 are allowed
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/TooLarge'
+        '415':
+          $ref: '#/components/responses/UnsupportedMediaType'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /key/colour
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /key/colour
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /key/colour
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/NoLeader'
         '504':
-          description: 'The outcome is unknown: the write may yet be applied. `detail` says how to find
-            out.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:outcome-unknown
-                title: Outcome unknown
-                status: 504
-                detail: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                instance: /key/colour
-                error: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
-      parameters:
-      - $ref: '#/components/parameters/Key'
-      - $ref: '#/components/parameters/IfMatch'
-      - $ref: '#/components/parameters/IfNoneMatch'
-      - $ref: '#/components/parameters/Previous'
-      - $ref: '#/components/parameters/IdempotencyKey'
-      - $ref: '#/components/parameters/Prefer'
+          $ref: '#/components/responses/OutcomeUnknown'
+        '507':
+          $ref: '#/components/responses/Full'
   /keys:
     get:
       tags:
       - keys
-      operationId: listKeys
       summary: List keys in order
-      description: 'Page by page: `cursor` leads to the next page, and all pages of a listing show the
-        store at one revision, whatever is written meanwhile and on whichever node they are read. Say
-        which keys by at most one of `key`, `prefix` and `start`/`end`; without them: all.'
+      description: Select keys with one of `key`, `prefix` and `start`/`end`; the default is all keys.
+        Follow `cursor` to get the next page. All pages of a listing show the same revision, on any node.
+      operationId: listKeys
+      parameters:
+      - name: key
+        in: query
+        required: false
+        description: Select only this key.
+        schema:
+          type: string
+          minLength: 1
+      - name: prefix
+        in: query
+        required: false
+        description: Select keys with this prefix, or all if empty.
+        example: config/
+        schema:
+          type: string
+      - name: start
+        in: query
+        required: false
+        description: First key of the range, inclusive.
+        schema:
+          type: string
+      - name: end
+        in: query
+        required: false
+        description: End of the range, exclusive.
+        schema:
+          type: string
+      - name: limit
+        in: query
+        required: false
+        description: Maximum number of keys to return. A page of large values ends earlier.
+        schema:
+          type: integer
+          maximum: 10000
+          minimum: 1
+          default: 100
+          format: int64
+      - name: cursor
+        in: query
+        required: false
+        description: The `cursor` of the previous page. It determines the range, revision and direction,
+          so those parameters may be omitted.
+        schema:
+          type: string
+      - name: reverse
+        in: query
+        required: false
+        description: List the keys in descending order.
+        schema:
+          type: boolean
+          default: false
+      - name: keysOnly
+        in: query
+        required: false
+        description: Omit the values.
+        schema:
+          type: boolean
+          default: false
+      - name: countOnly
+        in: query
+        required: false
+        description: Only count the keys, and with `delimiter` those of each folder. Cannot be combined
+          with paging parameters.
+        schema:
+          type: boolean
+          default: false
+      - name: offset
+        in: query
+        required: false
+        description: Skip this many keys of the current range, and return the range's `count`. Cannot
+          be combined with `cursor` or `revision`.
+        schema:
+          type: integer
+          maximum: 9223372036854775807
+          minimum: 0
+          format: int64
+      - name: delimiter
+        in: query
+        required: false
+        description: One character, such as `/`. List the keys directly below `prefix`, and group deeper
+          keys into `folders`. A page scans about 50,000 keys, at the current revision.
+        schema:
+          type: string
+          maxLength: 1
+      - name: contains
+        in: query
+        required: false
+        description: Return only keys that contain this text after `prefix`. A page scans about 10,000
+          keys, so it may be empty and still have a `cursor`. Repeat this parameter with the cursor.
+        schema:
+          type: string
+      - name: preview
+        in: query
+        required: false
+        description: Return only this many characters of each value, as `preview`, and its `sizeBytes`.
+        schema:
+          type: integer
+          maximum: 1000
+          minimum: 1
+          format: int64
+      - name: revision
+        in: query
+        required: false
+        description: Read as of this revision. A node that has not reached it yet waits for it.
+        schema:
+          type: integer
+          maximum: 9223372036854775807
+          minimum: 1
+          format: int64
+      - name: consistency
+        in: query
+        required: false
+        description: '`linearizable` includes every write acknowledged before the request, at the cost
+          of a round trip to a quorum. `stale` uses this node''s local state, and works without a leader.'
+        schema:
+          type: string
+          enum:
+          - linearizable
+          - stale
+          default: linearizable
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
       responses:
         '200':
-          description: A page; one level with `delimiter`; a number with `countOnly`.
+          description: A page of keys, one level with `delimiter`, or a count.
           content:
             application/json:
               schema:
@@ -1570,184 +860,94 @@ paths:
                 leaderId: Node-1
                 requestId: 2a599fd1f6949ec5-1
                 items:
-                - key: config/colour
+                - key: colour
                   value:
                     colour: green
                   createRevision: 7
                   modRevision: 42
                   version: 3
-                - key: config/logo
-                  valueBase64: iVBORw0KGgo=
-                  contentType: image/png
-                  createRevision: 40
-                  modRevision: 40
-                  version: 1
-                  lease: worker-7
                 more: true
-                cursor: lQEqksQHY29uZmlnL8QHY29uZmlnMMLEC2NvbmZpZy9sb2dv
                 revision: 42
         '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: limit='0' must be a whole number, 1 to 10000
-                instance: /keys
-                error: limit='0' must be a whole number, 1 to 10000
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /keys
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /keys
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '410':
-          description: The state of that revision is forgotten; `oldestRevision` is the first that is
-            left.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:compacted
-                title: Compacted
-                status: 410
-                detail: revision 12 is compacted; the oldest one left is 9001
-                instance: /keys
-                error: revision 12 is compacted; the oldest one left is 9001
-                isLeader: true
-                leaderId: Node-1
-                oldestRevision: 9001
+          $ref: '#/components/responses/Compacted'
         '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: prefix has 2048 bytes; at most 1024 are allowed
-                instance: /keys
-                error: prefix has 2048 bytes; at most 1024 are allowed
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/TooLarge'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /keys
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /keys
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /keys
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-      parameters:
-      - $ref: '#/components/parameters/SelectKey'
-      - $ref: '#/components/parameters/SelectPrefix'
-      - $ref: '#/components/parameters/SelectStart'
-      - $ref: '#/components/parameters/SelectEnd'
-      - $ref: '#/components/parameters/PageLimit'
-      - $ref: '#/components/parameters/PageCursor'
-      - $ref: '#/components/parameters/Reverse'
-      - $ref: '#/components/parameters/KeysOnly'
-      - $ref: '#/components/parameters/CountOnly'
-      - $ref: '#/components/parameters/PageOffset'
-      - $ref: '#/components/parameters/Delimiter'
-      - $ref: '#/components/parameters/Contains'
-      - $ref: '#/components/parameters/Preview'
-      - $ref: '#/components/parameters/AtRevision'
-      - $ref: '#/components/parameters/Consistency'
-      - $ref: '#/components/parameters/IdempotencyKey'
+          $ref: '#/components/responses/NoLeader'
     delete:
       tags:
       - keys
-      operationId: deleteKeys
       summary: Delete a range of keys
-      description: All of them, or the first `limit`, at one revision. Say which by exactly one of `key`,
-        `prefix` and `start`/`end`; every key of the store only with `all=true`.
+      description: Select keys with one of `key`, `prefix` and `start`/`end`. They are deleted at one
+        revision. Deleting every key requires `all=true`.
+      operationId: deleteKeys
+      parameters:
+      - name: key
+        in: query
+        required: false
+        description: Select only this key.
+        schema:
+          type: string
+          minLength: 1
+      - name: prefix
+        in: query
+        required: false
+        description: Select keys with this prefix, or all if empty.
+        example: config/
+        schema:
+          type: string
+      - name: start
+        in: query
+        required: false
+        description: First key of the range, inclusive.
+        schema:
+          type: string
+      - name: end
+        in: query
+        required: false
+        description: End of the range, exclusive.
+        schema:
+          type: string
+      - name: limit
+        in: query
+        required: false
+        description: Delete at most this many keys. Without it, a range of more than 10,000 keys is rejected.
+        schema:
+          type: integer
+          maximum: 10000
+          minimum: 1
+          format: int64
+      - name: all
+        in: query
+        required: false
+        description: Confirm that every key is to be deleted.
+        schema:
+          type: boolean
+          default: false
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
       responses:
         '200':
-          description: Deleted, at one revision.
+          description: The result of deleting a range.
           content:
             application/json:
               schema:
@@ -1756,198 +956,103 @@ paths:
                 isLeader: true
                 leaderId: Node-1
                 requestId: 2a599fd1f6949ec5-1
-                deleted: 2
-                more: false
-                revision: 43
+                deleted: 3
+                more: true
+                revision: 42
           headers:
             Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+              description: Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.
+              schema:
+                type: string
+              example: 'true'
         '400':
-          description: The request cannot be understood, or would delete too many keys at once. Nothing
-            was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-many-keys
-                title: Too many keys
-                status: 400
-                detail: 'more than 10000 keys: nothing was deleted; give limit=10000 or less, and repeat
-                  the request while the answer says that there are more'
-                instance: /keys
-                error: 'more than 10000 keys: nothing was deleted; give limit=10000 or less, and repeat
-                  the request while the answer says that there are more'
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /keys
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /keys
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '409':
-          description: It is unknown what became of an earlier attempt under the same Idempotency-Key.
-            Nothing was applied now.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:conflict
-                title: Conflict
-                status: 409
-                detail: an earlier attempt may have been applied and forgotten
-                instance: /keys
-                error: an earlier attempt may have been applied and forgotten
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+          $ref: '#/components/responses/Conflict'
         '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: prefix has 2048 bytes; at most 1024 are allowed
-                instance: /keys
-                error: prefix has 2048 bytes; at most 1024 are allowed
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/TooLarge'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /keys
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /keys
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /keys
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/NoLeader'
         '504':
-          description: 'The outcome is unknown: the write may yet be applied. `detail` says how to find
-            out.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:outcome-unknown
-                title: Outcome unknown
-                status: 504
-                detail: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                instance: /keys
-                error: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
-      parameters:
-      - $ref: '#/components/parameters/SelectKey'
-      - $ref: '#/components/parameters/SelectPrefix'
-      - $ref: '#/components/parameters/SelectStart'
-      - $ref: '#/components/parameters/SelectEnd'
-      - $ref: '#/components/parameters/DeleteLimit'
-      - $ref: '#/components/parameters/DeleteAll'
-      - $ref: '#/components/parameters/IdempotencyKey'
+          $ref: '#/components/responses/OutcomeUnknown'
   /history:
     get:
       tags:
       - keys
+      summary: List the changes of a key
+      description: Returns writes and deletions, newest first, back to the last compaction. The list is
+        empty if the key never existed.
       operationId: keyHistory
-      summary: What a key held before
-      description: 'Its changes, deletions included, the newest first, as far as history is kept. The
-        oldest one may be of a time that is forgotten: its `ageMs` is null.'
+      parameters:
+      - name: key
+        in: query
+        required: true
+        description: The key.
+        example: colour
+        schema:
+          type: string
+          minLength: 1
+      - name: before
+        in: query
+        required: false
+        description: Return only changes before this revision.
+        schema:
+          type: integer
+          maximum: 9223372036854775807
+          minimum: 1
+          format: int64
+      - name: limit
+        in: query
+        required: false
+        description: Maximum number of items to return.
+        schema:
+          type: integer
+          maximum: 1000
+          minimum: 1
+          default: 100
+          format: int64
+      - name: preview
+        in: query
+        required: false
+        description: Return only this many characters of each value, as `preview`, and its `sizeBytes`.
+        schema:
+          type: integer
+          maximum: 1000
+          minimum: 1
+          format: int64
+      - name: consistency
+        in: query
+        required: false
+        description: '`linearizable` includes every write acknowledged before the request, at the cost
+          of a round trip to a quorum. `stale` uses this node''s local state, and works without a leader.'
+        schema:
+          type: string
+          enum:
+          - linearizable
+          - stale
+          default: linearizable
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
       responses:
         '200':
-          description: Changes; none if the key never existed.
+          description: The changes of a key, newest first.
           content:
             application/json:
               schema:
@@ -1957,422 +1062,129 @@ paths:
                 leaderId: Node-1
                 requestId: 2a599fd1f6949ec5-1
                 items:
-                - revision: 57
-                  deleted: true
-                  ageMs: 9000
                 - revision: 42
-                  deleted: false
+                  deleted: true
                   ageMs: 120000
-                  value: green
-                  createRevision: 7
-                  modRevision: 42
-                  version: 3
+                  value:
+                    colour: green
                 more: true
-                revision: 60
+                revision: 42
         '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: say whose history with key
-                instance: /history
-                error: say whose history with key
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /history
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /history
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '410':
-          description: The state of that revision is forgotten; `oldestRevision` is the first that is
-            left.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:compacted
-                title: Compacted
-                status: 410
-                detail: revision 12 is compacted; the oldest one left is 9001
-                instance: /history
-                error: revision 12 is compacted; the oldest one left is 9001
-                isLeader: true
-                leaderId: Node-1
-                oldestRevision: 9001
+          $ref: '#/components/responses/Compacted'
         '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: key has 2048 bytes; at most 1024 are allowed
-                instance: /history
-                error: key has 2048 bytes; at most 1024 are allowed
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/TooLarge'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /history
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+  /batch:
+    post:
+      tags:
+      - keys
+      summary: Write several keys atomically
+      description: Applies all operations at one revision, or none of them.
+      operationId: batch
+      parameters:
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/BatchBody'
+            example:
+              operations:
+              - put:
+                  key: config/colour
+                  value: green
+              - put:
+                  key: sessions/7
+                  value: {}
+                  ttlSeconds: 30
+              - delete:
+                  prefix: drafts/
+        required: true
+      responses:
+        '200':
+          description: All operations are committed and applied, at one revision.
           content:
-            application/problem+json:
+            application/json:
               schema:
-                $ref: '#/components/schemas/Problem'
+                $ref: '#/components/schemas/BatchAnswer'
               example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /history
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
                 isLeader: true
                 leaderId: Node-1
-        '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /history
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
+                requestId: 2a599fd1f6949ec5-1
+                revision: 42
+                changed: 3
           headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-      parameters:
-      - $ref: '#/components/parameters/HistoryOf'
-      - $ref: '#/components/parameters/BeforeRevision'
-      - $ref: '#/components/parameters/ListLimit'
-      - $ref: '#/components/parameters/Preview'
-      - $ref: '#/components/parameters/Consistency'
-      - $ref: '#/components/parameters/IdempotencyKey'
+            Idempotent-Replayed:
+              description: Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.
+              schema:
+                type: string
+              example: 'true'
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '404':
+          $ref: '#/components/responses/LeaseNotFound'
+        '409':
+          $ref: '#/components/responses/Conflict'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '415':
+          $ref: '#/components/responses/UnsupportedMediaType'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
+        '507':
+          $ref: '#/components/responses/Full'
   /txn:
     post:
       tags:
       - keys
+      summary: Run a transaction
+      description: Runs `then` if all comparisons are true, and otherwise `else`, atomically and at one
+        revision. Reads see the store as it was before the writes. Both branches return 200; check `succeeded`.
       operationId: txn
-      summary: Compare, then write and read
-      description: 'If all comparisons hold, the operations of `then` are done, otherwise those of `else`:
-        all of them, at one revision, or none. Reads show the store before the writes, as the comparisons
-        saw it. Both ends are answered with 200: `succeeded` tells.'
-      responses:
-        '200':
-          description: Applied.
-          content:
-            application/json:
-              schema:
-                $ref: '#/components/schemas/TxnAnswer'
-              example:
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-                succeeded: true
-                revision: 43
-                results:
-                - put: {}
-                - get:
-                    items:
-                    - key: stock/nuts
-                      value: 12
-                      createRevision: 7
-                      modRevision: 42
-                      version: 3
-                    more: false
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
-        '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: then[3].put.ttlSeconds must be a number, not a string
-                instance: /txn
-                error: then[3].put.ttlSeconds must be a number, not a string
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
-        '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /txn
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
-        '403':
-          description: A key is the store's own (EXECUTED_COMMANDS_KEY).
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-key
-                title: Internal key
-                status: 403
-                detail: cannot get value of internal key
-                instance: /txn
-                error: cannot get value of internal key
-                isLeader: true
-                leaderId: Node-1
-        '404':
-          description: There is no such lease, or it has ended.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:lease-not-found
-                title: Lease not found
-                status: 404
-                detail: 'there is no lease ''worker-7'': it never was, or it has ended'
-                instance: /txn
-                error: 'there is no lease ''worker-7'': it never was, or it has ended'
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
-        '409':
-          description: It is unknown what became of an earlier attempt under the same Idempotency-Key.
-            Nothing was applied now.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:conflict
-                title: Conflict
-                status: 409
-                detail: an earlier attempt may have been applied and forgotten
-                instance: /txn
-                error: an earlier attempt may have been applied and forgotten
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
-        '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the body is larger than 4096 bytes, the most this node reads
-                instance: /txn
-                error: the body is larger than 4096 bytes, the most this node reads
-                isLeader: true
-                leaderId: Node-1
-        '415':
-          description: The body is of a type, or encoded in a way, that is not understood here. Nothing
-            was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unsupported-media-type
-                title: Unsupported media type
-                status: 415
-                detail: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                instance: /txn
-                error: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                isLeader: true
-                leaderId: Node-1
-        '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /txn
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /txn
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
-        '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /txn
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '504':
-          description: 'The outcome is unknown: the write may yet be applied. `detail` says how to find
-            out.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:outcome-unknown
-                title: Outcome unknown
-                status: 504
-                detail: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                instance: /txn
-                error: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
-        '507':
-          description: The store is at its quota, or there is no room for this much. `detail` says how
-            much is used. Nothing was changed.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:full
-                title: Store full
-                status: 507
-                detail: 'the write does not fit: 2,040 of 2,048 MiB are used (QUOTA_BYTES); write less,
-                  delete keys, or raise the store''s quota'
-                instance: /txn
-                error: 'the write does not fit: 2,040 of 2,048 MiB are used (QUOTA_BYTES); write less,
-                  delete keys, or raise the store''s quota'
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
       parameters:
-      - $ref: '#/components/parameters/IdempotencyKey'
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
       requestBody:
-        required: true
-        description: At most 512 comparisons and 512 operations in each branch; the body may have twice
-          VALUE_BYTES_MAX bytes and 1 MiB more.
         content:
           application/json:
             schema:
@@ -2397,331 +1209,181 @@ paths:
               - get:
                   prefix: stock/
                   limit: 10
-  /batch:
-    post:
-      tags:
-      - keys
-      operationId: batch
-      summary: Write several keys at once
-      description: All of the operations, at one revision, or none.
+        required: true
       responses:
         '200':
-          description: Applied.
+          description: The transaction is committed and applied.
           content:
             application/json:
               schema:
-                $ref: '#/components/schemas/BatchAnswer'
+                $ref: '#/components/schemas/TxnAnswer'
               example:
                 isLeader: true
                 leaderId: Node-1
                 requestId: 2a599fd1f6949ec5-1
-                revision: 43
-                changed: 3
+                succeeded: true
+                revision: 42
           headers:
             Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+              description: Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.
+              schema:
+                type: string
+              example: 'true'
         '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: operations[1].put.ttlSeconds must be a number, not a string
-                instance: /batch
-                error: operations[1].put.ttlSeconds must be a number, not a string
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /batch
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: A key is the store's own (EXECUTED_COMMANDS_KEY).
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-key
-                title: Internal key
-                status: 403
-                detail: cannot get value of internal key
-                instance: /batch
-                error: cannot get value of internal key
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '404':
-          description: There is no such lease, or it has ended.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:lease-not-found
-                title: Lease not found
-                status: 404
-                detail: 'there is no lease ''worker-7'': it never was, or it has ended'
-                instance: /batch
-                error: 'there is no lease ''worker-7'': it never was, or it has ended'
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+          $ref: '#/components/responses/LeaseNotFound'
         '409':
-          description: It is unknown what became of an earlier attempt under the same Idempotency-Key.
-            Nothing was applied now.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:conflict
-                title: Conflict
-                status: 409
-                detail: an earlier attempt may have been applied and forgotten
-                instance: /batch
-                error: an earlier attempt may have been applied and forgotten
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+          $ref: '#/components/responses/Conflict'
         '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the body is larger than 4096 bytes, the most this node reads
-                instance: /batch
-                error: the body is larger than 4096 bytes, the most this node reads
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/TooLarge'
         '415':
-          description: The body is of a type, or encoded in a way, that is not understood here. Nothing
-            was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unsupported-media-type
-                title: Unsupported media type
-                status: 415
-                detail: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                instance: /batch
-                error: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/UnsupportedMediaType'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /batch
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /batch
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /batch
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/NoLeader'
         '504':
-          description: 'The outcome is unknown: the write may yet be applied. `detail` says how to find
-            out.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:outcome-unknown
-                title: Outcome unknown
-                status: 504
-                detail: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                instance: /batch
-                error: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
+          $ref: '#/components/responses/OutcomeUnknown'
         '507':
-          description: The store is at its quota, or there is no room for this much. `detail` says how
-            much is used. Nothing was changed.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:full
-                title: Store full
-                status: 507
-                detail: 'the write does not fit: 2,040 of 2,048 MiB are used (QUOTA_BYTES); write less,
-                  delete keys, or raise the store''s quota'
-                instance: /batch
-                error: 'the write does not fit: 2,040 of 2,048 MiB are used (QUOTA_BYTES); write less,
-                  delete keys, or raise the store''s quota'
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
-      parameters:
-      - $ref: '#/components/parameters/IdempotencyKey'
-      requestBody:
-        required: true
-        description: At most 512 comparisons and 512 operations in each branch; the body may have twice
-          VALUE_BYTES_MAX bytes and 1 MiB more.
-        content:
-          application/json:
-            schema:
-              $ref: '#/components/schemas/BatchBody'
-            example:
-              operations:
-              - put:
-                  key: config/colour
-                  value: green
-              - put:
-                  key: sessions/7
-                  value: {}
-                  ttlSeconds: 30
-              - delete:
-                  prefix: drafts/
+          $ref: '#/components/responses/Full'
   /watch:
     get:
       tags:
       - watch
-      operationId: watchKeys
-      summary: Follow changes of keys
-      description: 'Server-sent events, for `EventSource` or `curl -N`. Say which keys by exactly one
-        of `key`, `prefix` and `start`/`end`.
+      summary: Watch keys for changes
+      description: 'Streams server-sent events, for `EventSource` or `curl -N`. Select keys with one of
+        `key`, `prefix` and `start`/`end`.
 
 
-        | event | data | |
+        | event | data | sent |
 
         |---|---|---|
 
-        | `opened` | `WatchOpened` | first |
+        | `opened` | `WatchOpened` | first; the header `Kvorum-Revision` has the same revision |
 
-        | `change` | `WatchChange` | all that one revision did, in order, never split, with the revision
-        as its id |
+        | `change` | `WatchChange` | once per revision, never split, with the revision as its id |
 
-        | `bookmark` | `WatchBookmark` | with `bookmarks=true`, at each heartbeat |
+        | `bookmark` | `WatchBookmark` | at each heartbeat, with `bookmarks=true` |
 
-        | `cancelled` | `WatchCancelled` | last: why the stream ends and where to go on |
+        | `cancelled` | `WatchCancelled` | last, with the reason and where to resume |
 
 
-        No change is left out or told twice, and a stream that was cut off goes on with `Last-Event-ID`.
-        Any node will do; one that is behind tells later. Who reads too slowly is cut off with the reason
-        `lagging`, and can go on from history. The header `Kvorum-Revision` says the same as the first
-        event.
+        No change is skipped or repeated. An interrupted stream resumes on any node with `Last-Event-ID`.
+        A client that reads too slowly is cancelled with the reason `lagging`. Returns 429 if the node
+        has WATCHERS_MAX watches.
 
 
         ```
-
-        retry: 1000
-
-        id: 41
-
-        event: opened
-
-        data: {"revision":41}
-
 
         id: 42
 
         event: change
 
-        data: {"revision":42,"events":[{"type":"put","key":"colour","value":"green","createRevision":7,"modRevision":42,"version":3}]}
-
-
-        : heartbeat
-
-
-        event: cancelled
-
-        data: {"reason":"stopping","resumeRevision":43,"detail":"this node stops"}
-
+        data: {"revision":42,"events":[{"type":"delete","key":"colour"}]}
 
         ```'
+      operationId: watchKeys
+      parameters:
+      - name: key
+        in: query
+        required: false
+        description: Select only this key.
+        schema:
+          type: string
+          minLength: 1
+      - name: prefix
+        in: query
+        required: false
+        description: Select keys with this prefix, or all if empty.
+        example: config/
+        schema:
+          type: string
+      - name: start
+        in: query
+        required: false
+        description: First key of the range, inclusive.
+        schema:
+          type: string
+      - name: end
+        in: query
+        required: false
+        description: End of the range, exclusive.
+        schema:
+          type: string
+      - name: fromRevision
+        in: query
+        required: false
+        description: Start with the changes of this revision, which may be the store's next one. By default,
+          only future changes are sent.
+        schema:
+          type: integer
+          minimum: 1
+          format: int64
+      - name: previous
+        in: query
+        required: false
+        description: Include each key as it was before the change.
+        schema:
+          type: boolean
+          default: false
+      - name: types
+        in: query
+        required: false
+        description: Send only these changes.
+        style: form
+        explode: false
+        schema:
+          items:
+            type: string
+            enum:
+            - put
+            - delete
+          type: array
+          minItems: 1
+      - name: heartbeatSeconds
+        in: query
+        required: false
+        description: Send a comment or a bookmark after this many seconds without an event.
+        schema:
+          type: integer
+          maximum: 300
+          minimum: 1
+          default: 15
+          format: int64
+      - name: bookmarks
+        in: query
+        required: false
+        description: Send heartbeats as `bookmark` events.
+        schema:
+          type: boolean
+          default: false
+      - name: preview
+        in: query
+        required: false
+        description: Return only this many characters of each value, as `preview`, and its `sizeBytes`.
+        schema:
+          type: integer
+          maximum: 1000
+          minimum: 1
+          format: int64
+      - name: Last-Event-ID
+        in: header
+        required: false
+        description: Resume after the event with this id. `EventSource` sends it when it reconnects, so
+          it overrides `fromRevision`.
+        schema:
+          type: string
+          pattern: ^[0-9]{0,18}$
       responses:
         '200':
-          description: A stream that stays open.
+          description: One server-sent event of a stream that stays open.
           content:
             text/event-stream:
               schema:
@@ -2729,165 +1391,187 @@ paths:
               example:
                 event: opened
                 data: '{"revision":41}'
-                id: '41'
-                retry: 1000
         '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: the query does not say which keys; give key, prefix, or start and end
-                instance: /watch
-                error: the query does not say which keys; give key, prefix, or start and end
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /watch
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /watch
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '410':
-          description: 'The history from that revision on is forgotten: read the keys anew, and watch
-            from there.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:compacted
-                title: Compacted
-                status: 410
-                detail: changes before revision 9001 are forgotten, so it cannot be watched from 12
-                instance: /watch
-                error: changes before revision 9001 are forgotten, so it cannot be watched from 12
-                isLeader: true
-                leaderId: Node-1
-                oldestRevision: 9001
+          $ref: '#/components/responses/Compacted'
         '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: key has 2048 bytes; at most 1024 are allowed
-                instance: /watch
-                error: key has 2048 bytes; at most 1024 are allowed
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/TooLarge'
         '429':
-          description: This node serves as many watches as it may (WATCHERS_MAX).
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: this node serves 20000 watches already; watch at another one
-                instance: /watch
-                error: this node serves 20000 watches already; watch at another one
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /watch
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: This node stops, or serves nobody.
+          $ref: '#/components/responses/NoLeader'
+  /leases/{id}:
+    get:
+      tags:
+      - leases
+      summary: Get a lease
+      description: Returns its remaining time and, optionally, its keys. Linearizable.
+      operationId: findLease
+      parameters:
+      - name: id
+        in: path
+        required: true
+        description: Lease id.
+        example: worker-7
+        schema:
+          type: string
+          pattern: ^[A-Za-z0-9._-]{1,64}$
+      - name: keys
+        in: query
+        required: false
+        description: Include the first 10,000 attached keys.
+        schema:
+          type: boolean
+          default: false
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      responses:
+        '200':
+          description: A lease.
           content:
-            application/problem+json:
+            application/json:
               schema:
-                $ref: '#/components/schemas/Problem'
+                $ref: '#/components/schemas/LeaseAnswer'
               example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: this node is stopping; watch at another one
-                instance: /watch
-                error: this node is stopping; watch at another one
                 isLeader: true
                 leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+                requestId: 2a599fd1f6949ec5-1
+                id: worker-7
+                ttlSeconds: 10
+                remainingSeconds: 7.5
+                keyCount: 3
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '404':
+          $ref: '#/components/responses/LeaseNotFound'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+    delete:
+      tags:
+      - leases
+      summary: Revoke a lease
+      description: Its first 10,000 keys are deleted at one revision. Any others are deleted at later
+        revisions, and can be read until then.
+      operationId: revokeLease
       parameters:
-      - $ref: '#/components/parameters/SelectKey'
-      - $ref: '#/components/parameters/SelectPrefix'
-      - $ref: '#/components/parameters/SelectStart'
-      - $ref: '#/components/parameters/SelectEnd'
-      - $ref: '#/components/parameters/FromRevision'
-      - $ref: '#/components/parameters/Previous'
-      - $ref: '#/components/parameters/WatchTypes'
-      - $ref: '#/components/parameters/HeartbeatSeconds'
-      - $ref: '#/components/parameters/Bookmarks'
-      - $ref: '#/components/parameters/Preview'
-      - $ref: '#/components/parameters/LastEventId'
+      - name: id
+        in: path
+        required: true
+        description: Lease id.
+        example: worker-7
+        schema:
+          type: string
+          pattern: ^[A-Za-z0-9._-]{1,64}$
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      responses:
+        '200':
+          description: The lease was revoked.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/RevokeAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                requestId: 2a599fd1f6949ec5-1
+                revision: 42
+                deleted: 3
+          headers:
+            Idempotent-Replayed:
+              description: Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.
+              schema:
+                type: string
+              example: 'true'
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '404':
+          $ref: '#/components/responses/LeaseNotFound'
+        '409':
+          $ref: '#/components/responses/Conflict'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
   /leases:
     get:
       tags:
       - leases
+      summary: List leases
+      description: Ordered by id. Pass the last id as `after` to get the next page. Linearizable.
       operationId: listLeases
-      summary: All leases, page by page
-      description: Ordered by id; go on behind the last one here with `after`. Linearizable.
+      parameters:
+      - name: after
+        in: query
+        required: false
+        description: Start the page after this id.
+        schema:
+          type: string
+      - name: limit
+        in: query
+        required: false
+        description: Maximum number of items to return.
+        schema:
+          type: integer
+          maximum: 1000
+          minimum: 1
+          default: 100
+          format: int64
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
       responses:
         '200':
-          description: One page.
+          description: A page of leases, ordered by id.
           content:
             application/json:
               schema:
@@ -2901,124 +1585,51 @@ paths:
                   ttlSeconds: 10
                   remainingSeconds: 7.5
                   keyCount: 3
-                more: false
+                more: true
         '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: limit='0' must be a whole number, 1 to 1000
-                instance: /leases
-                error: limit='0' must be a whole number, 1 to 1000
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /leases
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /leases
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /leases
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /leases
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /leases
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-      parameters:
-      - $ref: '#/components/parameters/LeaseAfter'
-      - $ref: '#/components/parameters/ListLimit'
-      - $ref: '#/components/parameters/IdempotencyKey'
+          $ref: '#/components/responses/NoLeader'
     post:
       tags:
       - leases
-      operationId: grantLease
       summary: Grant a lease
-      description: 'Keys that are put with it are deleted when it ends: `ttlSeconds` after it was granted
-        or kept alive, in the cluster''s own time, or when it is revoked.'
+      description: Attached keys are deleted when the lease is revoked, or `ttlSeconds` of cluster time
+        after it was granted or last renewed. Returns 409 if the id is in use, and 404 if this is a retry
+        and the lease has expired since.
+      operationId: grantLease
+      parameters:
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/GrantBody'
+            example:
+              ttlSeconds: 10
+              id: worker-7
+        required: true
       responses:
         '201':
-          description: Granted.
+          description: The lease was granted.
           content:
             application/json:
               schema:
@@ -3031,591 +1642,70 @@ paths:
                 ttlSeconds: 10
                 revision: 42
           headers:
+            Idempotent-Replayed:
+              description: Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.
+              schema:
+                type: string
+              example: 'true'
             Location:
-              $ref: '#/components/headers/LeaseLocation'
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+              description: Path of the lease.
+              schema:
+                type: string
+              example: /leases/worker-7
         '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: ttlSeconds must be 1 to 31536000 seconds, not 0.5
-                instance: /leases
-                error: ttlSeconds must be 1 to 31536000 seconds, not 0.5
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /leases
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /leases
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '404':
-          description: It repeats a request (Idempotency-Key) whose lease has ended.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:lease-not-found
-                title: Lease not found
-                status: 404
-                detail: 'there is no lease ''worker-7'': it never was, or it has ended'
-                instance: /leases
-                error: 'there is no lease ''worker-7'': it never was, or it has ended'
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+          $ref: '#/components/responses/LeaseNotFound'
         '409':
-          description: There is a lease of this id.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:conflict
-                title: Conflict
-                status: 409
-                detail: there is a lease of this id
-                instance: /leases
-                error: there is a lease of this id
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+          $ref: '#/components/responses/Conflict'
         '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the body is larger than 4096 bytes, the most this node reads
-                instance: /leases
-                error: the body is larger than 4096 bytes, the most this node reads
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/TooLarge'
         '415':
-          description: The body is of a type, or encoded in a way, that is not understood here. Nothing
-            was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unsupported-media-type
-                title: Unsupported media type
-                status: 415
-                detail: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                instance: /leases
-                error: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/UnsupportedMediaType'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /leases
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /leases
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /leases
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/NoLeader'
         '504':
-          description: 'The outcome is unknown: the write may yet be applied. `detail` says how to find
-            out.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:outcome-unknown
-                title: Outcome unknown
-                status: 504
-                detail: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                instance: /leases
-                error: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
+          $ref: '#/components/responses/OutcomeUnknown'
         '507':
-          description: There are as many leases as there may be.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:full
-                title: Store full
-                status: 507
-                detail: 'there are as many leases as there may be: revoke some'
-                instance: /leases
-                error: 'there are as many leases as there may be: revoke some'
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
-      parameters:
-      - $ref: '#/components/parameters/IdempotencyKey'
-      requestBody:
-        required: true
-        content:
-          application/json:
-            schema:
-              $ref: '#/components/schemas/GrantBody'
-            example:
-              ttlSeconds: 10
-              id: worker-7
-  /leases/{id}:
-    get:
-      tags:
-      - leases
-      operationId: findLease
-      summary: One lease
-      description: How long it still lives, and the keys that end with it. Linearizable.
-      responses:
-        '200':
-          description: It lives.
-          content:
-            application/json:
-              schema:
-                $ref: '#/components/schemas/LeaseAnswer'
-              example:
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-                id: worker-7
-                ttlSeconds: 10
-                remainingSeconds: 7.5
-                keyCount: 1
-                keys:
-                - services/web/7
-        '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: 'the id in the path ''a b'' is no id of a lease: 1 to 64 letters, digits, dots,
-                  underscores or dashes'
-                instance: /leases/worker-7
-                error: 'the id in the path ''a b'' is no id of a lease: 1 to 64 letters, digits, dots,
-                  underscores or dashes'
-                isLeader: true
-                leaderId: Node-1
-        '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /leases/worker-7
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
-        '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /leases/worker-7
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
-        '404':
-          description: There is no such lease, or it has ended.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:lease-not-found
-                title: Lease not found
-                status: 404
-                detail: 'there is no lease ''worker-7'': it never was, or it has ended'
-                instance: /leases/worker-7
-                error: 'there is no lease ''worker-7'': it never was, or it has ended'
-                isLeader: true
-                leaderId: Node-1
-        '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /leases/worker-7
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /leases/worker-7
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
-        '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /leases/worker-7
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-      parameters:
-      - $ref: '#/components/parameters/LeaseInPath'
-      - $ref: '#/components/parameters/KeysOfLease'
-      - $ref: '#/components/parameters/IdempotencyKey'
-    delete:
-      tags:
-      - leases
-      operationId: revokeLease
-      summary: End a lease
-      description: At once; its keys are deleted, all at one revision. If there are more than 10,000,
-        these are the first ones; the others can be read a little longer, and go at later revisions.
-      responses:
-        '200':
-          description: Ended.
-          content:
-            application/json:
-              schema:
-                $ref: '#/components/schemas/RevokeAnswer'
-              example:
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-                revision: 43
-                deleted: 3
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
-        '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: 'the id in the path ''a b'' is no id of a lease: 1 to 64 letters, digits, dots,
-                  underscores or dashes'
-                instance: /leases/worker-7
-                error: 'the id in the path ''a b'' is no id of a lease: 1 to 64 letters, digits, dots,
-                  underscores or dashes'
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
-        '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /leases/worker-7
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
-        '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /leases/worker-7
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
-        '404':
-          description: There is no such lease, or it has ended.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:lease-not-found
-                title: Lease not found
-                status: 404
-                detail: 'there is no lease ''worker-7'': it never was, or it has ended'
-                instance: /leases/worker-7
-                error: 'there is no lease ''worker-7'': it never was, or it has ended'
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
-        '409':
-          description: It is unknown what became of an earlier attempt under the same Idempotency-Key.
-            Nothing was applied now.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:conflict
-                title: Conflict
-                status: 409
-                detail: an earlier attempt may have been applied and forgotten
-                instance: /leases/worker-7
-                error: an earlier attempt may have been applied and forgotten
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
-        '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /leases/worker-7
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /leases/worker-7
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
-        '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /leases/worker-7
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '504':
-          description: 'The outcome is unknown: the write may yet be applied. `detail` says how to find
-            out.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:outcome-unknown
-                title: Outcome unknown
-                status: 504
-                detail: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                instance: /leases/worker-7
-                error: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
-      parameters:
-      - $ref: '#/components/parameters/LeaseInPath'
-      - $ref: '#/components/parameters/IdempotencyKey'
+          $ref: '#/components/responses/Full'
   /leases/{id}/keepalive:
     post:
       tags:
       - leases
+      summary: Renew a lease
+      description: Restarts its time to live. An expired lease cannot be renewed.
       operationId: keepLeaseAlive
-      summary: Keep a lease alive
-      description: Its time to live begins anew. Once it has ended, it cannot be revived.
+      parameters:
+      - name: id
+        in: path
+        required: true
+        description: Lease id.
+        example: worker-7
+        schema:
+          type: string
+          pattern: ^[A-Za-z0-9._-]{1,64}$
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
       responses:
         '200':
-          description: It lives on.
+          description: The lease was renewed.
           content:
             application/json:
               schema:
@@ -3626,321 +1716,72 @@ paths:
                 requestId: 2a599fd1f6949ec5-1
                 id: worker-7
                 ttlSeconds: 10
-                remainingSeconds: 10
+                remainingSeconds: 7.5
           headers:
             Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+              description: Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.
+              schema:
+                type: string
+              example: 'true'
         '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: 'the id in the path ''a b'' is no id of a lease: 1 to 64 letters, digits, dots,
-                  underscores or dashes'
-                instance: /leases/worker-7/keepalive
-                error: 'the id in the path ''a b'' is no id of a lease: 1 to 64 letters, digits, dots,
-                  underscores or dashes'
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /leases/worker-7/keepalive
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /leases/worker-7/keepalive
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '404':
-          description: There is no such lease, or it has ended.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:lease-not-found
-                title: Lease not found
-                status: 404
-                detail: 'there is no lease ''worker-7'': it never was, or it has ended'
-                instance: /leases/worker-7/keepalive
-                error: 'there is no lease ''worker-7'': it never was, or it has ended'
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+          $ref: '#/components/responses/LeaseNotFound'
         '409':
-          description: It is unknown what became of an earlier attempt under the same Idempotency-Key.
-            Nothing was applied now.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:conflict
-                title: Conflict
-                status: 409
-                detail: an earlier attempt may have been applied and forgotten
-                instance: /leases/worker-7/keepalive
-                error: an earlier attempt may have been applied and forgotten
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+          $ref: '#/components/responses/Conflict'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /leases/worker-7/keepalive
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /leases/worker-7/keepalive
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /leases/worker-7/keepalive
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/NoLeader'
         '504':
-          description: 'The outcome is unknown: the write may yet be applied. `detail` says how to find
-            out.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:outcome-unknown
-                title: Outcome unknown
-                status: 504
-                detail: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                instance: /leases/worker-7/keepalive
-                error: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
-      parameters:
-      - $ref: '#/components/parameters/LeaseInPath'
-      - $ref: '#/components/parameters/IdempotencyKey'
-  /locks:
-    get:
-      tags:
-      - locks
-      operationId: listLocks
-      summary: Locks that somebody claims
-      description: A page of names, in the order of their percent-encoded form. Linearizable.
-      responses:
-        '200':
-          description: One page.
-          content:
-            application/json:
-              schema:
-                $ref: '#/components/schemas/NamesAnswer'
-              example:
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-                names:
-                - reports
-                - reports/daily
-                more: false
-        '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: limit='0' must be a whole number, 1 to 1000
-                instance: /locks
-                error: limit='0' must be a whole number, 1 to 1000
-                isLeader: true
-                leaderId: Node-1
-        '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /locks
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
-        '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /locks
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
-        '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /locks
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /locks
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
-        '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /locks
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-      parameters:
-      - $ref: '#/components/parameters/NameAfter'
-      - $ref: '#/components/parameters/ListLimit'
-      - $ref: '#/components/parameters/IdempotencyKey'
+          $ref: '#/components/responses/OutcomeUnknown'
   /locks/{name}:
     get:
       tags:
       - locks
+      summary: Get the holder and the waiters of a lock
+      description: '`limit` applies to the waiters. A free lock has a null `holder`. Linearizable.'
       operationId: findLock
-      summary: Who holds a lock, and who waits
-      description: A lock that nobody claims is free. `limit` bounds the queue that is shown. Linearizable.
+      parameters:
+      - name: name
+        in: path
+        required: true
+        description: Percent-encoded UTF-8 of at most 256 bytes. Write a slash as `%2F`.
+        example: reports
+        schema:
+          type: string
+          maxLength: 256
+          minLength: 1
+      - name: limit
+        in: query
+        required: false
+        description: Maximum number of items to return.
+        schema:
+          type: integer
+          maximum: 1000
+          minimum: 1
+          default: 100
+          format: int64
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
       responses:
         '200':
-          description: Holder and queue.
+          description: The holder of a lock, and its waiters in order.
           content:
             application/json:
               schema:
@@ -3949,382 +1790,62 @@ paths:
                 isLeader: true
                 leaderId: Node-1
                 requestId: 2a599fd1f6949ec5-1
-                name: reports
+                name: reports/daily
                 holder:
                   lease: worker-7
                   token: 42
                   position: 0
                   value: w7
                 queue:
-                - lease: worker-9
-                  token: 45
-                  position: 1
-                  value: w9
-                more: false
+                - lease: worker-7
+                  token: 42
+                  position: 0
+                  value: w7
+                more: true
         '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: limit='0' must be a whole number, 1 to 1000
-                instance: /locks/reports
-                error: limit='0' must be a whole number, 1 to 1000
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /locks/reports
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /locks/reports
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the name has 300 bytes; at most 256 are allowed
-                instance: /locks/reports
-                error: the name has 300 bytes; at most 256 are allowed
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/TooLarge'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /locks/reports
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /locks/reports
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /locks/reports
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-      parameters:
-      - $ref: '#/components/parameters/LockName'
-      - $ref: '#/components/parameters/ListLimit'
-      - $ref: '#/components/parameters/IdempotencyKey'
+          $ref: '#/components/responses/NoLeader'
     post:
       tags:
       - locks
+      summary: Acquire a lock
+      description: Waiters are served in order of arrival. The lock is released when the lease expires,
+        so keep the lease alive, and pass `token` to the resource that the lock protects. Returns 409
+        if the claim is removed while it waits.
       operationId: acquireLock
-      summary: Claim a lock
-      description: 'First come, first served. The claim ends with its lease: keep that alive while you
-        hold the lock, and give `token` along with everything that you do under it. With `waitSeconds`
-        the answer comes when the claim holds, or when that time is over: then the claim waits in the
-        queue as long as its lease lives, and whoever asks again with the same lease keeps the place.
-        With `ttlSeconds` a lease is made, and renewed until the answer.'
-      responses:
-        '200':
-          description: The claim and its place; see `held`.
-          content:
-            application/json:
-              schema:
-                $ref: '#/components/schemas/ClaimAnswer'
-              example:
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-                name: reports
-                held: true
-                lease: worker-7
-                token: 42
-                position: 0
-                value: w7
-        '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: give either lease, the id of one that exists, or ttlSeconds, to be given a new
-                  one
-                instance: /locks/reports
-                error: give either lease, the id of one that exists, or ttlSeconds, to be given a new
-                  one
-                isLeader: true
-                leaderId: Node-1
-        '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /locks/reports
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
-        '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /locks/reports
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
-        '404':
-          description: There is no such lease, or it has ended.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:lease-not-found
-                title: Lease not found
-                status: 404
-                detail: 'there is no lease ''worker-7'': it never was, or it has ended'
-                instance: /locks/reports
-                error: 'there is no lease ''worker-7'': it never was, or it has ended'
-                isLeader: true
-                leaderId: Node-1
-        '409':
-          description: 'Taken (with `queue: false`), or the claim ended while it waited.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:conflict
-                title: Conflict
-                status: 409
-                detail: '''reports'' is taken by lease worker-9 (token 41)'
-                instance: /locks/reports
-                error: '''reports'' is taken by lease worker-9 (token 41)'
-                isLeader: true
-                leaderId: Node-1
-        '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the body is larger than 4096 bytes, the most this node reads
-                instance: /locks/reports
-                error: the body is larger than 4096 bytes, the most this node reads
-                isLeader: true
-                leaderId: Node-1
-        '415':
-          description: The body is of a type, or encoded in a way, that is not understood here. Nothing
-            was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unsupported-media-type
-                title: Unsupported media type
-                status: 415
-                detail: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                instance: /locks/reports
-                error: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                isLeader: true
-                leaderId: Node-1
-        '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /locks/reports
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /locks/reports
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
-        '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /locks/reports
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '504':
-          description: 'The outcome is unknown: the write may yet be applied. `detail` says how to find
-            out.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:outcome-unknown
-                title: Outcome unknown
-                status: 504
-                detail: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                instance: /locks/reports
-                error: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
-        '507':
-          description: The store is at its quota, or there is no room for this much. `detail` says how
-            much is used. Nothing was changed.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:full
-                title: Store full
-                status: 507
-                detail: 'the write does not fit: 2,040 of 2,048 MiB are used (QUOTA_BYTES); write less,
-                  delete keys, or raise the store''s quota'
-                instance: /locks/reports
-                error: 'the write does not fit: 2,040 of 2,048 MiB are used (QUOTA_BYTES); write less,
-                  delete keys, or raise the store''s quota'
-                isLeader: true
-                leaderId: Node-1
       parameters:
-      - $ref: '#/components/parameters/LockName'
-      - $ref: '#/components/parameters/IdempotencyKey'
-      requestBody:
+      - name: name
+        in: path
         required: true
+        description: Percent-encoded UTF-8 of at most 256 bytes. Write a slash as `%2F`.
+        example: reports
+        schema:
+          type: string
+          maxLength: 256
+          minLength: 1
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      requestBody:
         content:
           application/json:
             schema:
@@ -4333,15 +1854,86 @@ paths:
               ttlSeconds: 30
               value: w7
               waitSeconds: 10
+        required: true
+      responses:
+        '200':
+          description: A claim and its position. Check `held`.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ClaimAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                requestId: 2a599fd1f6949ec5-1
+                name: reports/daily
+                held: true
+                lease: worker-7
+                token: 42
+                position: 0
+                value: w7
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '404':
+          $ref: '#/components/responses/LeaseNotFound'
+        '409':
+          $ref: '#/components/responses/Conflict'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '415':
+          $ref: '#/components/responses/UnsupportedMediaType'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
+        '507':
+          $ref: '#/components/responses/Full'
     delete:
       tags:
       - locks
-      operationId: releaseLock
       summary: Release a lock
-      description: Ends the claim of a lease, whether it holds or waits. The lease lives on.
+      description: Removes the lease's claim, whether it holds the lock or is waiting. The lease is kept.
+      operationId: releaseLock
+      parameters:
+      - name: name
+        in: path
+        required: true
+        description: Percent-encoded UTF-8 of at most 256 bytes. Write a slash as `%2F`.
+        example: reports
+        schema:
+          type: string
+          maxLength: 256
+          minLength: 1
+      - name: lease
+        in: query
+        required: true
+        description: The lease of the claim.
+        example: worker-7
+        schema:
+          type: string
+          pattern: ^[A-Za-z0-9._-]{1,64}$
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
       responses:
         '200':
-          description: There is no such claim any more.
+          description: The lease no longer has a claim.
           content:
             application/json:
               schema:
@@ -4352,161 +1944,59 @@ paths:
                 requestId: 2a599fd1f6949ec5-1
                 released: true
         '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: 'lease is missing: whose claim ends? Add ?lease= and its id'
-                instance: /locks/reports
-                error: 'lease is missing: whose claim ends? Add ?lease= and its id'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /locks/reports
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /locks/reports
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the name has 300 bytes; at most 256 are allowed
-                instance: /locks/reports
-                error: the name has 300 bytes; at most 256 are allowed
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/TooLarge'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /locks/reports
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /locks/reports
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /locks/reports
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/NoLeader'
         '504':
-          description: 'The outcome is unknown: the write may yet be applied. `detail` says how to find
-            out.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:outcome-unknown
-                title: Outcome unknown
-                status: 504
-                detail: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                instance: /locks/reports
-                error: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
-      parameters:
-      - $ref: '#/components/parameters/LockName'
-      - $ref: '#/components/parameters/LeaseOfClaim'
-      - $ref: '#/components/parameters/IdempotencyKey'
-  /elections:
+          $ref: '#/components/responses/OutcomeUnknown'
+  /locks:
     get:
       tags:
-      - elections
-      operationId: listElections
-      summary: Elections under way
-      description: A page of names, in the order of their percent-encoded form. Linearizable.
+      - locks
+      summary: List the locks that are held
+      description: Pass the last name as `after` to get the next page. Linearizable.
+      operationId: listLocks
+      parameters:
+      - name: after
+        in: query
+        required: false
+        description: Start the page after this name.
+        schema:
+          type: string
+      - name: limit
+        in: query
+        required: false
+        description: Maximum number of items to return.
+        schema:
+          type: integer
+          maximum: 1000
+          minimum: 1
+          default: 100
+          format: int64
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
       responses:
         '200':
-          description: One page.
+          description: A page of names, ordered by their percent-encoded form.
           content:
             application/json:
               schema:
@@ -4516,126 +2006,61 @@ paths:
                 leaderId: Node-1
                 requestId: 2a599fd1f6949ec5-1
                 names:
-                - reports
                 - reports/daily
-                more: false
+                more: true
         '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: limit='0' must be a whole number, 1 to 1000
-                instance: /elections
-                error: limit='0' must be a whole number, 1 to 1000
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /elections
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /elections
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /elections
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /elections
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /elections
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-      parameters:
-      - $ref: '#/components/parameters/NameAfter'
-      - $ref: '#/components/parameters/ListLimit'
-      - $ref: '#/components/parameters/IdempotencyKey'
+          $ref: '#/components/responses/NoLeader'
   /elections/{name}:
     get:
       tags:
       - elections
+      summary: Get the leader and the candidates of an election
+      description: '`limit` applies to the other candidates. Linearizable.'
       operationId: findElection
-      summary: Who leads, and who would
-      description: '`limit` bounds the queue that is shown. Linearizable.'
+      parameters:
+      - name: name
+        in: path
+        required: true
+        description: Percent-encoded UTF-8 of at most 256 bytes. Write a slash as `%2F`.
+        example: scheduler
+        schema:
+          type: string
+          maxLength: 256
+          minLength: 1
+      - name: limit
+        in: query
+        required: false
+        description: Maximum number of items to return.
+        schema:
+          type: integer
+          maximum: 1000
+          minimum: 1
+          default: 100
+          format: int64
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
       responses:
         '200':
-          description: Leader and candidates.
+          description: The leader of an election, and the other candidates in order.
           content:
             application/json:
               schema:
@@ -4644,153 +2069,72 @@ paths:
                 isLeader: true
                 leaderId: Node-1
                 requestId: 2a599fd1f6949ec5-1
-                name: scheduler
+                name: reports/daily
                 leader:
                   lease: worker-7
                   token: 42
                   position: 0
                   value: w7
                 queue:
-                - lease: worker-9
-                  token: 45
-                  position: 1
-                  value: w9
-                more: false
+                - lease: worker-7
+                  token: 42
+                  position: 0
+                  value: w7
+                more: true
         '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: limit='0' must be a whole number, 1 to 1000
-                instance: /elections/scheduler
-                error: limit='0' must be a whole number, 1 to 1000
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /elections/scheduler
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /elections/scheduler
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the name has 300 bytes; at most 256 are allowed
-                instance: /elections/scheduler
-                error: the name has 300 bytes; at most 256 are allowed
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/TooLarge'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /elections/scheduler
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /elections/scheduler
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /elections/scheduler
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-      parameters:
-      - $ref: '#/components/parameters/ElectionName'
-      - $ref: '#/components/parameters/ListLimit'
-      - $ref: '#/components/parameters/IdempotencyKey'
-    post:
+          $ref: '#/components/responses/NoLeader'
+    put:
       tags:
       - elections
-      operationId: campaign
-      summary: Stand for election
-      description: 'The first candidate leads until it resigns or its lease ends, then the next one. `value`
-        is what the leader proclaims. With `waitSeconds` the answer comes when the claim holds, or when
-        that time is over: then the claim waits in the queue as long as its lease lives, and whoever asks
-        again with the same lease keeps the place. With `ttlSeconds` a lease is made, and renewed until
-        the answer.'
+      summary: Update the leader's value
+      description: Observers are notified, and the token does not change. Returns 409 unless the lease
+        leads.
+      operationId: proclaim
+      parameters:
+      - name: name
+        in: path
+        required: true
+        description: Percent-encoded UTF-8 of at most 256 bytes. Write a slash as `%2F`.
+        example: scheduler
+        schema:
+          type: string
+          maxLength: 256
+          minLength: 1
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/ProclaimBody'
+            example:
+              lease: worker-7
+              value: w7, busy
+        required: true
       responses:
         '200':
-          description: The claim and its place; see `held`.
+          description: A claim and its position. Check `held`.
           content:
             application/json:
               schema:
@@ -4799,227 +2143,65 @@ paths:
                 isLeader: true
                 leaderId: Node-1
                 requestId: 2a599fd1f6949ec5-1
-                name: scheduler
+                name: reports/daily
                 held: true
                 lease: worker-7
                 token: 42
                 position: 0
                 value: w7
         '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: give either lease, the id of one that exists, or ttlSeconds, to be given a new
-                  one
-                instance: /elections/scheduler
-                error: give either lease, the id of one that exists, or ttlSeconds, to be given a new
-                  one
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /elections/scheduler
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /elections/scheduler
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '404':
-          description: There is no such lease, or it has ended.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:lease-not-found
-                title: Lease not found
-                status: 404
-                detail: 'there is no lease ''worker-7'': it never was, or it has ended'
-                instance: /elections/scheduler
-                error: 'there is no lease ''worker-7'': it never was, or it has ended'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/LeaseNotFound'
         '409':
-          description: 'Taken (with `queue: false`), or the claim ended while it waited.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:conflict
-                title: Conflict
-                status: 409
-                detail: '''reports'' is taken by lease worker-9 (token 41)'
-                instance: /elections/scheduler
-                error: '''reports'' is taken by lease worker-9 (token 41)'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/Conflict'
         '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the body is larger than 4096 bytes, the most this node reads
-                instance: /elections/scheduler
-                error: the body is larger than 4096 bytes, the most this node reads
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/TooLarge'
         '415':
-          description: The body is of a type, or encoded in a way, that is not understood here. Nothing
-            was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unsupported-media-type
-                title: Unsupported media type
-                status: 415
-                detail: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                instance: /elections/scheduler
-                error: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/UnsupportedMediaType'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /elections/scheduler
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /elections/scheduler
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /elections/scheduler
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/NoLeader'
         '504':
-          description: 'The outcome is unknown: the write may yet be applied. `detail` says how to find
-            out.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:outcome-unknown
-                title: Outcome unknown
-                status: 504
-                detail: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                instance: /elections/scheduler
-                error: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
+          $ref: '#/components/responses/OutcomeUnknown'
         '507':
-          description: The store is at its quota, or there is no room for this much. `detail` says how
-            much is used. Nothing was changed.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:full
-                title: Store full
-                status: 507
-                detail: 'the write does not fit: 2,040 of 2,048 MiB are used (QUOTA_BYTES); write less,
-                  delete keys, or raise the store''s quota'
-                instance: /elections/scheduler
-                error: 'the write does not fit: 2,040 of 2,048 MiB are used (QUOTA_BYTES); write less,
-                  delete keys, or raise the store''s quota'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/Full'
+    post:
+      tags:
+      - elections
+      summary: Campaign in an election
+      description: The first candidate leads until it resigns or its lease expires. Observers see the
+        leader's `value`. Returns 409 if the candidate is removed while it waits.
+      operationId: campaign
       parameters:
-      - $ref: '#/components/parameters/ElectionName'
-      - $ref: '#/components/parameters/IdempotencyKey'
-      requestBody:
+      - name: name
+        in: path
         required: true
+        description: Percent-encoded UTF-8 of at most 256 bytes. Write a slash as `%2F`.
+        example: scheduler
+        schema:
+          type: string
+          maxLength: 256
+          minLength: 1
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      requestBody:
         content:
           application/json:
             schema:
@@ -5028,15 +2210,10 @@ paths:
               ttlSeconds: 30
               value: w7
               waitSeconds: 10
-    put:
-      tags:
-      - elections
-      operationId: proclaim
-      summary: Say something as the leader
-      description: Changes the leader's `value`, which observers are told at once; its token stays.
+        required: true
       responses:
         '200':
-          description: Said.
+          description: A claim and its position. Check `held`.
           content:
             application/json:
               schema:
@@ -5045,243 +2222,74 @@ paths:
                 isLeader: true
                 leaderId: Node-1
                 requestId: 2a599fd1f6949ec5-1
-                name: scheduler
+                name: reports/daily
                 held: true
                 lease: worker-7
                 token: 42
                 position: 0
-                value: w7, busy
+                value: w7
         '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: 'the body has the wrong fields: missing ''value''; expected {"lease": "id", "value":
-                  any JSON}'
-                instance: /elections/scheduler
-                error: 'the body has the wrong fields: missing ''value''; expected {"lease": "id", "value":
-                  any JSON}'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /elections/scheduler
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /elections/scheduler
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '404':
-          description: There is no such lease, or it has ended.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:lease-not-found
-                title: Lease not found
-                status: 404
-                detail: 'there is no lease ''worker-7'': it never was, or it has ended'
-                instance: /elections/scheduler
-                error: 'there is no lease ''worker-7'': it never was, or it has ended'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/LeaseNotFound'
         '409':
-          description: The lease does not lead.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:conflict
-                title: Conflict
-                status: 409
-                detail: 'the lease worker-9 does not hold ''scheduler'': only its holder may speak'
-                instance: /elections/scheduler
-                error: 'the lease worker-9 does not hold ''scheduler'': only its holder may speak'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/Conflict'
         '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the body is larger than 4096 bytes, the most this node reads
-                instance: /elections/scheduler
-                error: the body is larger than 4096 bytes, the most this node reads
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/TooLarge'
         '415':
-          description: The body is of a type, or encoded in a way, that is not understood here. Nothing
-            was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unsupported-media-type
-                title: Unsupported media type
-                status: 415
-                detail: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                instance: /elections/scheduler
-                error: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/UnsupportedMediaType'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /elections/scheduler
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /elections/scheduler
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /elections/scheduler
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/NoLeader'
         '504':
-          description: 'The outcome is unknown: the write may yet be applied. `detail` says how to find
-            out.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:outcome-unknown
-                title: Outcome unknown
-                status: 504
-                detail: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                instance: /elections/scheduler
-                error: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
+          $ref: '#/components/responses/OutcomeUnknown'
         '507':
-          description: The store is at its quota, or there is no room for this much. `detail` says how
-            much is used. Nothing was changed.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:full
-                title: Store full
-                status: 507
-                detail: 'the write does not fit: 2,040 of 2,048 MiB are used (QUOTA_BYTES); write less,
-                  delete keys, or raise the store''s quota'
-                instance: /elections/scheduler
-                error: 'the write does not fit: 2,040 of 2,048 MiB are used (QUOTA_BYTES); write less,
-                  delete keys, or raise the store''s quota'
-                isLeader: true
-                leaderId: Node-1
-      parameters:
-      - $ref: '#/components/parameters/ElectionName'
-      - $ref: '#/components/parameters/IdempotencyKey'
-      requestBody:
-        required: true
-        content:
-          application/json:
-            schema:
-              $ref: '#/components/schemas/ProclaimBody'
-            example:
-              lease: worker-7
-              value: w7, busy
+          $ref: '#/components/responses/Full'
     delete:
       tags:
       - elections
+      summary: Resign from an election
+      description: Withdraws the lease's candidacy, whether it leads or not. The lease is kept.
       operationId: resign
-      summary: Resign
-      description: Ends the candidacy of a lease, whether it leads or not. The lease lives on.
+      parameters:
+      - name: name
+        in: path
+        required: true
+        description: Percent-encoded UTF-8 of at most 256 bytes. Write a slash as `%2F`.
+        example: scheduler
+        schema:
+          type: string
+          maxLength: 256
+          minLength: 1
+      - name: lease
+        in: query
+        required: true
+        description: The lease of the claim.
+        example: worker-7
+        schema:
+          type: string
+          pattern: ^[A-Za-z0-9._-]{1,64}$
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
       responses:
         '200':
-          description: There is no such claim any more.
+          description: The lease no longer has a claim.
           content:
             application/json:
               schema:
@@ -5292,474 +2300,143 @@ paths:
                 requestId: 2a599fd1f6949ec5-1
                 released: true
         '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: 'lease is missing: whose claim ends? Add ?lease= and its id'
-                instance: /elections/scheduler
-                error: 'lease is missing: whose claim ends? Add ?lease= and its id'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /elections/scheduler
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /elections/scheduler
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the name has 300 bytes; at most 256 are allowed
-                instance: /elections/scheduler
-                error: the name has 300 bytes; at most 256 are allowed
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/TooLarge'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /elections/scheduler
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /elections/scheduler
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /elections/scheduler
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/NoLeader'
         '504':
-          description: 'The outcome is unknown: the write may yet be applied. `detail` says how to find
-            out.'
+          $ref: '#/components/responses/OutcomeUnknown'
+  /elections:
+    get:
+      tags:
+      - elections
+      summary: List the elections that have candidates
+      description: Pass the last name as `after` to get the next page. Linearizable.
+      operationId: listElections
+      parameters:
+      - name: after
+        in: query
+        required: false
+        description: Start the page after this name.
+        schema:
+          type: string
+      - name: limit
+        in: query
+        required: false
+        description: Maximum number of items to return.
+        schema:
+          type: integer
+          maximum: 1000
+          minimum: 1
+          default: 100
+          format: int64
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      responses:
+        '200':
+          description: A page of names, ordered by their percent-encoded form.
           content:
-            application/problem+json:
+            application/json:
               schema:
-                $ref: '#/components/schemas/Problem'
+                $ref: '#/components/schemas/NamesAnswer'
               example:
-                type: urn:kvorum:problem:outcome-unknown
-                title: Outcome unknown
-                status: 504
-                detail: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                instance: /elections/scheduler
-                error: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
                 isLeader: true
                 leaderId: Node-1
                 requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
-      parameters:
-      - $ref: '#/components/parameters/ElectionName'
-      - $ref: '#/components/parameters/LeaseOfClaim'
-      - $ref: '#/components/parameters/IdempotencyKey'
+                names:
+                - reports/daily
+                more: true
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
   /elections/{name}/observe:
     get:
       tags:
       - elections
+      summary: Observe the leader of an election
+      description: 'Streams server-sent events: `leader` (data: `LeaderEvent`) at the start and after
+        each change, and `cancelled` at the end, as in `/watch`. The first event is linearizable.'
       operationId: observeElection
-      summary: Follow who leads
-      description: 'Server-sent events: `leader` with who leads now (data: `LeaderEvent`) at the start
-        and whenever that changes, and `cancelled` at the end, as in `/watch`. The first event shows everything
-        that was acknowledged before the request.'
+      parameters:
+      - name: name
+        in: path
+        required: true
+        description: Percent-encoded UTF-8 of at most 256 bytes. Write a slash as `%2F`.
+        example: scheduler
+        schema:
+          type: string
+          maxLength: 256
+          minLength: 1
+      - name: heartbeatSeconds
+        in: query
+        required: false
+        description: Send a comment or a bookmark after this many seconds without an event.
+        schema:
+          type: integer
+          maximum: 300
+          minimum: 1
+          default: 15
+          format: int64
       responses:
         '200':
-          description: A stream that stays open.
+          description: One server-sent event of a stream that stays open.
           content:
             text/event-stream:
               schema:
                 $ref: '#/components/schemas/StreamEvent'
               example:
-                event: leader
-                data: '{"name":"scheduler","leader":{"lease":"worker-7","token":42,"position":0,"value":"w7"}}'
-                retry: 1000
+                event: opened
+                data: '{"revision":41}'
         '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: heartbeatSeconds='0' must be a whole number, 1 to 300
-                instance: /elections/scheduler/observe
-                error: heartbeatSeconds='0' must be a whole number, 1 to 300
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /elections/scheduler/observe
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /elections/scheduler/observe
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the name has 300 bytes; at most 256 are allowed
-                instance: /elections/scheduler/observe
-                error: the name has 300 bytes; at most 256 are allowed
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/TooLarge'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /elections/scheduler/observe
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /elections/scheduler/observe
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /elections/scheduler/observe
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-      parameters:
-      - $ref: '#/components/parameters/ElectionName'
-      - $ref: '#/components/parameters/HeartbeatSeconds'
+          $ref: '#/components/responses/NoLeader'
   /auth/login:
     post:
       tags:
       - users
+      summary: Log in with a password
+      description: The token expires TOKEN_TTL_S after its last use. Logging out or changing the password
+        revokes it.
       operationId: login
-      summary: Sign in with a password
-      description: The token ends some time after its last use (TOKEN_TTL_S), by `/auth/logout`, or with
-        the password. Web pages ask for a cookie instead.
-      responses:
-        '200':
-          description: Signed in.
-          content:
-            application/json:
-              schema:
-                $ref: '#/components/schemas/LoginAnswer'
-              example:
-                user: ann
-                id: 9f86d081884c7d65
-                token: kvt_9f86d081884c7d65_2a_60303ae2…
-          headers:
-            Set-Cookie:
-              $ref: '#/components/headers/LoginCookie'
-        '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: a password has 12 characters at least
-                instance: /auth/login
-                error: a password has 12 characters at least
-                isLeader: true
-                leaderId: Node-1
-        '401':
-          description: Not signed in.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: authentication failed, invalid user ID or password
-                instance: /auth/login
-                error: authentication failed, invalid user ID or password
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
-        '409':
-          description: '`detail` says why.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:user-change-refused
-                title: Change of users refused
-                status: 409
-                detail: authentication is not enabled
-                instance: /auth/login
-                error: authentication is not enabled
-                isLeader: true
-                leaderId: Node-1
-        '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the body is larger than 4096 bytes, the most this node reads
-                instance: /auth/login
-                error: the body is larger than 4096 bytes, the most this node reads
-                isLeader: true
-                leaderId: Node-1
-        '415':
-          description: The body is of a type, or encoded in a way, that is not understood here. Nothing
-            was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unsupported-media-type
-                title: Unsupported media type
-                status: 415
-                detail: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                instance: /auth/login
-                error: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                isLeader: true
-                leaderId: Node-1
-        '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /auth/login
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /auth/login
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
-        '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /auth/login
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '504':
-          description: 'The outcome is unknown: the write may yet be applied. `detail` says how to find
-            out.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:outcome-unknown
-                title: Outcome unknown
-                status: 504
-                detail: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                instance: /auth/login
-                error: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
       requestBody:
-        required: true
         content:
           application/json:
             schema:
@@ -5767,16 +2444,65 @@ paths:
             example:
               user: ann
               password: correct horse battery
+        required: true
+      responses:
+        '200':
+          description: A login token. `token` is absent if it was set as a cookie.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/LoginAnswer'
+              example:
+                user: ann
+                id: 9f86d081884c7d65
+          headers:
+            Set-Cookie:
+              description: 'With `cookie: true`: the token, under a name that ends with the cluster id.
+                Logging out empties it.'
+              schema:
+                type: string
+              example: kvorum-login-http-5f0c2a9e3b7d1846=kvt_9f86d081884c7d65_2a_60303ae2…; Path=/; HttpOnly;
+                SameSite=Strict
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '409':
+          $ref: '#/components/responses/UserChangeRefused'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '415':
+          $ref: '#/components/responses/UnsupportedMediaType'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
   /auth/logout:
     post:
       tags:
       - users
+      summary: Log out
+      description: Revokes the token that this request was sent with. Returns 409 if there is none.
       operationId: logout
-      summary: End the token that this request came with
-      description: It counts on every node once it is answered.
+      parameters:
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
       responses:
         '200':
-          description: Done.
+          description: The change is in effect on every node.
           content:
             application/json:
               schema:
@@ -5787,194 +2513,42 @@ paths:
                 requestId: 2a599fd1f6949ec5-1
           headers:
             Set-Cookie:
-              $ref: '#/components/headers/LoginCookie'
+              description: 'With `cookie: true`: the token, under a name that ends with the cluster id.
+                Logging out empties it.'
+              schema:
+                type: string
+              example: kvorum-login-http-5f0c2a9e3b7d1846=kvt_9f86d081884c7d65_2a_60303ae2…; Path=/; HttpOnly;
+                SameSite=Strict
         '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: a password has 12 characters at least
-                instance: /auth/users/ann
-                error: a password has 12 characters at least
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /auth/users/ann
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /auth/users/ann
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '409':
-          description: '`detail` says why.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:user-change-refused
-                title: Change of users refused
-                status: 409
-                detail: user name not found
-                instance: /auth/users/ann
-                error: user name not found
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/UserChangeRefused'
         '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the body is larger than 4096 bytes, the most this node reads
-                instance: /auth/users/ann
-                error: the body is larger than 4096 bytes, the most this node reads
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/TooLarge'
         '415':
-          description: The body is of a type, or encoded in a way, that is not understood here. Nothing
-            was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unsupported-media-type
-                title: Unsupported media type
-                status: 415
-                detail: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                instance: /auth/users/ann
-                error: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/UnsupportedMediaType'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /auth/users/ann
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /auth/users/ann
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /auth/users/ann
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/NoLeader'
         '504':
-          description: 'The outcome is unknown: the write may yet be applied. `detail` says how to find
-            out.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:outcome-unknown
-                title: Outcome unknown
-                status: 504
-                detail: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                instance: /auth/users/ann
-                error: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
-      parameters:
-      - $ref: '#/components/parameters/IdempotencyKey'
+          $ref: '#/components/responses/OutcomeUnknown'
   /auth/me:
     get:
       tags:
       - users
+      summary: Get the caller's user, roles and permissions
+      description: Get the caller's user, roles and permissions.
       operationId: whoAmI
-      summary: Who am I, and what may I do?
-      description: Shows every change that was acknowledged before. Only root is told of others.
       responses:
         '200':
-          description: As it is.
+          description: The caller. `user` is absent if the request was not authenticated.
           content:
             application/json:
               schema:
@@ -5983,328 +2557,34 @@ paths:
                 isLeader: true
                 leaderId: Node-1
                 mode: 'on'
-                user: ann
                 roles:
                 - jobs
                 permissions:
                 - access: both
-                  prefix: jobs/
-        '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /auth/users/ann
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
-        '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /auth/users/ann
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
-        '409':
-          description: '`detail` says why.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:user-change-refused
-                title: Change of users refused
-                status: 409
-                detail: user name not found
-                instance: /auth/users/ann
-                error: user name not found
-                isLeader: true
-                leaderId: Node-1
-        '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /auth/users/ann
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /auth/users/ann
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
-        '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /auth/users/ann
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-  /auth/me/password:
-    put:
-      tags:
-      - users
-      operationId: setOwnPassword
-      summary: Change one's own password
-      description: It counts on every node once it is answered.
-      responses:
-        '200':
-          description: Done.
-          content:
-            application/json:
-              schema:
-                $ref: '#/components/schemas/DoneAnswer'
-              example:
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
         '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: a password has 12 characters at least
-                instance: /auth/users/ann
-                error: a password has 12 characters at least
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /auth/users/ann
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /auth/users/ann
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '409':
-          description: '`detail` says why.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:user-change-refused
-                title: Change of users refused
-                status: 409
-                detail: user name not found
-                instance: /auth/users/ann
-                error: user name not found
-                isLeader: true
-                leaderId: Node-1
-        '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the body is larger than 4096 bytes, the most this node reads
-                instance: /auth/users/ann
-                error: the body is larger than 4096 bytes, the most this node reads
-                isLeader: true
-                leaderId: Node-1
-        '415':
-          description: The body is of a type, or encoded in a way, that is not understood here. Nothing
-            was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unsupported-media-type
-                title: Unsupported media type
-                status: 415
-                detail: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                instance: /auth/users/ann
-                error: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/UserChangeRefused'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /auth/users/ann
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /auth/users/ann
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /auth/users/ann
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '504':
-          description: 'The outcome is unknown: the write may yet be applied. `detail` says how to find
-            out.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:outcome-unknown
-                title: Outcome unknown
-                status: 504
-                detail: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                instance: /auth/users/ann
-                error: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
-      parameters:
-      - $ref: '#/components/parameters/IdempotencyKey'
-      requestBody:
-        required: true
-        content:
-          application/json:
-            schema:
-              $ref: '#/components/schemas/PasswordBody'
-            example:
-              password: correct horse battery
+          $ref: '#/components/responses/NoLeader'
   /auth/mode:
     get:
       tags:
       - users
+      summary: Get the authentication mode
+      description: Get the authentication mode.
       operationId: usersMode
-      summary: Whether users count, and for whom
-      description: Shows every change that was acknowledged before. Only root is told of others.
       responses:
         '200':
-          description: As it is.
+          description: The authentication mode, and the clients that mode `on` would reject.
           content:
             application/json:
               schema:
@@ -6312,126 +2592,59 @@ paths:
               example:
                 isLeader: true
                 leaderId: Node-1
-                mode: optional
+                mode: 'on'
                 users: 3
                 hasOpenPeers: false
                 visitors:
                 - address: 10.0.0.7
-                  reason: it sends no credentials
+                  reason: text
                   requests: 3
                   lastSeenSeconds: 12.5
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /auth/users/ann
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /auth/users/ann
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '409':
-          description: '`detail` says why.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:user-change-refused
-                title: Change of users refused
-                status: 409
-                detail: user name not found
-                instance: /auth/users/ann
-                error: user name not found
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/UserChangeRefused'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /auth/users/ann
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /auth/users/ann
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /auth/users/ann
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/NoLeader'
     put:
       tags:
       - users
+      summary: Enable or disable authentication
+      description: Enabling it requires the password of `root`, so that you cannot lock yourself out.
+        Returns 409 if that user does not exist.
       operationId: setUsersMode
-      summary: Switch users on or off
-      description: It counts on every node once it is answered.
+      parameters:
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/ModeBody'
+            example:
+              mode: 'on'
+              password: correct horse battery
+        required: true
       responses:
         '200':
-          description: Done.
+          description: The change is in effect on every node.
           content:
             application/json:
               schema:
@@ -6441,201 +2654,485 @@ paths:
                 leaderId: Node-1
                 requestId: 2a599fd1f6949ec5-1
         '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: a password has 12 characters at least
-                instance: /auth/users/ann
-                error: a password has 12 characters at least
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /auth/users/ann
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /auth/users/ann
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '409':
-          description: '`detail` says why.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:user-change-refused
-                title: Change of users refused
-                status: 409
-                detail: user name not found
-                instance: /auth/users/ann
-                error: user name not found
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/UserChangeRefused'
         '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the body is larger than 4096 bytes, the most this node reads
-                instance: /auth/users/ann
-                error: the body is larger than 4096 bytes, the most this node reads
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/TooLarge'
         '415':
-          description: The body is of a type, or encoded in a way, that is not understood here. Nothing
-            was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unsupported-media-type
-                title: Unsupported media type
-                status: 415
-                detail: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                instance: /auth/users/ann
-                error: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/UnsupportedMediaType'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /auth/users/ann
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /auth/users/ann
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /auth/users/ann
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/NoLeader'
         '504':
-          description: 'The outcome is unknown: the write may yet be applied. `detail` says how to find
-            out.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:outcome-unknown
-                title: Outcome unknown
-                status: 504
-                detail: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                instance: /auth/users/ann
-                error: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
+          $ref: '#/components/responses/OutcomeUnknown'
+  /auth/me/password:
+    put:
+      tags:
+      - users
+      summary: Change the caller's password
+      description: Change the caller's password.
+      operationId: setOwnPassword
       parameters:
-      - $ref: '#/components/parameters/IdempotencyKey'
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
       requestBody:
-        required: true
         content:
           application/json:
             schema:
-              $ref: '#/components/schemas/ModeBody'
+              $ref: '#/components/schemas/PasswordBody'
             example:
-              mode: 'on'
               password: correct horse battery
+        required: true
+      responses:
+        '200':
+          description: The change is in effect on every node.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/DoneAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                requestId: 2a599fd1f6949ec5-1
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '409':
+          $ref: '#/components/responses/UserChangeRefused'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '415':
+          $ref: '#/components/responses/UnsupportedMediaType'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
+  /auth/users/{name}:
+    get:
+      tags:
+      - users
+      summary: Get a user
+      description: Only root can see other users. Linearizable.
+      operationId: findUser
+      parameters:
+      - name: name
+        in: path
+        required: true
+        description: User name, percent-encoded.
+        example: ann
+        schema:
+          type: string
+          minLength: 1
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      responses:
+        '200':
+          description: A user.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/UserAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                requestId: 2a599fd1f6949ec5-1
+                name: ann
+                roles:
+                - jobs
+                hasPassword: true
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '409':
+          $ref: '#/components/responses/UserChangeRefused'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+    put:
+      tags:
+      - users
+      summary: Add a user
+      description: Returns 409 if the user exists.
+      operationId: addUser
+      parameters:
+      - name: name
+        in: path
+        required: true
+        description: User name, percent-encoded.
+        example: ann
+        schema:
+          type: string
+          minLength: 1
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/UserBody'
+            example:
+              password: correct horse battery
+              roles:
+              - jobs
+        required: false
+      responses:
+        '201':
+          description: A user.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/UserAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                requestId: 2a599fd1f6949ec5-1
+                name: ann
+                roles:
+                - jobs
+                hasPassword: true
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '409':
+          $ref: '#/components/responses/UserChangeRefused'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '415':
+          $ref: '#/components/responses/UnsupportedMediaType'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
+    delete:
+      tags:
+      - users
+      summary: Delete a user and revoke their tokens
+      description: Delete a user and revoke their tokens.
+      operationId: deleteUser
+      parameters:
+      - name: name
+        in: path
+        required: true
+        description: User name, percent-encoded.
+        example: ann
+        schema:
+          type: string
+          minLength: 1
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      responses:
+        '200':
+          description: The change is in effect on every node.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/DoneAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                requestId: 2a599fd1f6949ec5-1
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '409':
+          $ref: '#/components/responses/UserChangeRefused'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '415':
+          $ref: '#/components/responses/UnsupportedMediaType'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
+    patch:
+      tags:
+      - users
+      summary: Change a user's password
+      description: Change a user's password.
+      operationId: setPassword
+      parameters:
+      - name: name
+        in: path
+        required: true
+        description: User name, percent-encoded.
+        example: ann
+        schema:
+          type: string
+          minLength: 1
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/PasswordBody'
+            example:
+              password: correct horse battery
+        required: true
+      responses:
+        '200':
+          description: The change is in effect on every node.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/DoneAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                requestId: 2a599fd1f6949ec5-1
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '409':
+          $ref: '#/components/responses/UserChangeRefused'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '415':
+          $ref: '#/components/responses/UnsupportedMediaType'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
+  /auth/users/{name}/roles/{role}:
+    put:
+      tags:
+      - users
+      summary: Grant a role to a user
+      description: Grant a role to a user.
+      operationId: grantRole
+      parameters:
+      - name: name
+        in: path
+        required: true
+        description: User name, percent-encoded.
+        example: ann
+        schema:
+          type: string
+          minLength: 1
+      - name: role
+        in: path
+        required: true
+        description: Role name, percent-encoded.
+        example: jobs
+        schema:
+          type: string
+          minLength: 1
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      responses:
+        '200':
+          description: The change is in effect on every node.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/DoneAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                requestId: 2a599fd1f6949ec5-1
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '409':
+          $ref: '#/components/responses/UserChangeRefused'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '415':
+          $ref: '#/components/responses/UnsupportedMediaType'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
+    delete:
+      tags:
+      - users
+      summary: Revoke a role from a user
+      description: Revoke a role from a user.
+      operationId: revokeRole
+      parameters:
+      - name: name
+        in: path
+        required: true
+        description: User name, percent-encoded.
+        example: ann
+        schema:
+          type: string
+          minLength: 1
+      - name: role
+        in: path
+        required: true
+        description: Role name, percent-encoded.
+        example: jobs
+        schema:
+          type: string
+          minLength: 1
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      responses:
+        '200':
+          description: The change is in effect on every node.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/DoneAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                requestId: 2a599fd1f6949ec5-1
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '409':
+          $ref: '#/components/responses/UserChangeRefused'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '415':
+          $ref: '#/components/responses/UnsupportedMediaType'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
   /auth/users:
     get:
       tags:
       - users
+      summary: List users
+      description: Only root can see other users. Linearizable.
       operationId: listUsers
-      summary: All users
-      description: Shows every change that was acknowledged before. Only root is told of others.
+      parameters:
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
       responses:
         '200':
-          description: As it is.
+          description: The users, ordered by name.
           content:
             application/json:
               schema:
@@ -6649,657 +3146,166 @@ paths:
                   roles:
                   - jobs
                   hasPassword: true
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /auth/users/ann
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /auth/users/ann
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '409':
-          description: '`detail` says why.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:user-change-refused
-                title: Change of users refused
-                status: 409
-                detail: user name not found
-                instance: /auth/users/ann
-                error: user name not found
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/UserChangeRefused'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /auth/users/ann
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /auth/users/ann
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /auth/users/ann
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-  /auth/users/{name}:
+          $ref: '#/components/responses/NoLeader'
+  /auth/roles/{name}:
     get:
       tags:
       - users
-      operationId: findUser
-      summary: One user
-      description: Shows every change that was acknowledged before. Only root is told of others.
+      summary: Get a role
+      description: Get a role.
+      operationId: findRole
+      parameters:
+      - name: name
+        in: path
+        required: true
+        description: Role name, percent-encoded.
+        example: jobs
+        schema:
+          type: string
+          minLength: 1
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
       responses:
         '200':
-          description: As it is.
+          description: A role.
           content:
             application/json:
               schema:
-                $ref: '#/components/schemas/UserAnswer'
+                $ref: '#/components/schemas/RoleAnswer'
               example:
                 isLeader: true
                 leaderId: Node-1
                 requestId: 2a599fd1f6949ec5-1
-                name: ann
-                roles:
-                - jobs
-                hasPassword: true
+                name: jobs
+                permissions:
+                - access: both
+                isFixed: false
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /auth/users/ann
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /auth/users/ann
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '409':
-          description: '`detail` says why.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:user-change-refused
-                title: Change of users refused
-                status: 409
-                detail: user name not found
-                instance: /auth/users/ann
-                error: user name not found
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/UserChangeRefused'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /auth/users/ann
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /auth/users/ann
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /auth/users/ann
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-      parameters:
-      - $ref: '#/components/parameters/UserInPath'
+          $ref: '#/components/responses/NoLeader'
     put:
       tags:
       - users
-      operationId: addUser
-      summary: Add a user
-      description: It counts on every node once it is answered.
+      summary: Add a role
+      description: Returns 409 if the role exists.
+      operationId: addRole
+      parameters:
+      - name: name
+        in: path
+        required: true
+        description: Role name, percent-encoded.
+        example: jobs
+        schema:
+          type: string
+          minLength: 1
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
       responses:
         '201':
-          description: Done.
+          description: A role.
           content:
             application/json:
               schema:
-                $ref: '#/components/schemas/UserAnswer'
+                $ref: '#/components/schemas/RoleAnswer'
               example:
                 isLeader: true
                 leaderId: Node-1
                 requestId: 2a599fd1f6949ec5-1
-                name: ann
-                roles:
-                - jobs
-                hasPassword: true
+                name: jobs
+                permissions:
+                - access: both
+                isFixed: false
         '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: a password has 12 characters at least
-                instance: /auth/users/ann
-                error: a password has 12 characters at least
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /auth/users/ann
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /auth/users/ann
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '409':
-          description: '`detail` says why.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:user-change-refused
-                title: Change of users refused
-                status: 409
-                detail: user name not found
-                instance: /auth/users/ann
-                error: user name not found
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/UserChangeRefused'
         '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the body is larger than 4096 bytes, the most this node reads
-                instance: /auth/users/ann
-                error: the body is larger than 4096 bytes, the most this node reads
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/TooLarge'
         '415':
-          description: The body is of a type, or encoded in a way, that is not understood here. Nothing
-            was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unsupported-media-type
-                title: Unsupported media type
-                status: 415
-                detail: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                instance: /auth/users/ann
-                error: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/UnsupportedMediaType'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /auth/users/ann
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /auth/users/ann
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /auth/users/ann
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/NoLeader'
         '504':
-          description: 'The outcome is unknown: the write may yet be applied. `detail` says how to find
-            out.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:outcome-unknown
-                title: Outcome unknown
-                status: 504
-                detail: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                instance: /auth/users/ann
-                error: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
-      parameters:
-      - $ref: '#/components/parameters/UserInPath'
-      - $ref: '#/components/parameters/IdempotencyKey'
-      requestBody:
-        required: true
-        content:
-          application/json:
-            schema:
-              $ref: '#/components/schemas/UserBody'
-            example:
-              password: correct horse battery
-              roles:
-              - jobs
-    patch:
-      tags:
-      - users
-      operationId: setPassword
-      summary: Give a user a new password
-      description: It counts on every node once it is answered.
-      responses:
-        '200':
-          description: Done.
-          content:
-            application/json:
-              schema:
-                $ref: '#/components/schemas/DoneAnswer'
-              example:
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-        '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: a password has 12 characters at least
-                instance: /auth/users/ann
-                error: a password has 12 characters at least
-                isLeader: true
-                leaderId: Node-1
-        '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /auth/users/ann
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
-        '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /auth/users/ann
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
-        '409':
-          description: '`detail` says why.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:user-change-refused
-                title: Change of users refused
-                status: 409
-                detail: user name not found
-                instance: /auth/users/ann
-                error: user name not found
-                isLeader: true
-                leaderId: Node-1
-        '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the body is larger than 4096 bytes, the most this node reads
-                instance: /auth/users/ann
-                error: the body is larger than 4096 bytes, the most this node reads
-                isLeader: true
-                leaderId: Node-1
-        '415':
-          description: The body is of a type, or encoded in a way, that is not understood here. Nothing
-            was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unsupported-media-type
-                title: Unsupported media type
-                status: 415
-                detail: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                instance: /auth/users/ann
-                error: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                isLeader: true
-                leaderId: Node-1
-        '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /auth/users/ann
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /auth/users/ann
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
-        '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /auth/users/ann
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '504':
-          description: 'The outcome is unknown: the write may yet be applied. `detail` says how to find
-            out.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:outcome-unknown
-                title: Outcome unknown
-                status: 504
-                detail: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                instance: /auth/users/ann
-                error: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
-      parameters:
-      - $ref: '#/components/parameters/UserInPath'
-      - $ref: '#/components/parameters/IdempotencyKey'
-      requestBody:
-        required: true
-        content:
-          application/json:
-            schema:
-              $ref: '#/components/schemas/PasswordBody'
-            example:
-              password: correct horse battery
+          $ref: '#/components/responses/OutcomeUnknown'
     delete:
       tags:
       - users
-      operationId: deleteUser
-      summary: Delete a user, with all tokens
-      description: It counts on every node once it is answered.
+      summary: Delete a role and revoke it from all users
+      description: Delete a role and revoke it from all users.
+      operationId: deleteRole
+      parameters:
+      - name: name
+        in: path
+        required: true
+        description: Role name, percent-encoded.
+        example: jobs
+        schema:
+          type: string
+          minLength: 1
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
       responses:
         '200':
-          description: Done.
+          description: The change is in effect on every node.
           content:
             application/json:
               schema:
@@ -7309,586 +3315,205 @@ paths:
                 leaderId: Node-1
                 requestId: 2a599fd1f6949ec5-1
         '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: a password has 12 characters at least
-                instance: /auth/users/ann
-                error: a password has 12 characters at least
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /auth/users/ann
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /auth/users/ann
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '409':
-          description: '`detail` says why.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:user-change-refused
-                title: Change of users refused
-                status: 409
-                detail: user name not found
-                instance: /auth/users/ann
-                error: user name not found
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/UserChangeRefused'
         '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the body is larger than 4096 bytes, the most this node reads
-                instance: /auth/users/ann
-                error: the body is larger than 4096 bytes, the most this node reads
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/TooLarge'
         '415':
-          description: The body is of a type, or encoded in a way, that is not understood here. Nothing
-            was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unsupported-media-type
-                title: Unsupported media type
-                status: 415
-                detail: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                instance: /auth/users/ann
-                error: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/UnsupportedMediaType'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /auth/users/ann
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /auth/users/ann
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /auth/users/ann
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/NoLeader'
         '504':
-          description: 'The outcome is unknown: the write may yet be applied. `detail` says how to find
-            out.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:outcome-unknown
-                title: Outcome unknown
-                status: 504
-                detail: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                instance: /auth/users/ann
-                error: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
-      parameters:
-      - $ref: '#/components/parameters/UserInPath'
-      - $ref: '#/components/parameters/IdempotencyKey'
-  /auth/users/{name}/roles/{role}:
-    put:
+          $ref: '#/components/responses/OutcomeUnknown'
+  /auth/roles/{name}/permissions:
+    post:
       tags:
       - users
-      operationId: grantRole
-      summary: Give a user a role
-      description: It counts on every node once it is answered.
+      summary: Grant a permission to a role
+      description: Replaces an existing permission on exactly the same keys.
+      operationId: grantPermission
+      parameters:
+      - name: name
+        in: path
+        required: true
+        description: Role name, percent-encoded.
+        example: jobs
+        schema:
+          type: string
+          minLength: 1
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/PermissionBody'
+            example:
+              access: both
+              prefix: jobs/
+        required: true
       responses:
         '200':
-          description: Done.
+          description: A role.
           content:
             application/json:
               schema:
-                $ref: '#/components/schemas/DoneAnswer'
+                $ref: '#/components/schemas/RoleAnswer'
               example:
                 isLeader: true
                 leaderId: Node-1
                 requestId: 2a599fd1f6949ec5-1
+                name: jobs
+                permissions:
+                - access: both
+                isFixed: false
         '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: a password has 12 characters at least
-                instance: /auth/users/ann
-                error: a password has 12 characters at least
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /auth/users/ann
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /auth/users/ann
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '409':
-          description: '`detail` says why.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:user-change-refused
-                title: Change of users refused
-                status: 409
-                detail: user name not found
-                instance: /auth/users/ann
-                error: user name not found
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/UserChangeRefused'
         '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the body is larger than 4096 bytes, the most this node reads
-                instance: /auth/users/ann
-                error: the body is larger than 4096 bytes, the most this node reads
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/TooLarge'
         '415':
-          description: The body is of a type, or encoded in a way, that is not understood here. Nothing
-            was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unsupported-media-type
-                title: Unsupported media type
-                status: 415
-                detail: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                instance: /auth/users/ann
-                error: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/UnsupportedMediaType'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /auth/users/ann
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /auth/users/ann
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /auth/users/ann
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/NoLeader'
         '504':
-          description: 'The outcome is unknown: the write may yet be applied. `detail` says how to find
-            out.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:outcome-unknown
-                title: Outcome unknown
-                status: 504
-                detail: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                instance: /auth/users/ann
-                error: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
-      parameters:
-      - $ref: '#/components/parameters/UserInPath'
-      - $ref: '#/components/parameters/RoleOfUser'
-      - $ref: '#/components/parameters/IdempotencyKey'
+          $ref: '#/components/responses/OutcomeUnknown'
     delete:
       tags:
       - users
-      operationId: revokeRole
-      summary: Take a role from a user
-      description: It counts on every node once it is answered.
+      summary: Revoke a permission from a role
+      description: Returns 409 unless the role has a permission on exactly these keys.
+      operationId: revokePermission
+      parameters:
+      - name: name
+        in: path
+        required: true
+        description: Role name, percent-encoded.
+        example: jobs
+        schema:
+          type: string
+          minLength: 1
+      - name: key
+        in: query
+        required: false
+        description: Select only this key.
+        schema:
+          type: string
+          minLength: 1
+      - name: prefix
+        in: query
+        required: false
+        description: Select keys with this prefix, or all if empty.
+        example: config/
+        schema:
+          type: string
+      - name: start
+        in: query
+        required: false
+        description: First key of the range, inclusive.
+        schema:
+          type: string
+      - name: end
+        in: query
+        required: false
+        description: End of the range, exclusive.
+        schema:
+          type: string
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
       responses:
         '200':
-          description: Done.
+          description: A role.
           content:
             application/json:
               schema:
-                $ref: '#/components/schemas/DoneAnswer'
+                $ref: '#/components/schemas/RoleAnswer'
               example:
                 isLeader: true
                 leaderId: Node-1
                 requestId: 2a599fd1f6949ec5-1
+                name: jobs
+                permissions:
+                - access: both
+                isFixed: false
         '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: a password has 12 characters at least
-                instance: /auth/users/ann
-                error: a password has 12 characters at least
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /auth/users/ann
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /auth/users/ann
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '409':
-          description: '`detail` says why.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:user-change-refused
-                title: Change of users refused
-                status: 409
-                detail: user name not found
-                instance: /auth/users/ann
-                error: user name not found
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/UserChangeRefused'
         '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the body is larger than 4096 bytes, the most this node reads
-                instance: /auth/users/ann
-                error: the body is larger than 4096 bytes, the most this node reads
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/TooLarge'
         '415':
-          description: The body is of a type, or encoded in a way, that is not understood here. Nothing
-            was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unsupported-media-type
-                title: Unsupported media type
-                status: 415
-                detail: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                instance: /auth/users/ann
-                error: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/UnsupportedMediaType'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /auth/users/ann
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /auth/users/ann
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /auth/users/ann
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/NoLeader'
         '504':
-          description: 'The outcome is unknown: the write may yet be applied. `detail` says how to find
-            out.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:outcome-unknown
-                title: Outcome unknown
-                status: 504
-                detail: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                instance: /auth/users/ann
-                error: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
-      parameters:
-      - $ref: '#/components/parameters/UserInPath'
-      - $ref: '#/components/parameters/RoleOfUser'
-      - $ref: '#/components/parameters/IdempotencyKey'
+          $ref: '#/components/responses/OutcomeUnknown'
   /auth/roles:
     get:
       tags:
       - users
+      summary: List roles
+      description: List roles.
       operationId: listRoles
-      summary: All roles
-      description: Shows every change that was acknowledged before. Only root is told of others.
+      parameters:
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
       responses:
         '200':
-          description: As it is.
+          description: The custom roles, ordered by name, followed by the built-in roles.
           content:
             application/json:
               schema:
@@ -7901,1058 +3526,49 @@ paths:
                 - name: jobs
                   permissions:
                   - access: both
-                    prefix: jobs/
                   isFixed: false
-        '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /auth/users/ann
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
-        '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /auth/users/ann
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
-        '409':
-          description: '`detail` says why.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:user-change-refused
-                title: Change of users refused
-                status: 409
-                detail: user name not found
-                instance: /auth/users/ann
-                error: user name not found
-                isLeader: true
-                leaderId: Node-1
-        '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /auth/users/ann
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /auth/users/ann
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
-        '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /auth/users/ann
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-  /auth/roles/{name}:
-    get:
-      tags:
-      - users
-      operationId: findRole
-      summary: One role
-      description: Shows every change that was acknowledged before. Only root is told of others.
-      responses:
-        '200':
-          description: As it is.
-          content:
-            application/json:
-              schema:
-                $ref: '#/components/schemas/RoleAnswer'
-              example:
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-                name: jobs
-                permissions:
-                - access: both
-                  prefix: jobs/
-                isFixed: false
-        '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /auth/users/ann
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
-        '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /auth/users/ann
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
-        '409':
-          description: '`detail` says why.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:user-change-refused
-                title: Change of users refused
-                status: 409
-                detail: user name not found
-                instance: /auth/users/ann
-                error: user name not found
-                isLeader: true
-                leaderId: Node-1
-        '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /auth/users/ann
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /auth/users/ann
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
-        '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /auth/users/ann
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-      parameters:
-      - $ref: '#/components/parameters/RoleInPath'
-    put:
-      tags:
-      - users
-      operationId: addRole
-      summary: Add a role
-      description: It counts on every node once it is answered.
-      responses:
-        '201':
-          description: Done.
-          content:
-            application/json:
-              schema:
-                $ref: '#/components/schemas/RoleAnswer'
-              example:
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-                name: jobs
-                permissions:
-                - access: both
-                  prefix: jobs/
-                isFixed: false
         '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: a password has 12 characters at least
-                instance: /auth/users/ann
-                error: a password has 12 characters at least
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /auth/users/ann
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /auth/users/ann
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '409':
-          description: '`detail` says why.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:user-change-refused
-                title: Change of users refused
-                status: 409
-                detail: user name not found
-                instance: /auth/users/ann
-                error: user name not found
-                isLeader: true
-                leaderId: Node-1
-        '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the body is larger than 4096 bytes, the most this node reads
-                instance: /auth/users/ann
-                error: the body is larger than 4096 bytes, the most this node reads
-                isLeader: true
-                leaderId: Node-1
-        '415':
-          description: The body is of a type, or encoded in a way, that is not understood here. Nothing
-            was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unsupported-media-type
-                title: Unsupported media type
-                status: 415
-                detail: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                instance: /auth/users/ann
-                error: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/UserChangeRefused'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /auth/users/ann
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /auth/users/ann
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /auth/users/ann
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '504':
-          description: 'The outcome is unknown: the write may yet be applied. `detail` says how to find
-            out.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:outcome-unknown
-                title: Outcome unknown
-                status: 504
-                detail: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                instance: /auth/users/ann
-                error: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
-      parameters:
-      - $ref: '#/components/parameters/RoleInPath'
-      - $ref: '#/components/parameters/IdempotencyKey'
-    delete:
-      tags:
-      - users
-      operationId: deleteRole
-      summary: 'Delete a role: nobody has it then'
-      description: It counts on every node once it is answered.
-      responses:
-        '200':
-          description: Done.
-          content:
-            application/json:
-              schema:
-                $ref: '#/components/schemas/DoneAnswer'
-              example:
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-        '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: a password has 12 characters at least
-                instance: /auth/users/ann
-                error: a password has 12 characters at least
-                isLeader: true
-                leaderId: Node-1
-        '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /auth/users/ann
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
-        '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /auth/users/ann
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
-        '409':
-          description: '`detail` says why.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:user-change-refused
-                title: Change of users refused
-                status: 409
-                detail: user name not found
-                instance: /auth/users/ann
-                error: user name not found
-                isLeader: true
-                leaderId: Node-1
-        '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the body is larger than 4096 bytes, the most this node reads
-                instance: /auth/users/ann
-                error: the body is larger than 4096 bytes, the most this node reads
-                isLeader: true
-                leaderId: Node-1
-        '415':
-          description: The body is of a type, or encoded in a way, that is not understood here. Nothing
-            was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unsupported-media-type
-                title: Unsupported media type
-                status: 415
-                detail: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                instance: /auth/users/ann
-                error: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                isLeader: true
-                leaderId: Node-1
-        '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /auth/users/ann
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /auth/users/ann
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
-        '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /auth/users/ann
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '504':
-          description: 'The outcome is unknown: the write may yet be applied. `detail` says how to find
-            out.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:outcome-unknown
-                title: Outcome unknown
-                status: 504
-                detail: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                instance: /auth/users/ann
-                error: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
-      parameters:
-      - $ref: '#/components/parameters/RoleInPath'
-      - $ref: '#/components/parameters/IdempotencyKey'
-  /auth/roles/{name}/permissions:
-    post:
-      tags:
-      - users
-      operationId: grantPermission
-      summary: Allow a role something
-      description: It counts on every node once it is answered.
-      responses:
-        '200':
-          description: Done.
-          content:
-            application/json:
-              schema:
-                $ref: '#/components/schemas/RoleAnswer'
-              example:
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-                name: jobs
-                permissions:
-                - access: both
-                  prefix: jobs/
-                isFixed: false
-        '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: a password has 12 characters at least
-                instance: /auth/users/ann
-                error: a password has 12 characters at least
-                isLeader: true
-                leaderId: Node-1
-        '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /auth/users/ann
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
-        '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /auth/users/ann
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
-        '409':
-          description: '`detail` says why.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:user-change-refused
-                title: Change of users refused
-                status: 409
-                detail: user name not found
-                instance: /auth/users/ann
-                error: user name not found
-                isLeader: true
-                leaderId: Node-1
-        '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the body is larger than 4096 bytes, the most this node reads
-                instance: /auth/users/ann
-                error: the body is larger than 4096 bytes, the most this node reads
-                isLeader: true
-                leaderId: Node-1
-        '415':
-          description: The body is of a type, or encoded in a way, that is not understood here. Nothing
-            was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unsupported-media-type
-                title: Unsupported media type
-                status: 415
-                detail: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                instance: /auth/users/ann
-                error: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                isLeader: true
-                leaderId: Node-1
-        '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /auth/users/ann
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /auth/users/ann
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
-        '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /auth/users/ann
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '504':
-          description: 'The outcome is unknown: the write may yet be applied. `detail` says how to find
-            out.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:outcome-unknown
-                title: Outcome unknown
-                status: 504
-                detail: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                instance: /auth/users/ann
-                error: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
-      parameters:
-      - $ref: '#/components/parameters/RoleInPath'
-      - $ref: '#/components/parameters/IdempotencyKey'
-      requestBody:
-        required: true
-        content:
-          application/json:
-            schema:
-              $ref: '#/components/schemas/PermissionBody'
-            example:
-              access: both
-              prefix: jobs/
-    delete:
-      tags:
-      - users
-      operationId: revokePermission
-      summary: Take a permission from a role
-      description: It counts on every node once it is answered.
-      responses:
-        '200':
-          description: Done.
-          content:
-            application/json:
-              schema:
-                $ref: '#/components/schemas/RoleAnswer'
-              example:
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-                name: jobs
-                permissions:
-                - access: both
-                  prefix: jobs/
-                isFixed: false
-        '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: a password has 12 characters at least
-                instance: /auth/users/ann
-                error: a password has 12 characters at least
-                isLeader: true
-                leaderId: Node-1
-        '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /auth/users/ann
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
-        '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /auth/users/ann
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
-        '409':
-          description: '`detail` says why.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:user-change-refused
-                title: Change of users refused
-                status: 409
-                detail: user name not found
-                instance: /auth/users/ann
-                error: user name not found
-                isLeader: true
-                leaderId: Node-1
-        '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the body is larger than 4096 bytes, the most this node reads
-                instance: /auth/users/ann
-                error: the body is larger than 4096 bytes, the most this node reads
-                isLeader: true
-                leaderId: Node-1
-        '415':
-          description: The body is of a type, or encoded in a way, that is not understood here. Nothing
-            was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unsupported-media-type
-                title: Unsupported media type
-                status: 415
-                detail: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                instance: /auth/users/ann
-                error: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                isLeader: true
-                leaderId: Node-1
-        '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /auth/users/ann
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /auth/users/ann
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
-        '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /auth/users/ann
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '504':
-          description: 'The outcome is unknown: the write may yet be applied. `detail` says how to find
-            out.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:outcome-unknown
-                title: Outcome unknown
-                status: 504
-                detail: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                instance: /auth/users/ann
-                error: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
-      parameters:
-      - $ref: '#/components/parameters/RoleInPath'
-      - $ref: '#/components/parameters/SelectKey'
-      - $ref: '#/components/parameters/SelectPrefix'
-      - $ref: '#/components/parameters/SelectStart'
-      - $ref: '#/components/parameters/SelectEnd'
-      - $ref: '#/components/parameters/IdempotencyKey'
+          $ref: '#/components/responses/NoLeader'
   /auth/tokens:
     get:
       tags:
       - users
+      summary: List tokens
+      description: List tokens.
       operationId: listTokens
-      summary: Tokens, without their secrets
-      description: Shows every change that was acknowledged before. Only root is told of others.
+      parameters:
+      - name: user
+        in: query
+        required: false
+        description: Only the tokens of this user.
+        schema:
+          type: string
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
       responses:
         '200':
-          description: As it is.
+          description: The tokens, oldest first.
           content:
             application/json:
               schema:
@@ -8964,315 +3580,42 @@ paths:
                 tokens:
                 - id: 9f86d081884c7d65
                   user: ann
-                  name: nightly
+                  name: nightly backup
                   isLogin: false
-                  ageSeconds: 60
-                  endsInSeconds: 7775940
+                  ageSeconds: 3600
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /auth/users/ann
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /auth/users/ann
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '409':
-          description: '`detail` says why.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:user-change-refused
-                title: Change of users refused
-                status: 409
-                detail: user name not found
-                instance: /auth/users/ann
-                error: user name not found
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/UserChangeRefused'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /auth/users/ann
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /auth/users/ann
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /auth/users/ann
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-      parameters:
-      - $ref: '#/components/parameters/UserOfTokens'
+          $ref: '#/components/responses/NoLeader'
     post:
       tags:
       - users
+      summary: Create an API token
+      description: Returns 409 if the user already has a token with this name.
       operationId: createToken
-      summary: Make a token for a program
-      description: 'It counts on every node once it is answered. The secret is told only once: a request
-        that was carried out already is answered with 409 when it is sent again under its `Idempotency-Key`,
-        and changes nothing.'
-      responses:
-        '201':
-          description: Done.
-          content:
-            application/json:
-              schema:
-                $ref: '#/components/schemas/NewTokenAnswer'
-              example:
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-                id: 9f86d081884c7d65
-                token: kvt_9f86d081884c7d65_2a_60303ae2…
-        '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: a password has 12 characters at least
-                instance: /auth/users/ann
-                error: a password has 12 characters at least
-                isLeader: true
-                leaderId: Node-1
-        '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /auth/users/ann
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
-        '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /auth/users/ann
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
-        '409':
-          description: '`detail` says why.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:user-change-refused
-                title: Change of users refused
-                status: 409
-                detail: user name not found
-                instance: /auth/users/ann
-                error: user name not found
-                isLeader: true
-                leaderId: Node-1
-        '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the body is larger than 4096 bytes, the most this node reads
-                instance: /auth/users/ann
-                error: the body is larger than 4096 bytes, the most this node reads
-                isLeader: true
-                leaderId: Node-1
-        '415':
-          description: The body is of a type, or encoded in a way, that is not understood here. Nothing
-            was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unsupported-media-type
-                title: Unsupported media type
-                status: 415
-                detail: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                instance: /auth/users/ann
-                error: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                isLeader: true
-                leaderId: Node-1
-        '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /auth/users/ann
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /auth/users/ann
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
-        '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /auth/users/ann
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '504':
-          description: 'The outcome is unknown: the write may yet be applied. `detail` says how to find
-            out.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:outcome-unknown
-                title: Outcome unknown
-                status: 504
-                detail: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                instance: /auth/users/ann
-                error: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
       parameters:
-      - $ref: '#/components/parameters/IdempotencyKey'
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
       requestBody:
-        required: true
         content:
           application/json:
             schema:
@@ -9280,412 +3623,10 @@ paths:
             example:
               name: nightly
               user: ann
-    delete:
-      tags:
-      - users
-      operationId: revokeTokens
-      summary: End many tokens
-      description: It counts on every node once it is answered.
+        required: true
       responses:
-        '200':
-          description: Done.
-          content:
-            application/json:
-              schema:
-                $ref: '#/components/schemas/EndedAnswer'
-              example:
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-                ended: 1
-        '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: a password has 12 characters at least
-                instance: /auth/users/ann
-                error: a password has 12 characters at least
-                isLeader: true
-                leaderId: Node-1
-        '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /auth/users/ann
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
-        '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /auth/users/ann
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
-        '409':
-          description: '`detail` says why.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:user-change-refused
-                title: Change of users refused
-                status: 409
-                detail: user name not found
-                instance: /auth/users/ann
-                error: user name not found
-                isLeader: true
-                leaderId: Node-1
-        '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the body is larger than 4096 bytes, the most this node reads
-                instance: /auth/users/ann
-                error: the body is larger than 4096 bytes, the most this node reads
-                isLeader: true
-                leaderId: Node-1
-        '415':
-          description: The body is of a type, or encoded in a way, that is not understood here. Nothing
-            was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unsupported-media-type
-                title: Unsupported media type
-                status: 415
-                detail: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                instance: /auth/users/ann
-                error: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                isLeader: true
-                leaderId: Node-1
-        '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /auth/users/ann
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /auth/users/ann
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
-        '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /auth/users/ann
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '504':
-          description: 'The outcome is unknown: the write may yet be applied. `detail` says how to find
-            out.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:outcome-unknown
-                title: Outcome unknown
-                status: 504
-                detail: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                instance: /auth/users/ann
-                error: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
-      parameters:
-      - $ref: '#/components/parameters/UserOfTokens'
-      - $ref: '#/components/parameters/AllTokens'
-      - $ref: '#/components/parameters/IdempotencyKey'
-  /auth/tokens/{id}:
-    delete:
-      tags:
-      - users
-      operationId: revokeToken
-      summary: End a token
-      description: It counts on every node once it is answered.
-      responses:
-        '200':
-          description: Done.
-          content:
-            application/json:
-              schema:
-                $ref: '#/components/schemas/EndedAnswer'
-              example:
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-                ended: 1
-        '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: a password has 12 characters at least
-                instance: /auth/users/ann
-                error: a password has 12 characters at least
-                isLeader: true
-                leaderId: Node-1
-        '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /auth/users/ann
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
-        '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /auth/users/ann
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
-        '409':
-          description: '`detail` says why.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:user-change-refused
-                title: Change of users refused
-                status: 409
-                detail: user name not found
-                instance: /auth/users/ann
-                error: user name not found
-                isLeader: true
-                leaderId: Node-1
-        '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the body is larger than 4096 bytes, the most this node reads
-                instance: /auth/users/ann
-                error: the body is larger than 4096 bytes, the most this node reads
-                isLeader: true
-                leaderId: Node-1
-        '415':
-          description: The body is of a type, or encoded in a way, that is not understood here. Nothing
-            was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unsupported-media-type
-                title: Unsupported media type
-                status: 415
-                detail: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                instance: /auth/users/ann
-                error: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                isLeader: true
-                leaderId: Node-1
-        '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /auth/users/ann
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /auth/users/ann
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
-        '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /auth/users/ann
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '504':
-          description: 'The outcome is unknown: the write may yet be applied. `detail` says how to find
-            out.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:outcome-unknown
-                title: Outcome unknown
-                status: 504
-                detail: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                instance: /auth/users/ann
-                error: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
-      parameters:
-      - $ref: '#/components/parameters/TokenInPath'
-      - $ref: '#/components/parameters/IdempotencyKey'
-  /auth/tokens/{id}/rotate:
-    post:
-      tags:
-      - users
-      operationId: rotateToken
-      summary: Give a token a new secret
-      description: 'It counts on every node once it is answered. The secret is told only once: a request
-        that was carried out already is answered with 409 when it is sent again under its `Idempotency-Key`,
-        and changes nothing.'
-      responses:
-        '200':
-          description: Done.
+        '201':
+          description: A token with its secret. A retry with the same `Idempotency-Key` returns 409 instead.
           content:
             application/json:
               schema:
@@ -9697,202 +3638,246 @@ paths:
                 id: 9f86d081884c7d65
                 token: kvt_9f86d081884c7d65_2a_60303ae2…
         '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: a password has 12 characters at least
-                instance: /auth/users/ann
-                error: a password has 12 characters at least
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /auth/users/ann
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /auth/users/ann
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '409':
-          description: '`detail` says why.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:user-change-refused
-                title: Change of users refused
-                status: 409
-                detail: user name not found
-                instance: /auth/users/ann
-                error: user name not found
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/UserChangeRefused'
         '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the body is larger than 4096 bytes, the most this node reads
-                instance: /auth/users/ann
-                error: the body is larger than 4096 bytes, the most this node reads
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/TooLarge'
         '415':
-          description: The body is of a type, or encoded in a way, that is not understood here. Nothing
-            was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unsupported-media-type
-                title: Unsupported media type
-                status: 415
-                detail: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                instance: /auth/users/ann
-                error: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/UnsupportedMediaType'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /auth/users/ann
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /auth/users/ann
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /auth/users/ann
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/NoLeader'
         '504':
-          description: 'The outcome is unknown: the write may yet be applied. `detail` says how to find
-            out.'
+          $ref: '#/components/responses/OutcomeUnknown'
+    delete:
+      tags:
+      - users
+      summary: Revoke the tokens of one user, or of all users
+      description: Revoke the tokens of one user, or of all users.
+      operationId: revokeTokens
+      parameters:
+      - name: user
+        in: query
+        required: false
+        description: Only the tokens of this user.
+        schema:
+          type: string
+      - name: all
+        in: query
+        required: false
+        description: Revoke the tokens of all users.
+        schema:
+          type: boolean
+          default: false
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      responses:
+        '200':
+          description: The tokens are revoked on every node.
           content:
-            application/problem+json:
+            application/json:
               schema:
-                $ref: '#/components/schemas/Problem'
+                $ref: '#/components/schemas/EndedAnswer'
               example:
-                type: urn:kvorum:problem:outcome-unknown
-                title: Outcome unknown
-                status: 504
-                detail: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                instance: /auth/users/ann
-                error: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
                 isLeader: true
                 leaderId: Node-1
                 requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '409':
+          $ref: '#/components/responses/UserChangeRefused'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '415':
+          $ref: '#/components/responses/UnsupportedMediaType'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
+  /auth/tokens/{id}:
+    delete:
+      tags:
+      - users
+      summary: Revoke a token
+      description: 'Returns `ended: 0` if the token does not exist.'
+      operationId: revokeToken
       parameters:
-      - $ref: '#/components/parameters/TokenInPath'
-      - $ref: '#/components/parameters/IdempotencyKey'
-      requestBody:
+      - name: id
+        in: path
         required: true
+        description: Token id.
+        example: 9f86d081884c7d65
+        schema:
+          type: string
+          minLength: 1
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      responses:
+        '200':
+          description: The tokens are revoked on every node.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/EndedAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                requestId: 2a599fd1f6949ec5-1
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '409':
+          $ref: '#/components/responses/UserChangeRefused'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '415':
+          $ref: '#/components/responses/UnsupportedMediaType'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
+  /auth/tokens/{id}/rotate:
+    post:
+      tags:
+      - users
+      summary: Replace the secret of a token
+      description: Replace the secret of a token.
+      operationId: rotateToken
+      parameters:
+      - name: id
+        in: path
+        required: true
+        description: Token id.
+        example: 9f86d081884c7d65
+        schema:
+          type: string
+          minLength: 1
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      requestBody:
         content:
           application/json:
             schema:
               $ref: '#/components/schemas/RotateBody'
             example:
               overlapSeconds: 86400
+        required: false
+      responses:
+        '200':
+          description: A token with its secret. A retry with the same `Idempotency-Key` returns 409 instead.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/NewTokenAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                requestId: 2a599fd1f6949ec5-1
+                id: 9f86d081884c7d65
+                token: kvt_9f86d081884c7d65_2a_60303ae2…
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '409':
+          $ref: '#/components/responses/UserChangeRefused'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '415':
+          $ref: '#/components/responses/UnsupportedMediaType'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
   /command/{id}:
     get:
       tags:
       - commands
+      summary: Look up the outcome of a request
+      description: 'The outcome of a write is available on every node for as long as outcomes are kept.
+        The result of a recent read is available on the node that served it. An unknown id returns 200
+        with `found: false`; unless `consistency=stale`, the node catches up first.'
       operationId: findCommand
-      summary: What became of a request
-      description: 'The outcome of a write is found on every node while outcomes are kept; the result
-        of a recent read on the node that made it. `found: false` comes with status 200.'
+      parameters:
+      - name: id
+        in: path
+        required: true
+        description: The `requestId` of a response, or the Idempotency-Key of a request, percent-encoded.
+        example: order-4711-put
+        schema:
+          type: string
+          maxLength: 128
+          minLength: 1
+      - name: consistency
+        in: query
+        required: false
+        description: '`linearizable` includes every write acknowledged before the request, at the cost
+          of a round trip to a quorum. `stale` uses this node''s local state, and works without a leader.'
+        schema:
+          type: string
+          enum:
+          - linearizable
+          - stale
+          default: linearizable
       responses:
         '200':
-          description: What is known; see `found`.
+          description: The outcome of a request, if it is known.
           content:
             application/json:
               schema:
@@ -9902,115 +3887,87 @@ paths:
                 leaderId: Node-1
                 info:
                   found: true
-                  value:
-                    colour: green
+                  value: text
                   message: success
                   success: true
-                  revision: 42
-                  createRevision: 7
-                  modRevision: 42
-                  version: 3
         '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: the request id must be 1 to 128 visible ASCII characters without spaces, for example
-                  "order-4711-put"
-                instance: /command/2a599fd1f6949ec5-1
-                error: the request id must be 1 to 128 visible ASCII characters without spaces, for example
-                  "order-4711-put"
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /command/2a599fd1f6949ec5-1
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /command/2a599fd1f6949ec5-1
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '500':
-          description: A defect of this node.
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+  /cluster/info:
+    get:
+      tags:
+      - cluster
+      summary: Get the state of this node
+      description: Returns at once, and works without a leader.
+      operationId: clusterInfo
+      responses:
+        '200':
+          description: The state of the responding node.
           content:
-            application/problem+json:
+            application/json:
               schema:
-                $ref: '#/components/schemas/Problem'
+                $ref: '#/components/schemas/ClusterInfoAnswer'
               example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /command/2a599fd1f6949ec5-1
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
                 isLeader: true
                 leaderId: Node-1
-        '503':
-          description: 'This node does not know the request and cannot catch up: no leader or no majority.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /command/2a599fd1f6949ec5-1
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-      parameters:
-      - $ref: '#/components/parameters/RequestIdInPath'
-      - $ref: '#/components/parameters/CommandConsistency'
+                info:
+                  nodeId: Node-1
+                  clusterId: 5f0c2a9e3b7d1846
+                  role: leader
+                  currentTerm: 3
+                  commitIndex: 118
+                  lastApplied: 118
+                  lastIndex: 118
+                  lastTerm: 3
+                  revision: 42
+                  nextIndex:
+                  - 0
+                  matchIndex:
+                  - 0
+                  members:
+                  - localhost:8001
+                  peers:
+                  - node: Node-2
+                    nextIndex: 119
+                    matchIndex: 118
+                store:
+                  keys: 1204
+                  sizeBytes: 98304
+                  quotaBytes: 2147483648
+                  isFull: false
+                  revision: 42
+                  compactedRevision: 12
+                  historyRevisions: 30
+                  historyBytes: 8192
+                  leases: 3
+                  watchers: 5
+                  formatLevel: 4
+                  formatLevelMax: 4
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '500':
+          $ref: '#/components/responses/InternalError'
   /cluster/status:
     get:
       tags:
       - cluster
+      summary: Get the health of the cluster
+      description: Returns the state of every member, and any health issues. Works without a leader.
       operationId: clusterStatus
-      summary: How the whole cluster is
-      description: All members with their state, and what somebody should do something about. Answers
-        on every node, also without a leader.
       responses:
         '200':
-          description: As this node knows it.
+          description: The status of the cluster, as the responding node sees it.
           content:
             application/json:
               schema:
@@ -10021,7 +3978,7 @@ paths:
                 nodeId: Node-1
                 clusterId: 5f0c2a9e3b7d1846
                 term: 3
-                lastContactMs: 0
+                lastContactMs: 12
                 isJoint: false
                 store:
                   keys: 1204
@@ -10037,14 +3994,14 @@ paths:
                   formatLevel: 4
                   formatLevelMax: 4
                 members:
-                - id: localhost:8001
-                  name: Node-1
-                  address: localhost:8001
-                  url: null
+                - id: localhost:8006#1f
+                  name: Node-6
+                  address: localhost:8006
+                  url: https://node1.kv.example/
                   role: voter
                   state: leader
                   answers: true
-                  ageMs: 0
+                  ageMs: 120
                   refusal: null
                   mismatches: 0
                   isDiskStalled: false
@@ -10067,639 +4024,30 @@ paths:
                   - state: leader
                     term: 3
                     ageMs: 13000
-                - id: localhost:8002
-                  name: Node-2
-                  address: localhost:8002
-                  url: null
-                  role: voter
-                  state: follower
-                  answers: true
-                  ageMs: 2
-                  refusal: null
-                  mismatches: 0
-                  isDiskStalled: false
-                  term: 3
-                  commitIndex: 118
-                  lastApplied: 118
-                  lastIndex: 118
-                  lag: 0
-                  store:
-                    keys: 1204
-                    sizeBytes: 98304
-                    quotaBytes: 2147483648
-                    isFull: false
-                  syncMs: 1.7
-                  memoryBytes: 133000000
-                  diskFreeBytes: 9000000000
-                  release: 0.3.0
-                  upMs: 600000
-                  recent:
-                  - state: follower
-                    term: 3
-                    ageMs: 13000
-                - id: localhost:8003
-                  name: Node-3
-                  address: localhost:8003
-                  url: null
-                  role: voter
-                  state: unknown
-                  answers: false
-                  ageMs: 13000
-                  refusal: null
-                  mismatches: null
-                  isDiskStalled: null
-                  term: null
-                  commitIndex: null
-                  lastApplied: null
-                  lastIndex: null
-                  lag: 7
-                  store: null
-                  syncMs: null
-                  memoryBytes: null
-                  diskFreeBytes: null
-                  release: 0.3.0
-                  upMs: null
-                  recent:
-                  - state: follower
-                    term: 3
-                    ageMs: 13000
                 findings:
-                - kind: silent
+                - kind: unreachable
                   severity: warning
-                  text: Node-3 does not answer the other nodes
-                  runbook: docs/runbooks/member-down.md
-                - kind: no-margin
-                  severity: critical
-                  text: '2 of 3 voters are well: one more failure would stop the cluster'
+                  text: text
                   runbook: docs/runbooks/member-down.md
         '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: '''force'' is no parameter of this request; there are none'
-                instance: /cluster/status
-                error: '''force'' is no parameter of this request; there are none'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /cluster/status
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /cluster/status
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /cluster/status
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
-  /cluster/info:
-    get:
-      tags:
-      - cluster
-      operationId: clusterInfo
-      summary: Where this node stands
-      description: Answers at once, on every node, also without a leader.
-      responses:
-        '200':
-          description: Its state now.
-          content:
-            application/json:
-              schema:
-                $ref: '#/components/schemas/ClusterInfoAnswer'
-              example:
-                isLeader: true
-                leaderId: Node-1
-                info:
-                  nodeId: Node-1
-                  clusterId: 5f0c2a9e
-                  role: leader
-                  currentTerm: 3
-                  commitIndex: 118
-                  lastApplied: 118
-                  lastIndex: 118
-                  lastTerm: 3
-                  revision: 42
-                  nextIndex:
-                  - 119
-                  - 119
-                  - 118
-                  matchIndex:
-                  - 118
-                  - 118
-                  - 117
-                  members:
-                  - localhost:8001
-                  - localhost:8002
-                  - localhost:8003
-                  peers:
-                  - node: Node-2
-                    nextIndex: 119
-                    matchIndex: 118
-                  - node: localhost:8003
-                    nextIndex: 118
-                    matchIndex: 117
-                store:
-                  keys: 1204
-                  sizeBytes: 98304
-                  quotaBytes: 2147483648
-                  isFull: false
-                  revision: 42
-                  compactedRevision: 12
-                  historyRevisions: 30
-                  historyBytes: 8192
-                  leases: 3
-                  watchers: 5
-                  formatLevel: 4
-                  formatLevelMax: 4
-        '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: '''force'' is no parameter of this request; there are none'
-                instance: /cluster/info
-                error: '''force'' is no parameter of this request; there are none'
-                isLeader: true
-                leaderId: Node-1
-        '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /cluster/info
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
-        '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /cluster/info
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
-        '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /cluster/info
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
-  /cluster/log:
-    get:
-      tags:
-      - cluster
-      operationId: clusterLog
-      summary: This node's log, page by page
-      description: 'One item per command: an entry that holds several gives several items with one `index`;
-        the entry that opens a term holds none and gives one item with `command: null`, as does one that
-        changes the membership. `limit` counts entries; a page also ends early when it gets large. Go
-        on at `nextFrom`. Entries that a snapshot covers may be gone: the log begins at `firstIndex`.'
-      responses:
-        '200':
-          description: One page.
-          content:
-            application/json:
-              schema:
-                $ref: '#/components/schemas/ClusterLogAnswer'
-              example:
-                isLeader: true
-                leaderId: Node-1
-                entries:
-                - index: 5
-                  term: 1
-                  committed: true
-                  command: null
-                - index: 6
-                  term: 1
-                  committed: true
-                  command:
-                    id: 2a599fd1f6949ec5-1
-                    key: colour
-                    subKey: ''
-                    oldValue: null
-                    newValue:
-                      colour: green
-                    type: set
-                - index: 7
-                  term: 1
-                  committed: true
-                  command: null
-                  membership:
-                    voters:
-                    - localhost:8001
-                    - localhost:8002
-                    - localhost:8003
-                    outgoing: []
-                    learners:
-                    - localhost:8006#7
-                    heirs: []
-                firstIndex: 5
-                lastIndex: 118
-                nextFrom: 8
-        '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: limit='5000' must be a whole number, 1 to 1000
-                instance: /cluster/log
-                error: limit='5000' must be a whole number, 1 to 1000
-                isLeader: true
-                leaderId: Node-1
-        '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /cluster/log
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
-        '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /cluster/log
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
-        '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /cluster/log
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
-      parameters:
-      - $ref: '#/components/parameters/LogFrom'
-      - $ref: '#/components/parameters/LogLimit'
-  /livez:
-    get:
-      tags:
-      - operations
-      operationId: livez
-      summary: Is the process alive?
-      description: Answers as long as the event loop turns.
-      responses:
-        '200':
-          description: Alive.
-          content:
-            text/plain:
-              schema:
-                type: string
-              example: ok
-        '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /livez
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
-  /readyz:
-    get:
-      tags:
-      - operations
-      operationId: readyz
-      summary: Should requests be sent here?
-      description: For load balancers and probes.
-      responses:
-        '200':
-          description: A leader is known and this node is caught up.
-          content:
-            text/plain:
-              schema:
-                type: string
-              example: ok
-        '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: startWaitMs='soon' must be a whole number, 0 to 60000
-                instance: /readyz
-                error: startWaitMs='soon' must be a whole number, 0 to 60000
-                isLeader: true
-                leaderId: Node-1
-        '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /readyz
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
-        '503':
-          description: Requests should go elsewhere for now; `detail` says why.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:not-ready
-                title: Not ready
-                status: 503
-                detail: 'not ready: no leader is known'
-                instance: /readyz
-                error: 'not ready: no leader is known'
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-      parameters:
-      - $ref: '#/components/parameters/Verbose'
-      - $ref: '#/components/parameters/StartWait'
-  /metrics:
-    get:
-      tags:
-      - operations
-      operationId: metrics
-      summary: Metrics for Prometheus
-      description: OpenMetrics if the Accept header asks for it.
-      responses:
-        '200':
-          description: All metrics of this node.
-          content:
-            text/plain:
-              schema:
-                type: string
-              example: '# HELP kvorum_raft_term Current term.
-
-                kvorum_raft_term 3.0
-
-                '
-        '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /metrics
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
-        '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /metrics
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
-        '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /metrics
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
-  /:
-    get:
-      tags:
-      - operations
-      operationId: index
-      summary: What this is
-      description: Names the release and links to the other routes.
-      responses:
-        '200':
-          description: Release and links.
-          content:
-            application/json:
-              schema:
-                $ref: '#/components/schemas/Index'
-              example:
-                name: kvorum
-                version: 0.1.0
-                links:
-                  swagger: /swagger/index.html
-        '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
-        '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
-        '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
   /cluster/members:
     get:
       tags:
       - cluster
+      summary: List the members
+      description: Returns at once, and works without a leader. Only the leader knows which members are
+        active and how far they lag.
       operationId: clusterMembers
-      summary: Who belongs to the cluster
-      description: The membership in force on this node; answers at once, also without a leader. Only
-        the leader knows which of the others are active and how far they lag.
       responses:
         '200':
-          description: All members.
+          description: The current membership on the responding node.
           content:
             application/json:
               schema:
@@ -10711,337 +4059,41 @@ paths:
                 index: 31
                 isJoint: false
                 members:
-                - id: localhost:8001
-                  name: Node-1
-                  address: localhost:8001
+                - id: localhost:8006#1f
+                  name: Node-6
+                  address: localhost:8006
                   role: voter
                   isLeader: true
                   active: true
                   matchIndex: 118
                   lag: 0
-                - id: localhost:8002
-                  name: Node-2
-                  address: localhost:8002
-                  role: voter
-                  isLeader: false
-                  active: true
-                  matchIndex: 118
-                  lag: 0
-                - id: localhost:8003
-                  name: Node-3
-                  address: localhost:8003
-                  role: voter
-                  isLeader: false
-                  active: true
-                  matchIndex: 118
-                  lag: 0
-                - id: localhost:8006#1f
-                  name: ''
-                  address: localhost:8006
-                  role: learner
-                  isLeader: false
-                  active: false
-                  matchIndex: 0
-                  lag: 0
         '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: '''force'' is no parameter of this request; there are none'
-                instance: /cluster/members
-                error: '''force'' is no parameter of this request; there are none'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /cluster/members
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /cluster/members
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /cluster/members
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
     post:
       tags:
       - cluster
+      summary: Add a learner
+      description: A learner replicates the log but is not part of the quorum. Start its node, and promote
+        it when it has caught up. A node that was removed earlier moves its old data aside automatically.
+        Returns 409 if a member has this address.
       operationId: addMember
-      summary: Add a node as a learner
-      description: A learner gets the log and counts in no majority. Start its node, with that address
-        as SELF_ADDRESS; when it has caught up, promote it. A node that was removed before sets its old
-        data aside by itself.
-      responses:
-        '201':
-          description: Added as a learner, under a new id.
-          content:
-            application/json:
-              schema:
-                $ref: '#/components/schemas/MembersAnswer'
-              example:
-                isLeader: true
-                leaderId: Node-1
-                clusterId: 5f0c2a9e3b7d1846
-                index: 31
-                isJoint: false
-                members:
-                - id: localhost:8001
-                  name: Node-1
-                  address: localhost:8001
-                  role: voter
-                  isLeader: true
-                  active: true
-                  matchIndex: 118
-                  lag: 0
-                - id: localhost:8002
-                  name: Node-2
-                  address: localhost:8002
-                  role: voter
-                  isLeader: false
-                  active: true
-                  matchIndex: 118
-                  lag: 0
-                - id: localhost:8003
-                  name: Node-3
-                  address: localhost:8003
-                  role: voter
-                  isLeader: false
-                  active: true
-                  matchIndex: 118
-                  lag: 0
-                - id: localhost:8006#1f
-                  name: ''
-                  address: localhost:8006
-                  role: learner
-                  isLeader: false
-                  active: false
-                  matchIndex: 0
-                  lag: 118
-                member:
-                  id: localhost:8006#1f
-                  name: ''
-                  address: localhost:8006
-                  role: learner
-                  isLeader: false
-                  active: false
-                  matchIndex: 0
-                  lag: 118
-        '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: 'address: ''localhost'' must end in a port from 1 to 65535'
-                instance: /cluster/members
-                error: 'address: ''localhost'' must end in a port from 1 to 65535'
-                isLeader: true
-                leaderId: Node-1
-        '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /cluster/members
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
-        '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /cluster/members
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
-        '409':
-          description: It makes no sense as the cluster is now, or several members fit. Nothing was changed.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:conflict
-                title: Conflict
-                status: 409
-                detail: localhost:8001 is the address of member localhost:8001 already
-                instance: /cluster/members
-                error: localhost:8001 is the address of member localhost:8001 already
-                isLeader: true
-                leaderId: Node-1
-        '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the body is larger than 4096 bytes, the most this node reads
-                instance: /cluster/members
-                error: the body is larger than 4096 bytes, the most this node reads
-                isLeader: true
-                leaderId: Node-1
-        '415':
-          description: The body is of a type, or encoded in a way, that is not understood here. Nothing
-            was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unsupported-media-type
-                title: Unsupported media type
-                status: 415
-                detail: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                instance: /cluster/members
-                error: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                isLeader: true
-                leaderId: Node-1
-        '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /cluster/members
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
-        '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /cluster/members
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '504':
-          description: 'It may yet come to pass: look before you ask again.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:change-unconfirmed
-                title: Change not confirmed
-                status: 504
-                detail: 'the change of the membership was proposed, but not completed in time. The change
-                  may or may not come to pass: look at GET /cluster/members before you ask for it again'
-                instance: /cluster/members
-                error: 'the change of the membership was proposed, but not completed in time. The change
-                  may or may not come to pass: look at GET /cluster/members before you ask for it again'
-                isLeader: true
-                leaderId: Node-1
       requestBody:
-        required: true
         content:
           application/json:
             schema:
               $ref: '#/components/schemas/MemberBody'
             example:
               address: localhost:8006
-  /cluster/members/{id}:
-    delete:
-      tags:
-      - cluster
-      operationId: removeMember
-      summary: Remove a member
-      description: 'For good: its node says so and stops serving. The leader may be removed like any other;
-        it hands over when the change is complete.'
+        required: true
       responses:
-        '200':
-          description: Removed; these are left.
+        '201':
+          description: The current membership on the responding node.
           content:
             application/json:
               schema:
@@ -11050,796 +4102,290 @@ paths:
                 isLeader: true
                 leaderId: Node-1
                 clusterId: 5f0c2a9e3b7d1846
-                index: 52
+                index: 31
                 isJoint: false
                 members:
-                - id: localhost:8001
-                  name: Node-1
-                  address: localhost:8001
-                  role: voter
-                  isLeader: true
-                  active: true
-                  matchIndex: 118
-                  lag: 0
-                - id: localhost:8002
-                  name: Node-2
-                  address: localhost:8002
-                  role: voter
-                  isLeader: false
-                  active: true
-                  matchIndex: 118
-                  lag: 0
-                - id: localhost:8003
-                  name: Node-3
-                  address: localhost:8003
-                  role: voter
-                  isLeader: false
-                  active: true
-                  matchIndex: 118
-                  lag: 0
-        '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: '''force'' is no parameter of this request; there are none'
-                instance: /cluster/members/localhost:8006%231f
-                error: '''force'' is no parameter of this request; there are none'
-                isLeader: true
-                leaderId: Node-1
-        '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /cluster/members/localhost:8006%231f
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
-        '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /cluster/members/localhost:8006%231f
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
-        '404':
-          description: There is no such member; `detail` names those there are.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unknown-member
-                title: Unknown member
-                status: 404
-                detail: '''Node-9'' is no id, address or name of a member; there are localhost:8001 (Node-1),
-                  localhost:8002 (Node-2), localhost:8003 (Node-3)'
-                instance: /cluster/members/localhost:8006%231f
-                error: '''Node-9'' is no id, address or name of a member; there are localhost:8001 (Node-1),
-                  localhost:8002 (Node-2), localhost:8003 (Node-3)'
-                isLeader: true
-                leaderId: Node-1
-        '409':
-          description: It makes no sense as the cluster is now, or several members fit. Nothing was changed.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:conflict
-                title: Conflict
-                status: 409
-                detail: 'localhost:8001 is the last voter: without it nothing could be decided'
-                instance: /cluster/members/localhost:8006%231f
-                error: 'localhost:8001 is the last voter: without it nothing could be decided'
-                isLeader: true
-                leaderId: Node-1
-        '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /cluster/members/localhost:8006%231f
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
-        '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /cluster/members/localhost:8006%231f
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '504':
-          description: 'It may yet come to pass: look before you ask again.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:change-unconfirmed
-                title: Change not confirmed
-                status: 504
-                detail: 'the change of the membership was proposed, but not completed in time. The change
-                  may or may not come to pass: look at GET /cluster/members before you ask for it again'
-                instance: /cluster/members/localhost:8006%231f
-                error: 'the change of the membership was proposed, but not completed in time. The change
-                  may or may not come to pass: look at GET /cluster/members before you ask for it again'
-                isLeader: true
-                leaderId: Node-1
-      parameters:
-      - $ref: '#/components/parameters/MemberInPath'
-  /cluster/members/{id}/promote:
-    post:
-      tags:
-      - cluster
-      operationId: promoteMember
-      summary: Make a learner a voter
-      description: Refused while it lags. Answers when the joint membership, in which the former and the
-        new voters decide, has been left.
-      responses:
-        '200':
-          description: It votes now.
-          content:
-            application/json:
-              schema:
-                $ref: '#/components/schemas/MembersAnswer'
-              example:
-                isLeader: true
-                leaderId: Node-1
-                clusterId: 5f0c2a9e3b7d1846
-                index: 40
-                isJoint: false
-                members:
-                - id: localhost:8001
-                  name: Node-1
-                  address: localhost:8001
-                  role: voter
-                  isLeader: true
-                  active: true
-                  matchIndex: 118
-                  lag: 0
-                - id: localhost:8002
-                  name: Node-2
-                  address: localhost:8002
-                  role: voter
-                  isLeader: false
-                  active: true
-                  matchIndex: 118
-                  lag: 0
-                - id: localhost:8003
-                  name: Node-3
-                  address: localhost:8003
-                  role: voter
-                  isLeader: false
-                  active: true
-                  matchIndex: 118
-                  lag: 0
                 - id: localhost:8006#1f
                   name: Node-6
                   address: localhost:8006
                   role: voter
-                  isLeader: false
-                  active: true
-                  matchIndex: 118
-                  lag: 0
-                member:
-                  id: localhost:8006#1f
-                  name: Node-6
-                  address: localhost:8006
-                  role: voter
-                  isLeader: false
-                  active: true
-                  matchIndex: 118
-                  lag: 0
-        '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: '''force'' is no parameter of this request; there are none'
-                instance: /cluster/members/localhost:8006%231f/promote
-                error: '''force'' is no parameter of this request; there are none'
-                isLeader: true
-                leaderId: Node-1
-        '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /cluster/members/localhost:8006%231f/promote
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
-        '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /cluster/members/localhost:8006%231f/promote
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
-        '404':
-          description: There is no such member; `detail` names those there are.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unknown-member
-                title: Unknown member
-                status: 404
-                detail: '''Node-9'' is no id, address or name of a member; there are localhost:8001 (Node-1),
-                  localhost:8002 (Node-2), localhost:8003 (Node-3)'
-                instance: /cluster/members/localhost:8006%231f/promote
-                error: '''Node-9'' is no id, address or name of a member; there are localhost:8001 (Node-1),
-                  localhost:8002 (Node-2), localhost:8003 (Node-3)'
-                isLeader: true
-                leaderId: Node-1
-        '409':
-          description: It makes no sense as the cluster is now, or several members fit. Nothing was changed.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:conflict
-                title: Conflict
-                status: 409
-                detail: localhost:8002 is a voter already
-                instance: /cluster/members/localhost:8006%231f/promote
-                error: localhost:8002 is a voter already
-                isLeader: true
-                leaderId: Node-1
-        '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /cluster/members/localhost:8006%231f/promote
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
-        '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /cluster/members/localhost:8006%231f/promote
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '504':
-          description: 'It may yet come to pass: look before you ask again.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:change-unconfirmed
-                title: Change not confirmed
-                status: 504
-                detail: 'the change of the membership was proposed, but not completed in time. The change
-                  may or may not come to pass: look at GET /cluster/members before you ask for it again'
-                instance: /cluster/members/localhost:8006%231f/promote
-                error: 'the change of the membership was proposed, but not completed in time. The change
-                  may or may not come to pass: look at GET /cluster/members before you ask for it again'
-                isLeader: true
-                leaderId: Node-1
-      parameters:
-      - $ref: '#/components/parameters/MemberInPath'
-  /cluster/members/{id}/drain:
-    post:
-      tags:
-      - cluster
-      operationId: drainMember
-      summary: Send clients elsewhere, before this node is removed
-      description: Ask the node itself. For so many seconds `/readyz` answers 503 and each connection
-        ends with its next answer. Whoever comes all the same is served.
-      responses:
-        '200':
-          description: It is passed by from now on.
-          content:
-            application/json:
-              schema:
-                $ref: '#/components/schemas/MembersAnswer'
-              example:
-                isLeader: true
-                leaderId: Node-1
-                clusterId: 5f0c2a9e3b7d1846
-                index: 40
-                isJoint: false
-                members:
-                - id: localhost:8001
-                  name: Node-1
-                  address: localhost:8001
-                  role: voter
                   isLeader: true
                   active: true
                   matchIndex: 118
                   lag: 0
-                - id: localhost:8002
-                  name: Node-2
-                  address: localhost:8002
-                  role: voter
-                  isLeader: false
-                  active: true
-                  matchIndex: 118
-                  lag: 0
-                - id: localhost:8003
-                  name: Node-3
-                  address: localhost:8003
-                  role: voter
-                  isLeader: false
-                  active: true
-                  matchIndex: 118
-                  lag: 0
         '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: seconds must be 0 to 3600, not 9999
-                instance: /cluster/members/localhost:8006%231f/drain
-                error: seconds must be 0 to 3600, not 9999
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /cluster/members/localhost:8006%231f/drain
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /cluster/members/localhost:8006%231f/drain
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
-        '404':
-          description: There is no such member; `detail` names those there are.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unknown-member
-                title: Unknown member
-                status: 404
-                detail: '''Node-9'' is no id, address or name of a member; there are localhost:8001 (Node-1),
-                  localhost:8002 (Node-2), localhost:8003 (Node-3)'
-                instance: /cluster/members/localhost:8006%231f/drain
-                error: '''Node-9'' is no id, address or name of a member; there are localhost:8001 (Node-1),
-                  localhost:8002 (Node-2), localhost:8003 (Node-3)'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '409':
-          description: It makes no sense as the cluster is now, or several members fit. Nothing was changed.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:conflict
-                title: Conflict
-                status: 409
-                detail: this node is localhost:8001, and only localhost:8006#1f itself can be told that
-                instance: /cluster/members/localhost:8006%231f/drain
-                error: this node is localhost:8001, and only localhost:8006#1f itself can be told that
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/Conflict'
         '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the body is larger than 4096 bytes, the most this node reads
-                instance: /cluster/members/localhost:8006%231f/drain
-                error: the body is larger than 4096 bytes, the most this node reads
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/TooLarge'
         '415':
-          description: The body is of a type, or encoded in a way, that is not understood here. Nothing
-            was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unsupported-media-type
-                title: Unsupported media type
-                status: 415
-                detail: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                instance: /cluster/members/localhost:8006%231f/drain
-                error: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/UnsupportedMediaType'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /cluster/members/localhost:8006%231f/drain
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /cluster/members/localhost:8006%231f/drain
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/NoLeader'
         '504':
-          description: 'It may yet come to pass: look before you ask again.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:change-unconfirmed
-                title: Change not confirmed
-                status: 504
-                detail: 'the change of the membership was proposed, but not completed in time. The change
-                  may or may not come to pass: look at GET /cluster/members before you ask for it again'
-                instance: /cluster/members/localhost:8006%231f/drain
-                error: 'the change of the membership was proposed, but not completed in time. The change
-                  may or may not come to pass: look at GET /cluster/members before you ask for it again'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/ChangeUnconfirmed'
+  /cluster/members/{id}/drain:
+    post:
+      tags:
+      - cluster
+      summary: Move clients away from a node before removing it
+      description: Send this to that node; others return 409. During the drain, `/readyz` returns 503
+        and each connection is closed after its next response. Requests are still served.
+      operationId: drainMember
       parameters:
-      - $ref: '#/components/parameters/MemberInPath'
-      requestBody:
+      - name: id
+        in: path
         required: true
+        description: 'Id, address or name (SELF_ID) of a member, percent-encoded: `#` is `%23`. An address
+          or name that matches several members returns 409.'
+        example: Node-3
+        schema:
+          type: string
+          minLength: 1
+      requestBody:
         content:
           application/json:
             schema:
               $ref: '#/components/schemas/DrainBody'
             example:
               seconds: 30
+        required: true
+      responses:
+        '200':
+          description: The current membership on the responding node.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/MembersAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                clusterId: 5f0c2a9e3b7d1846
+                index: 31
+                isJoint: false
+                members:
+                - id: localhost:8006#1f
+                  name: Node-6
+                  address: localhost:8006
+                  role: voter
+                  isLeader: true
+                  active: true
+                  matchIndex: 118
+                  lag: 0
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '404':
+          $ref: '#/components/responses/UnknownMember'
+        '409':
+          $ref: '#/components/responses/Conflict'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '415':
+          $ref: '#/components/responses/UnsupportedMediaType'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+        '504':
+          $ref: '#/components/responses/ChangeUnconfirmed'
+  /cluster/members/{id}/promote:
+    post:
+      tags:
+      - cluster
+      summary: Promote a learner to a voter
+      description: Returns after joint consensus has ended, or with 409 if the learner is lagging.
+      operationId: promoteMember
+      parameters:
+      - name: id
+        in: path
+        required: true
+        description: 'Id, address or name (SELF_ID) of a member, percent-encoded: `#` is `%23`. An address
+          or name that matches several members returns 409.'
+        example: Node-3
+        schema:
+          type: string
+          minLength: 1
+      responses:
+        '200':
+          description: The current membership on the responding node.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/MembersAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                clusterId: 5f0c2a9e3b7d1846
+                index: 31
+                isJoint: false
+                members:
+                - id: localhost:8006#1f
+                  name: Node-6
+                  address: localhost:8006
+                  role: voter
+                  isLeader: true
+                  active: true
+                  matchIndex: 118
+                  lag: 0
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '404':
+          $ref: '#/components/responses/UnknownMember'
+        '409':
+          $ref: '#/components/responses/Conflict'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+        '504':
+          $ref: '#/components/responses/ChangeUnconfirmed'
+  /cluster/members/{id}:
+    delete:
+      tags:
+      - cluster
+      summary: Remove a member
+      description: Its node stops serving permanently. A removed leader hands over when the change completes.
+        Returns 409 for the last voter.
+      operationId: removeMember
+      parameters:
+      - name: id
+        in: path
+        required: true
+        description: 'Id, address or name (SELF_ID) of a member, percent-encoded: `#` is `%23`. An address
+          or name that matches several members returns 409.'
+        example: Node-3
+        schema:
+          type: string
+          minLength: 1
+      responses:
+        '200':
+          description: The current membership on the responding node.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/MembersAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                clusterId: 5f0c2a9e3b7d1846
+                index: 31
+                isJoint: false
+                members:
+                - id: localhost:8006#1f
+                  name: Node-6
+                  address: localhost:8006
+                  role: voter
+                  isLeader: true
+                  active: true
+                  matchIndex: 118
+                  lag: 0
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '404':
+          $ref: '#/components/responses/UnknownMember'
+        '409':
+          $ref: '#/components/responses/Conflict'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+        '504':
+          $ref: '#/components/responses/ChangeUnconfirmed'
   /cluster/transfer:
     post:
       tags:
       - cluster
+      summary: Transfer leadership
+      description: Returns when another node leads. Writes pause for about the duration of one write.
       operationId: transferLeadership
-      summary: Let another node lead
-      description: '`target` is a voter''s id, address or name; null, or no body at all, leaves the choice
-        to the leader. Writes wait meanwhile: about as long as one of them takes.'
-      responses:
-        '200':
-          description: Another node leads.
-          content:
-            application/json:
-              schema:
-                $ref: '#/components/schemas/LeadershipAnswer'
-              example:
-                isLeader: false
-                leaderId: Node-2
-        '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: target must be a string, for example "Node-2"
-                instance: /cluster/transfer
-                error: target must be a string, for example "Node-2"
-                isLeader: true
-                leaderId: Node-1
-        '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /cluster/transfer
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
-        '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /cluster/transfer
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
-        '404':
-          description: There is no such member; `detail` names those there are.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unknown-member
-                title: Unknown member
-                status: 404
-                detail: '''Node-9'' is no id, address or name of a member; there are localhost:8001 (Node-1),
-                  localhost:8002 (Node-2), localhost:8003 (Node-3)'
-                instance: /cluster/transfer
-                error: '''Node-9'' is no id, address or name of a member; there are localhost:8001 (Node-1),
-                  localhost:8002 (Node-2), localhost:8003 (Node-3)'
-                isLeader: true
-                leaderId: Node-1
-        '409':
-          description: It makes no sense as the cluster is now, or several members fit. Nothing was changed.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:conflict
-                title: Conflict
-                status: 409
-                detail: localhost:8006#1f is a learner and cannot lead
-                instance: /cluster/transfer
-                error: localhost:8006#1f is a learner and cannot lead
-                isLeader: true
-                leaderId: Node-1
-        '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the body is larger than 4096 bytes, the most this node reads
-                instance: /cluster/transfer
-                error: the body is larger than 4096 bytes, the most this node reads
-                isLeader: true
-                leaderId: Node-1
-        '415':
-          description: The body is of a type, or encoded in a way, that is not understood here. Nothing
-            was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unsupported-media-type
-                title: Unsupported media type
-                status: 415
-                detail: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                instance: /cluster/transfer
-                error: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                isLeader: true
-                leaderId: Node-1
-        '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /cluster/transfer
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
-        '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /cluster/transfer
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
-        '504':
-          description: 'It may yet come to pass: look before you ask again.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:change-unconfirmed
-                title: Change not confirmed
-                status: 504
-                detail: 'the change of the membership was proposed, but not completed in time. The change
-                  may or may not come to pass: look at GET /cluster/members before you ask for it again'
-                instance: /cluster/transfer
-                error: 'the change of the membership was proposed, but not completed in time. The change
-                  may or may not come to pass: look at GET /cluster/members before you ask for it again'
-                isLeader: true
-                leaderId: Node-1
       requestBody:
-        required: false
         content:
           application/json:
             schema:
               $ref: '#/components/schemas/TransferBody'
             example:
               target: Node-2
+        required: false
+      responses:
+        '200':
+          description: The new leader.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/LeadershipAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '404':
+          $ref: '#/components/responses/UnknownMember'
+        '409':
+          $ref: '#/components/responses/Conflict'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '415':
+          $ref: '#/components/responses/UnsupportedMediaType'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+        '504':
+          $ref: '#/components/responses/ChangeUnconfirmed'
   /compact:
     post:
       tags:
       - operations
+      summary: Compact the history
+      description: Revisions before `revision` can no longer be read or watched. This is optional, because
+        the `HISTORY_*` settings limit the history automatically.
       operationId: compact
-      summary: Forget history
-      description: 'What the store held before `revision` can be neither read nor watched any more; the
-        revision itself stays readable. History is also bounded by itself (HISTORY_…): nobody has to call
-        this.'
+      parameters:
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/CompactBody'
+            example:
+              keepRevisions: 1000
+        required: true
       responses:
         '200':
-          description: Done.
+          description: The history before `compactedRevision` is discarded.
           content:
             application/json:
               schema:
@@ -11851,364 +4397,273 @@ paths:
                 compactedRevision: 9000
           headers:
             Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+              description: Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.
+              schema:
+                type: string
+              example: 'true'
         '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: give either revision, the oldest to keep, or keepRevisions
-                instance: /compact
-                error: give either revision, the oldest to keep, or keepRevisions
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /compact
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /compact
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '409':
-          description: It is unknown what became of an earlier attempt under the same Idempotency-Key.
-            Nothing was applied now.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:conflict
-                title: Conflict
-                status: 409
-                detail: an earlier attempt may have been applied and forgotten
-                instance: /compact
-                error: an earlier attempt may have been applied and forgotten
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+          $ref: '#/components/responses/Conflict'
         '410':
-          description: That was forgotten before.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:compacted
-                title: Compacted
-                status: 410
-                detail: revision 12 is compacted already; the oldest one is 9000
-                instance: /compact
-                error: revision 12 is compacted already; the oldest one is 9000
-                isLeader: true
-                leaderId: Node-1
-                oldestRevision: 9000
-          headers:
-            Idempotent-Replayed:
-              $ref: '#/components/headers/IdempotentReplayed'
+          $ref: '#/components/responses/Compacted'
         '413':
-          description: A name, a key, a value or the body is over its limit. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:too-large
-                title: Too large
-                status: 413
-                detail: the body is larger than 4096 bytes, the most this node reads
-                instance: /compact
-                error: the body is larger than 4096 bytes, the most this node reads
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/TooLarge'
         '415':
-          description: The body is of a type, or encoded in a way, that is not understood here. Nothing
-            was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unsupported-media-type
-                title: Unsupported media type
-                status: 415
-                detail: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                instance: /compact
-                error: 'the body is declared as application/x-www-form-urlencoded, but only JSON is understood;
-                  send the header Content-Type: application/json (with curl: -H ''Content-Type: application/json'')'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/UnsupportedMediaType'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /compact
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /compact
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /compact
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/NoLeader'
         '504':
-          description: 'The outcome is unknown: the write may yet be applied. `detail` says how to find
-            out.'
+          $ref: '#/components/responses/OutcomeUnknown'
+  /cluster/log:
+    get:
+      tags:
+      - cluster
+      summary: Read this node's Raft log
+      description: 'Returns one item per command, so several items can have the same `index`. An entry
+        that starts a term or changes the membership has `command: null`. A large page ends early; continue
+        at `nextFrom`.'
+      operationId: clusterLog
+      parameters:
+      - name: from
+        in: query
+        required: false
+        description: Index of the first entry. A lower value starts at `firstIndex`.
+        schema:
+          type: integer
+          minimum: 1
+          default: 1
+          format: int64
+      - name: limit
+        in: query
+        required: false
+        description: Maximum number of log entries to return.
+        schema:
+          type: integer
+          maximum: 1000
+          minimum: 1
+          default: 100
+          format: int64
+      responses:
+        '200':
+          description: A page of the log.
           content:
-            application/problem+json:
+            application/json:
               schema:
-                $ref: '#/components/schemas/Problem'
+                $ref: '#/components/schemas/ClusterLogAnswer'
               example:
-                type: urn:kvorum:problem:outcome-unknown
-                title: Outcome unknown
-                status: 504
-                detail: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
-                instance: /compact
-                error: 'no answer within 5000 ms. It may or may not be applied. Find out with GET /command/2a599fd1f6949ec5-1,
-                  or send the same request again with the header Idempotency-Key: 2a599fd1f6949ec5-1 -
-                  it is applied once at most'
                 isLeader: true
                 leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-          headers:
-            Location:
-              $ref: '#/components/headers/Location'
-      parameters:
-      - $ref: '#/components/parameters/IdempotencyKey'
-      requestBody:
-        required: true
-        content:
-          application/json:
-            schema:
-              $ref: '#/components/schemas/CompactBody'
-            example:
-              keepRevisions: 1000
+                entries:
+                - index: 118
+                  term: 3
+                  committed: true
+                  command:
+                    id: 2a599fd1f6949ec5-1
+                    key: colour
+                    oldValue:
+                      colour: green
+                    newValue:
+                      colour: green
+                    type: set
+                firstIndex: 1
+                lastIndex: 118
+                nextFrom: 101
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '500':
+          $ref: '#/components/responses/InternalError'
   /snapshot:
     get:
       tags:
       - operations
+      summary: Download a backup
+      description: The file contains all keys and leases. `kvorum snapshot restore` creates a new cluster
+        from it. A response that is shorter than its `Content-Length` is not a valid backup.
       operationId: snapshot
-      summary: Back up the whole store
-      description: A file with all keys and leases, at least as of everything that was acknowledged before
-        the request, unless `consistency=stale`. `kvorum snapshot restore` makes a new cluster of it.
-        An answer that ends before its `Content-Length` is no backup.
+      parameters:
+      - name: consistency
+        in: query
+        required: false
+        description: '`linearizable` includes every write acknowledged before the request, at the cost
+          of a round trip to a quorum. `stale` uses this node''s local state, and works without a leader.'
+        schema:
+          type: string
+          enum:
+          - linearizable
+          - stale
+          default: linearizable
       responses:
         '200':
           description: A snapshot file.
-          headers:
-            Content-Disposition:
-              $ref: '#/components/headers/ContentDisposition'
-            Kvorum-Revision:
-              $ref: '#/components/headers/KvorumRevision'
           content:
             application/octet-stream:
               schema:
                 type: string
                 format: binary
-              example: the bytes of the file
+              example: text
+          headers:
+            Content-Disposition:
+              description: A file name.
+              schema:
+                type: string
+              example: attachment; filename="kvorum-118.snapshot"
+            Kvorum-Revision:
+              description: The backup includes at least this revision.
+              schema:
+                type: integer
+                format: int64
+              example: 42
         '400':
-          description: The request cannot be understood; `detail` names the field. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:invalid-request
-                title: Invalid request
-                status: 400
-                detail: consistency='strong' is unknown; choose linearizable or stale
-                instance: /snapshot
-                error: consistency='strong' is unknown; choose linearizable or stale
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InvalidRequest'
         '401':
-          description: Users count, and the request does not say who sent it, or not truly.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:unauthenticated
-                title: Not signed in
-                status: 401
-                detail: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                instance: /snapshot
-                error: 'this cluster serves its users only: send a token or a user''s name and password
-                  in the header Authorization'
-                isLeader: false
-                leaderId: ''
-          headers:
-            WWW-Authenticate:
-              $ref: '#/components/headers/Challenge'
+          $ref: '#/components/responses/Unauthenticated'
         '403':
-          description: Users count, and this one may not do that. Nothing was applied.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:permission-denied
-                title: Permission denied
-                status: 403
-                detail: user 'ann' may not write the key 'colour'
-                instance: /snapshot
-                error: user 'ann' may not write the key 'colour'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/PermissionDenied'
         '429':
-          description: 'Too many requests are waiting on this node. Certainly not applied: retry freely.'
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:overloaded
-                title: Overloaded
-                status: 429
-                detail: 10000 writes are waiting already; try again later
-                instance: /snapshot
-                error: 10000 writes are waiting already; try again later
-                isLeader: true
-                leaderId: Node-1
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+          $ref: '#/components/responses/Overloaded'
         '500':
-          description: A defect of this node.
-          content:
-            application/problem+json:
-              schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:internal-error
-                title: Internal error
-                status: 500
-                detail: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                instance: /snapshot
-                error: 'this node met an unexpected error; it is in the node''s log. A write may or may
-                  not have been applied: repeat it only under the same Idempotency-Key'
-                isLeader: true
-                leaderId: Node-1
+          $ref: '#/components/responses/InternalError'
         '503':
-          description: 'No leader, or no majority to lead. Certainly not applied: retry freely.'
+          $ref: '#/components/responses/NoLeader'
+  /livez:
+    get:
+      tags:
+      - operations
+      summary: Check liveness
+      description: Succeeds as long as the event loop is running.
+      operationId: livez
+      responses:
+        '200':
+          description: The process is alive.
           content:
-            application/problem+json:
+            text/plain:
               schema:
-                $ref: '#/components/schemas/Problem'
-              example:
-                type: urn:kvorum:problem:no-leader
-                title: No leader
-                status: 503
-                detail: no leader is known; a majority of the nodes must be running
-                instance: /snapshot
-                error: no leader is known; a majority of the nodes must be running
-                isLeader: false
-                leaderId: ''
-          headers:
-            Retry-After:
-              $ref: '#/components/headers/RetryAfter'
+                type: string
+              example: text
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '500':
+          $ref: '#/components/responses/InternalError'
+  /metrics:
+    get:
+      tags:
+      - operations
+      summary: Get Prometheus metrics
+      description: Returns OpenMetrics if the Accept header asks for it.
+      operationId: metrics
+      responses:
+        '200':
+          description: All metrics of this node.
+          content:
+            text/plain:
+              schema:
+                type: string
+              example: text
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '500':
+          $ref: '#/components/responses/InternalError'
+  /readyz:
+    get:
+      tags:
+      - operations
+      summary: Check readiness
+      description: 'For load balancers and readiness probes: whether this node should receive requests.'
+      operationId: readyz
       parameters:
-      - $ref: '#/components/parameters/SnapshotConsistency'
+      - name: verbose
+        in: query
+        required: false
+        description: If present, with any value, also return the Raft state.
+        allowEmptyValue: true
+        schema:
+          title: Anything
+      - name: startWaitMs
+        in: query
+        required: false
+        description: While the node is starting, wait up to this many milliseconds for it to become ready.
+        schema:
+          type: integer
+          maximum: 60000
+          minimum: 0
+          default: 0
+          format: int64
+      responses:
+        '200':
+          description: A leader is known, and this node is caught up.
+          content:
+            text/plain:
+              schema:
+                type: string
+              example: text
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NotReady'
+  /:
+    get:
+      tags:
+      - operations
+      summary: Get the version and links
+      description: Get the version and links.
+      operationId: index
+      responses:
+        '200':
+          description: The version of this node, and links to its main routes.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Index'
+              example:
+                name: kvorum
+                version: 0.1.0
+                links:
+                  swagger: /swagger/index.html
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '500':
+          $ref: '#/components/responses/InternalError'
 components:
   schemas:
     AcceptedAnswer:
       title: AcceptedAnswer
-      description: The request was taken; its outcome will be at `/command/{requestId}`.
+      description: The request was accepted. Its outcome will be at `/command/{requestId}`.
       type: object
       properties:
         isLeader:
-          description: Whether the node that answered leads the cluster.
+          description: Whether the responding node is the leader.
           type: boolean
         leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
+          description: SELF_ID of the leader, or empty if none is known.
           examples:
           - Node-1
           type: string
         requestId:
-          description: 'Names this request: look it up at `/command/{id}`, or send the request again with
-            it as `Idempotency-Key`.'
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
           examples:
           - 2a599fd1f6949ec5-1
           type: string
@@ -12216,33 +4671,48 @@ components:
       - isLeader
       - leaderId
       - requestId
+    BatchBody:
+      title: BatchBody
+      description: Writes to apply atomically. The body may have twice VALUE_BYTES_MAX bytes plus 1 MiB.
+      type: object
+      properties:
+        operations:
+          description: No two operations may write the same key.
+          minItems: 1
+          maxItems: 512
+          type: array
+          items:
+            $ref: '#/components/schemas/WriteOperation'
+      required:
+      - operations
+      additionalProperties: false
     BatchAnswer:
       title: BatchAnswer
       description: All operations are committed and applied, at one revision.
       type: object
       properties:
         isLeader:
-          description: Whether the node that answered leads the cluster.
+          description: Whether the responding node is the leader.
           type: boolean
         leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
+          description: SELF_ID of the leader, or empty if none is known.
           examples:
           - Node-1
           type: string
         requestId:
-          description: 'Names this request: look it up at `/command/{id}`, or send the request again with
-            it as `Idempotency-Key`.'
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
           examples:
           - 2a599fd1f6949ec5-1
           type: string
         revision:
-          description: 'Revision of the store: the one that the write made, or the one that was read.'
+          description: Store revision that the write created or the read observed.
           examples:
           - 42
           type: integer
           format: int64
         changed:
-          description: Keys that were put or deleted.
+          description: Number of keys written or deleted.
           examples:
           - 3
           type: integer
@@ -12253,68 +4723,87 @@ components:
       - requestId
       - revision
       - changed
-    BatchBody:
-      type: object
-      description: Writes that are applied together.
-      properties:
-        operations:
-          type: array
-          items:
-            $ref: '#/components/schemas/WriteOperation'
-          maxItems: 512
-          description: No key may be written by two of them.
-          minItems: 1
-      additionalProperties: false
-      required:
-      - operations
-    ClaimAnswer:
-      title: ClaimAnswer
-      description: A claim and its place.
+    ClaimItem:
+      title: ClaimItem
+      description: A holder, waiter, leader or candidate.
       type: object
       properties:
-        isLeader:
-          description: Whether the node that answered leads the cluster.
-          type: boolean
-        leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
-          examples:
-          - Node-1
-          type: string
-        requestId:
-          description: 'Names this request: look it up at `/command/{id}`, or send the request again with
-            it as `Idempotency-Key`.'
-          examples:
-          - 2a599fd1f6949ec5-1
-          type: string
-        name:
-          description: 'Of the lock or the election: any text.'
-          examples:
-          - reports/daily
-          type: string
-        held:
-          description: Whether it holds the lock, or leads.
-          type: boolean
         lease:
-          description: 'Id of a lease: 1 to 64 letters, digits, dots, underscores or dashes.'
+          description: 'Lease id: 1 to 64 letters, digits, dots, underscores or dashes.'
           examples:
           - worker-7
           pattern: ^[A-Za-z0-9._-]{1,64}$
           type: string
         token:
-          description: 'Fencing token: grows from each holder to the next. What the lock protects should
-            refuse a token smaller than one that it has seen.'
+          description: Fencing token, which increases with each holder. The protected resource should
+            reject a token lower than one it has seen.
           examples:
           - 42
           type: integer
           format: int64
         position:
-          description: Place in the queue; 0 holds the lock, or leads.
+          description: Position in the queue. 0 is the holder or leader.
           examples:
           - 0
           type: integer
           format: int64
         value:
-          description: Any JSON that the claim brought along; null if nothing.
+          description: The JSON value given with the claim, or null.
+          examples:
+          - w7
+      required:
+      - lease
+      - token
+      - position
+      - value
+    ClaimAnswer:
+      title: ClaimAnswer
+      description: A claim and its position. Check `held`.
+      type: object
+      properties:
+        isLeader:
+          description: Whether the responding node is the leader.
+          type: boolean
+        leaderId:
+          description: SELF_ID of the leader, or empty if none is known.
+          examples:
+          - Node-1
+          type: string
+        requestId:
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
+          examples:
+          - 2a599fd1f6949ec5-1
+          type: string
+        name:
+          description: Name of the lock or election.
+          examples:
+          - reports/daily
+          type: string
+        held:
+          description: Whether the claim holds the lock or is the leader.
+          type: boolean
+        lease:
+          description: 'Lease id: 1 to 64 letters, digits, dots, underscores or dashes.'
+          examples:
+          - worker-7
+          pattern: ^[A-Za-z0-9._-]{1,64}$
+          type: string
+        token:
+          description: Fencing token, which increases with each holder. The protected resource should
+            reject a token lower than one it has seen.
+          examples:
+          - 42
+          type: integer
+          format: int64
+        position:
+          description: Position in the queue. 0 is the holder or leader.
+          examples:
+          - 0
+          type: integer
+          format: int64
+        value:
+          description: The JSON value given with the claim, or null.
           examples:
           - w7
       required:
@@ -12327,49 +4816,16 @@ components:
       - token
       - position
       - value
-    ClaimItem:
-      title: ClaimItem
-      description: A claim.
-      type: object
-      properties:
-        lease:
-          description: 'Id of a lease: 1 to 64 letters, digits, dots, underscores or dashes.'
-          examples:
-          - worker-7
-          pattern: ^[A-Za-z0-9._-]{1,64}$
-          type: string
-        token:
-          description: 'Fencing token: grows from each holder to the next. What the lock protects should
-            refuse a token smaller than one that it has seen.'
-          examples:
-          - 42
-          type: integer
-          format: int64
-        position:
-          description: Place in the queue; 0 holds the lock, or leads.
-          examples:
-          - 0
-          type: integer
-          format: int64
-        value:
-          description: Any JSON that the claim brought along; null if nothing.
-          examples:
-          - w7
-      required:
-      - lease
-      - token
-      - position
-      - value
     ClusterInfoAnswer:
       title: ClusterInfoAnswer
-      description: Where the answering node stands.
+      description: The state of the responding node.
       type: object
       properties:
         isLeader:
-          description: Whether the node that answered leads the cluster.
+          description: Whether the responding node is the leader.
           type: boolean
         leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
+          description: SELF_ID of the leader, or empty if none is known.
           examples:
           - Node-1
           type: string
@@ -12384,19 +4840,14 @@ components:
       - store
     ClusterLogAnswer:
       title: ClusterLogAnswer
-      description: 'A page of the log.
-
-
-        `command` is null in the entry that opens a leader''s term, and in one that changes the
-
-        membership.'
+      description: A page of the log.
       type: object
       properties:
         isLeader:
-          description: Whether the node that answered leads the cluster.
+          description: Whether the responding node is the leader.
           type: boolean
         leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
+          description: SELF_ID of the leader, or empty if none is known.
           examples:
           - Node-1
           type: string
@@ -12405,19 +4856,19 @@ components:
           items:
             $ref: '#/components/schemas/LogItem'
         firstIndex:
-          description: First log index stored here; what came before is in a snapshot.
+          description: First log index. Earlier entries are in a snapshot.
           examples:
           - 1
           type: integer
           format: int64
         lastIndex:
-          description: Last log index stored here.
+          description: Last log index on this node.
           examples:
           - 118
           type: integer
           format: int64
         nextFrom:
-          description: '`from` of the next page; null on the last.'
+          description: '`from` of the next page, or null on the last page.'
           examples:
           - 101
           anyOf:
@@ -12433,34 +4884,36 @@ components:
       - nextFrom
     ClusterStatusAnswer:
       title: ClusterStatusAnswer
-      description: The whole cluster, as the node that answers knows it.
+      description: The status of the cluster, as the responding node sees it.
       type: object
       properties:
         isLeader:
-          description: Whether the node that answered leads the cluster.
+          description: Whether the responding node is the leader.
           type: boolean
         leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
+          description: SELF_ID of the leader, or empty if none is known.
           examples:
           - Node-1
           type: string
         nodeId:
-          description: SELF_ID of the node that answers.
+          description: SELF_ID of the responding node.
           examples:
           - Node-1
           type: string
         clusterId:
-          description: Identity of the cluster.
+          description: Id of the cluster.
+          examples:
+          - 5f0c2a9e3b7d1846
           type: string
         term:
-          description: Raft term of this node.
+          description: Raft term.
           examples:
           - 3
           type: integer
           format: int64
         lastContactMs:
-          description: Milliseconds since this node last heard from a leader (0 on the leader); null if
-            it has not since it started.
+          description: Milliseconds since this node last heard from a leader. 0 on the leader, and null
+            if there has been no contact since the node started.
           examples:
           - 12
           anyOf:
@@ -12468,7 +4921,9 @@ components:
             format: int64
           - type: 'null'
         isJoint:
-          description: 'Whether a change of voters is under way: two majorities decide.'
+          description: Whether the voters are changing, under joint consensus.
+          examples:
+          - false
           type: boolean
         store:
           $ref: '#/components/schemas/StoreItem'
@@ -12477,7 +4932,7 @@ components:
           items:
             $ref: '#/components/schemas/MemberStatusItem'
         findings:
-          description: The worst first.
+          description: Health issues, most severe first.
           type: array
           items:
             $ref: '#/components/schemas/FindingItem'
@@ -12492,61 +4947,42 @@ components:
       - store
       - members
       - findings
-    CommandAnswer:
-      title: CommandAnswer
-      description: What became of a request.
-      type: object
-      properties:
-        isLeader:
-          description: Whether the node that answered leads the cluster.
-          type: boolean
-        leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
-          examples:
-          - Node-1
-          type: string
-        info:
-          $ref: '#/components/schemas/CommandInfo'
-      required:
-      - isLeader
-      - leaderId
-      - info
     CommandInfo:
       title: CommandInfo
-      description: What became of a request; the revisions are those of a read that found its key.
+      description: The outcome of a request. The key's revisions are present for a read that found it.
       type: object
       properties:
         found:
-          description: Whether this request is known (still).
+          description: Whether the outcome is known.
           type: boolean
         value:
-          description: The value that was read; null for a write and for raw bytes.
+          description: The value that was read. Null for writes and non-JSON values.
         valueBase64:
-          description: 'Instead of `value`: bytes that are not JSON, in base64.'
+          description: A non-JSON value in base64. Replaces `value`.
           examples:
           - iVBO
           type: string
         contentType:
-          description: Media type of what is not JSON.
+          description: Media type of a non-JSON value.
           examples:
           - image/png
           type: string
         message:
-          description: '`success`, or why not: `key not found`, `old value does not match`, `key "K" doesn''t
-            exist`.'
+          description: '`success`, or the reason for the failure: `key not found`, `old value does not
+            match`, `key "K" doesn''t exist`.'
           examples:
           - success
           type: string
         success:
-          description: Whether the command did what it was asked to.
+          description: Whether the command succeeded.
           type: boolean
         changed:
-          description: How many keys the write put or deleted. A transaction that did `else` has no `success`,
-            but may have written all the same.
+          description: Number of keys written or deleted. A transaction that ran `else` may have changed
+            keys although `success` is false.
           type: integer
           format: int64
         revision:
-          description: 'Revision of the store: the one that the write made, or the one that was read.'
+          description: Store revision that the write created or the read observed.
           examples:
           - 42
           type: integer
@@ -12564,13 +5000,13 @@ components:
           type: integer
           format: int64
         version:
-          description: Writes since the key was created, from 1.
+          description: Number of writes since the key was created, starting at 1.
           examples:
           - 3
           type: integer
           format: int64
         lease:
-          description: Lease whose end deletes the key; absent if none.
+          description: Lease that the key is attached to, if any.
           examples:
           - worker-7
           type: string
@@ -12579,27 +5015,67 @@ components:
       - value
       - message
       - success
-    CompactAnswer:
-      title: CompactAnswer
-      description: What came before this revision is forgotten.
+    CommandAnswer:
+      title: CommandAnswer
+      description: The outcome of a request, if it is known.
       type: object
       properties:
         isLeader:
-          description: Whether the node that answered leads the cluster.
+          description: Whether the responding node is the leader.
           type: boolean
         leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
+          description: SELF_ID of the leader, or empty if none is known.
+          examples:
+          - Node-1
+          type: string
+        info:
+          $ref: '#/components/schemas/CommandInfo'
+      required:
+      - isLeader
+      - leaderId
+      - info
+    CompactBody:
+      title: CompactBody
+      description: The history to keep. Give exactly one of the two fields.
+      type: object
+      properties:
+        revision:
+          description: Oldest revision to keep.
+          examples:
+          - 9000
+          minimum: 1
+          type: integer
+          format: int64
+        keepRevisions:
+          description: Number of past revisions to keep.
+          examples:
+          - 1000
+          minimum: 0
+          type: integer
+          format: int64
+      required: []
+      additionalProperties: false
+    CompactAnswer:
+      title: CompactAnswer
+      description: The history before `compactedRevision` is discarded.
+      type: object
+      properties:
+        isLeader:
+          description: Whether the responding node is the leader.
+          type: boolean
+        leaderId:
+          description: SELF_ID of the leader, or empty if none is known.
           examples:
           - Node-1
           type: string
         requestId:
-          description: 'Names this request: look it up at `/command/{id}`, or send the request again with
-            it as `Idempotency-Key`.'
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
           examples:
           - 2a599fd1f6949ec5-1
           type: string
         compactedRevision:
-          description: The oldest revision that can be read.
+          description: Oldest revision that can be read.
           examples:
           - 9000
           type: integer
@@ -12609,53 +5085,32 @@ components:
       - leaderId
       - requestId
       - compactedRevision
-    CompactBody:
-      title: CompactBody
-      description: 'Up to where to forget: `revision` stays readable, or the last `keepRevisions` stay.
-
-
-        Exactly one of them.'
-      type: object
-      properties:
-        revision:
-          description: The oldest revision to keep.
-          examples:
-          - 9000
-          minimum: 1
-          type: integer
-          format: int64
-        keepRevisions:
-          description: How many to keep instead.
-          examples:
-          - 1000
-          minimum: 0
-          type: integer
-          format: int64
-      required: []
-      additionalProperties: false
     Compare:
+      title: Compare
+      description: 'A condition on the keys selected by `key`, by `prefix`, or by `start` and `end`.
+
+
+        For a range, it must be true of every key in the range; `exists` with `value` false requires an
+        empty range. A missing key has version 0 and revisions 0.'
       type: object
-      description: 'What must hold of a key. Of a range it must hold for every key that is there: `exists`
-        with `value` false says that there is none. A key that does not exist has version and revisions
-        0. Exactly one of `key`, `prefix`, and `start` or `end` or both.'
       properties:
         key:
-          type: string
-          minLength: 1
-          description: Any text; at most KEY_BYTES_MAX bytes of UTF-8.
+          description: 'The key: at most KEY_BYTES_MAX bytes.'
           examples:
           - colour
+          minLength: 1
+          type: string
         prefix:
+          description: Select keys with this prefix, or all if empty.
           type: string
-          description: 'All keys that begin with it; empty: every key.'
         start:
+          description: First key of the range, inclusive.
           type: string
-          description: All keys from this one on.
         end:
+          description: End of the range, exclusive.
           type: string
-          description: All keys up to, but without, this one.
         target:
-          type: string
+          description: The property to compare.
           enum:
           - value
           - version
@@ -12663,61 +5118,61 @@ components:
           - modRevision
           - lease
           - exists
-        op:
           type: string
+        op:
+          description: JSON values are equal as in compare-and-set. `<` and `>` can be true only for two
+            numbers or two strings. `lease` and `exists` support only `=` and `!=`.
           enum:
           - '='
           - '!='
           - <
           - '>'
-          default: '='
-          description: JSON values are equal as in compare-and-set; `<` and `>` hold between two numbers
-            or two strings, never otherwise. `lease` and `exists` know only `=` and `!=`.
-        value:
-          description: 'Of the kind of the target: any JSON for `value`, a whole number for `version`
-            and revisions, an id or an empty string for `lease`, true (which may be left out) or false
-            for `exists`.'
-        valueBase64:
           type: string
+          default: '='
+        value:
+          description: Any JSON for target `value`, an integer for `version` and revisions, an id or an
+            empty string for `lease`, and true (the default) or false for `exists`.
+        valueBase64:
+          description: Bytes in padded base64. Replaces `value`.
           pattern: ^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$
-          description: 'With target `value`, instead of `value`: bytes, in base64.'
-      additionalProperties: false
+          type: string
       required:
       - target
+      additionalProperties: false
     CountAnswer:
       title: CountAnswer
-      description: How many keys a range has.
+      description: 'With `countOnly`: the size of a range.'
       type: object
       properties:
         isLeader:
-          description: Whether the node that answered leads the cluster.
+          description: Whether the responding node is the leader.
           type: boolean
         leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
+          description: SELF_ID of the leader, or empty if none is known.
           examples:
           - Node-1
           type: string
         requestId:
-          description: 'Names this request: look it up at `/command/{id}`, or send the request again with
-            it as `Idempotency-Key`.'
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
           examples:
           - 2a599fd1f6949ec5-1
           type: string
         count:
-          description: Keys in the range at `revision`.
+          description: Number of keys in the range at `revision`.
           examples:
           - 1200
           type: integer
           format: int64
         revision:
-          description: 'Revision of the store: the one that the write made, or the one that was read.'
+          description: Store revision that the write created or the read observed.
           examples:
           - 42
           type: integer
           format: int64
         lastContactMs:
-          description: 'Stale reads: milliseconds since this node last heard from a leader (0 on the leader);
-            null if it has not since it started.'
+          description: 'Stale reads: milliseconds since this node last heard from a leader. 0 on the leader,
+            and null if there has been no contact since the node started.'
           examples:
           - 12
           anyOf:
@@ -12725,8 +5180,8 @@ components:
             format: int64
           - type: 'null'
         behindMs:
-          description: 'Stale reads: everything that was acknowledged so many milliseconds ago is in the
-            answer (on a leader about a heartbeat at most, while a majority confirms it); null if this
+          description: 'Stale reads: the response includes every write acknowledged at least this many
+            milliseconds ago. On a leader with a quorum this is about one heartbeat at most. Null if the
             node has not caught up since it started.'
           examples:
           - 15
@@ -12735,13 +5190,13 @@ components:
             format: int64
           - type: 'null'
         appliedIndex:
-          description: 'Stale reads: last log index applied here.'
+          description: 'Stale reads: last log index applied on this node.'
           examples:
           - 118
           type: integer
           format: int64
         commitIndex:
-          description: 'Stale reads: last log index known as committed here.'
+          description: 'Stale reads: last log index known to be committed.'
           examples:
           - 118
           type: integer
@@ -12753,48 +5208,52 @@ components:
       - count
       - revision
     DeleteOperation:
+      title: DeleteOperation
+      description: 'Delete the keys selected by `key`, by `prefix`, or by `start` and `end`.
+
+
+        An empty `prefix`, or an empty `start` without `end`, deletes every key.'
       type: object
-      description: Delete a key, or several. Exactly one of `key`, `prefix`, and `start` or `end` or both.
-        An empty `prefix` or `start` alone deletes every key of the store.
       properties:
         key:
-          type: string
-          minLength: 1
-          description: Any text; at most KEY_BYTES_MAX bytes of UTF-8.
+          description: 'The key: at most KEY_BYTES_MAX bytes.'
           examples:
           - colour
+          minLength: 1
+          type: string
         prefix:
+          description: Select keys with this prefix, or all if empty.
           type: string
-          description: 'All keys that begin with it; empty: every key.'
         start:
+          description: First key of the range, inclusive.
           type: string
-          description: All keys from this one on.
         end:
+          description: End of the range, exclusive.
           type: string
-          description: All keys up to, but without, this one.
         limit:
-          type: integer
+          description: Delete at most this many keys.
           minimum: 1
           maximum: 10000
-          description: 'The first so many keys; without it: all of them.'
+          type: integer
           format: int64
+      required: []
       additionalProperties: false
     DoneAnswer:
       title: DoneAnswer
-      description: It is done, on every node.
+      description: The change is in effect on every node.
       type: object
       properties:
         isLeader:
-          description: Whether the node that answered leads the cluster.
+          description: Whether the responding node is the leader.
           type: boolean
         leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
+          description: SELF_ID of the leader, or empty if none is known.
           examples:
           - Node-1
           type: string
         requestId:
-          description: 'Names this request: look it up at `/command/{id}`, or send the request again with
-            it as `Idempotency-Key`.'
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
           examples:
           - 2a599fd1f6949ec5-1
           type: string
@@ -12804,10 +5263,11 @@ components:
       - requestId
     DrainBody:
       title: DrainBody
-      description: For how long a node is to be passed by; 0 ends it.
+      description: The duration of a drain.
       type: object
       properties:
         seconds:
+          description: 0 ends the drain.
           examples:
           - 30
           minimum: 0
@@ -12819,25 +5279,25 @@ components:
       additionalProperties: false
     ElectionAnswer:
       title: ElectionAnswer
-      description: Who leads, and who would, first come first.
+      description: The leader of an election, and the other candidates in order.
       type: object
       properties:
         isLeader:
-          description: Whether the node that answered leads the cluster.
+          description: Whether the responding node is the leader.
           type: boolean
         leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
+          description: SELF_ID of the leader, or empty if none is known.
           examples:
           - Node-1
           type: string
         requestId:
-          description: 'Names this request: look it up at `/command/{id}`, or send the request again with
-            it as `Idempotency-Key`.'
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
           examples:
           - 2a599fd1f6949ec5-1
           type: string
         name:
-          description: 'Of the lock or the election: any text.'
+          description: Name of the lock or election.
           examples:
           - reports/daily
           type: string
@@ -12850,7 +5310,7 @@ components:
           items:
             $ref: '#/components/schemas/ClaimItem'
         more:
-          description: Whether there are more behind the last one here.
+          description: Whether more items follow this page.
           type: boolean
       required:
       - isLeader
@@ -12862,26 +5322,25 @@ components:
       - more
     EndedAnswer:
       title: EndedAnswer
-      description: They have ended, on every node.
+      description: The tokens are revoked on every node.
       type: object
       properties:
         isLeader:
-          description: Whether the node that answered leads the cluster.
+          description: Whether the responding node is the leader.
           type: boolean
         leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
+          description: SELF_ID of the leader, or empty if none is known.
           examples:
           - Node-1
           type: string
         requestId:
-          description: 'Names this request: look it up at `/command/{id}`, or send the request again with
-            it as `Idempotency-Key`.'
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
           examples:
           - 2a599fd1f6949ec5-1
           type: string
         ended:
-          description: 'How many tokens the request ended; 0: there was no such token. Absent if the request
-            was sent again, and had been carried out before.'
+          description: Number of tokens revoked. Absent if the request is a retry.
           examples:
           - 1
           type: integer
@@ -12892,11 +5351,11 @@ components:
       - requestId
     FindingItem:
       title: FindingItem
-      description: Something that somebody should do something about.
+      description: A health issue that needs an operator's attention.
       type: object
       properties:
         kind:
-          description: For programs.
+          description: Machine-readable type.
           examples:
           - unreachable
           type: string
@@ -12906,10 +5365,10 @@ components:
           - warning
           type: string
         text:
-          description: For people.
+          description: Human-readable description.
           type: string
         runbook:
-          description: 'What to do: a file of the documentation.'
+          description: Path of the runbook.
           examples:
           - docs/runbooks/member-down.md
           type: string
@@ -12920,22 +5379,22 @@ components:
       - runbook
     FolderItem:
       title: FolderItem
-      description: All keys that begin with `prefix`.
+      description: A group of keys that share a prefix.
       type: object
       properties:
         prefix:
-          description: Up to the delimiter.
+          description: The shared prefix, including the delimiter.
           examples:
           - config/app/
           type: string
         keys:
-          description: How many there are.
+          description: Number of keys with this prefix.
           examples:
           - 1204
           type: integer
           format: int64
         offset:
-          description: Of its first key among all keys that were asked for.
+          description: Position of the first of them in the requested range.
           examples:
           - 17
           type: integer
@@ -12945,59 +5404,83 @@ components:
       - keys
       - offset
     GetOperation:
+      title: GetOperation
+      description: Read the keys selected by `key`, by `prefix`, or by `start` and `end`.
       type: object
-      description: Read a key, or several. Exactly one of `key`, `prefix`, and `start` or `end` or both.
       properties:
         key:
-          type: string
-          minLength: 1
-          description: Any text; at most KEY_BYTES_MAX bytes of UTF-8.
+          description: 'The key: at most KEY_BYTES_MAX bytes.'
           examples:
           - colour
+          minLength: 1
+          type: string
         prefix:
+          description: Select keys with this prefix, or all if empty.
           type: string
-          description: 'All keys that begin with it; empty: every key.'
         start:
+          description: First key of the range, inclusive.
           type: string
-          description: All keys from this one on.
         end:
+          description: End of the range, exclusive.
           type: string
-          description: All keys up to, but without, this one.
         limit:
-          type: integer
+          description: Return at most this many keys. The limits of one branch may add up to 10,000.
           minimum: 1
           maximum: 10000
-          description: 'Keys, at most; all reads of a branch together: 10,000.'
           default: 100
+          type: integer
           format: int64
+      required: []
+      additionalProperties: false
+    GrantBody:
+      title: GrantBody
+      description: A new lease. Without `id`, the node generates one.
+      type: object
+      properties:
+        ttlSeconds:
+          description: Time to live, from 1 second to 365 days. May be fractional.
+          examples:
+          - 10
+          minimum: 1
+          maximum: 31536000
+          type: number
+          format: double
+        id:
+          description: 'Lease id: 1 to 64 letters, digits, dots, underscores or dashes.'
+          examples:
+          - worker-7
+          pattern: ^[A-Za-z0-9._-]{1,64}$
+          type: string
+      required:
+      - ttlSeconds
       additionalProperties: false
     GrantAnswer:
       title: GrantAnswer
-      description: The lease is there.
+      description: The lease was granted.
       type: object
       properties:
         isLeader:
-          description: Whether the node that answered leads the cluster.
+          description: Whether the responding node is the leader.
           type: boolean
         leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
+          description: SELF_ID of the leader, or empty if none is known.
           examples:
           - Node-1
           type: string
         requestId:
-          description: 'Names this request: look it up at `/command/{id}`, or send the request again with
-            it as `Idempotency-Key`.'
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
           examples:
           - 2a599fd1f6949ec5-1
           type: string
         id:
-          description: 'Id of a lease: 1 to 64 letters, digits, dots, underscores or dashes.'
+          description: 'Lease id: 1 to 64 letters, digits, dots, underscores or dashes.'
           examples:
           - worker-7
           pattern: ^[A-Za-z0-9._-]{1,64}$
           type: string
         ttlSeconds:
-          description: Time to live in seconds, from one second to 365 days; fractions are possible.
+          description: Time to live, from 1 second to 365 days. May be fractional.
           examples:
           - 10
           minimum: 1
@@ -13005,7 +5488,7 @@ components:
           type: number
           format: double
         revision:
-          description: 'Revision of the store: the one that the write made, or the one that was read.'
+          description: Store revision that the write created or the read observed.
           examples:
           - 42
           type: integer
@@ -13017,115 +5500,23 @@ components:
       - id
       - ttlSeconds
       - revision
-    GrantBody:
-      title: GrantBody
-      description: A new lease; without `id` the node gives it one.
-      type: object
-      properties:
-        ttlSeconds:
-          description: Time to live in seconds, from one second to 365 days; fractions are possible.
-          examples:
-          - 10
-          minimum: 1
-          maximum: 31536000
-          type: number
-          format: double
-        id:
-          description: 'Id of a lease: 1 to 64 letters, digits, dots, underscores or dashes.'
-          examples:
-          - worker-7
-          pattern: ^[A-Za-z0-9._-]{1,64}$
-          type: string
-      required:
-      - ttlSeconds
-      additionalProperties: false
-    HistoryAnswer:
-      title: HistoryAnswer
-      description: Changes of a key, the newest first.
-      type: object
-      properties:
-        isLeader:
-          description: Whether the node that answered leads the cluster.
-          type: boolean
-        leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
-          examples:
-          - Node-1
-          type: string
-        requestId:
-          description: 'Names this request: look it up at `/command/{id}`, or send the request again with
-            it as `Idempotency-Key`.'
-          examples:
-          - 2a599fd1f6949ec5-1
-          type: string
-        items:
-          type: array
-          items:
-            $ref: '#/components/schemas/HistoryItem'
-        more:
-          description: Whether more is known; give the last item's `revision` as `before`.
-          type: boolean
-        revision:
-          description: 'Revision of the store: the one that the write made, or the one that was read.'
-          examples:
-          - 42
-          type: integer
-          format: int64
-        lastContactMs:
-          description: 'Stale reads: milliseconds since this node last heard from a leader (0 on the leader);
-            null if it has not since it started.'
-          examples:
-          - 12
-          anyOf:
-          - type: integer
-            format: int64
-          - type: 'null'
-        behindMs:
-          description: 'Stale reads: everything that was acknowledged so many milliseconds ago is in the
-            answer (on a leader about a heartbeat at most, while a majority confirms it); null if this
-            node has not caught up since it started.'
-          examples:
-          - 15
-          anyOf:
-          - type: integer
-            format: int64
-          - type: 'null'
-        appliedIndex:
-          description: 'Stale reads: last log index applied here.'
-          examples:
-          - 118
-          type: integer
-          format: int64
-        commitIndex:
-          description: 'Stale reads: last log index known as committed here.'
-          examples:
-          - 118
-          type: integer
-          format: int64
-      required:
-      - isLeader
-      - leaderId
-      - requestId
-      - items
-      - more
-      - revision
     HistoryItem:
       title: HistoryItem
-      description: 'A change of the key: what it held from then on, or that it was deleted.'
+      description: One write or deletion of a key.
       type: object
       properties:
         revision:
-          description: Revision that made the change.
+          description: Revision of the change.
           examples:
           - 42
           type: integer
           format: int64
         deleted:
-          description: Then there is no value, and no version.
+          description: Whether the key was deleted. If so, there is no value.
           type: boolean
         ageMs:
-          description: How long ago it was, in ms, not counting time while all nodes were down; null if
-            that is forgotten.
+          description: Milliseconds since the change, excluding time when all nodes were down. Null if
+            the time has been compacted.
           examples:
           - 120000
           anyOf:
@@ -13137,23 +5528,23 @@ components:
           examples:
           - colour: green
         valueBase64:
-          description: 'Instead of `value`: bytes that are not JSON, in base64.'
+          description: A non-JSON value in base64. Replaces `value`.
           examples:
           - iVBO
           type: string
         contentType:
-          description: Media type of what is not JSON.
+          description: Media type of a non-JSON value.
           examples:
           - image/png
           type: string
         preview:
-          description: 'With `preview`, instead of the value: its first characters; absent if it is no
-            text.'
+          description: 'With `preview`: the first characters of the value, which is omitted. Absent if
+            the value is not text.'
           examples:
           - '{"colour":"gre'
           type: string
         sizeBytes:
-          description: 'With `preview`: of the whole value.'
+          description: 'With `preview`: the size of the whole value.'
           examples:
           - 18
           type: integer
@@ -13171,13 +5562,13 @@ components:
           type: integer
           format: int64
         version:
-          description: Writes since the key was created, from 1.
+          description: Number of writes since the key was created, starting at 1.
           examples:
           - 3
           type: integer
           format: int64
         lease:
-          description: Lease whose end deletes the key; absent if none.
+          description: Lease that the key is attached to, if any.
           examples:
           - worker-7
           type: string
@@ -13185,20 +5576,95 @@ components:
       - revision
       - deleted
       - ageMs
+    HistoryAnswer:
+      title: HistoryAnswer
+      description: The changes of a key, newest first.
+      type: object
+      properties:
+        isLeader:
+          description: Whether the responding node is the leader.
+          type: boolean
+        leaderId:
+          description: SELF_ID of the leader, or empty if none is known.
+          examples:
+          - Node-1
+          type: string
+        requestId:
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
+          examples:
+          - 2a599fd1f6949ec5-1
+          type: string
+        items:
+          type: array
+          items:
+            $ref: '#/components/schemas/HistoryItem'
+        more:
+          description: Whether older changes exist. Pass the last `revision` as `before`.
+          type: boolean
+        revision:
+          description: Store revision that the write created or the read observed.
+          examples:
+          - 42
+          type: integer
+          format: int64
+        lastContactMs:
+          description: 'Stale reads: milliseconds since this node last heard from a leader. 0 on the leader,
+            and null if there has been no contact since the node started.'
+          examples:
+          - 12
+          anyOf:
+          - type: integer
+            format: int64
+          - type: 'null'
+        behindMs:
+          description: 'Stale reads: the response includes every write acknowledged at least this many
+            milliseconds ago. On a leader with a quorum this is about one heartbeat at most. Null if the
+            node has not caught up since it started.'
+          examples:
+          - 15
+          anyOf:
+          - type: integer
+            format: int64
+          - type: 'null'
+        appliedIndex:
+          description: 'Stale reads: last log index applied on this node.'
+          examples:
+          - 118
+          type: integer
+          format: int64
+        commitIndex:
+          description: 'Stale reads: last log index known to be committed.'
+          examples:
+          - 118
+          type: integer
+          format: int64
+      required:
+      - isLeader
+      - leaderId
+      - requestId
+      - items
+      - more
+      - revision
     Index:
       title: Index
-      description: What this is and where to go on.
+      description: The version of this node, and links to its main routes.
       type: object
       properties:
         name:
+          description: Product name.
+          examples:
+          - kvorum
           type: string
         version:
-          description: Release of kvorum.
+          description: Version of kvorum.
           examples:
           - 0.1.0
           type: string
         links:
-          description: What there is, and its path.
+          description: Paths by name.
+          examples:
+          - swagger: /swagger/index.html
           type: object
           additionalProperties:
             type: string
@@ -13208,31 +5674,31 @@ components:
       - links
     KeepAliveAnswer:
       title: KeepAliveAnswer
-      description: Its time began anew.
+      description: The lease was renewed.
       type: object
       properties:
         isLeader:
-          description: Whether the node that answered leads the cluster.
+          description: Whether the responding node is the leader.
           type: boolean
         leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
+          description: SELF_ID of the leader, or empty if none is known.
           examples:
           - Node-1
           type: string
         requestId:
-          description: 'Names this request: look it up at `/command/{id}`, or send the request again with
-            it as `Idempotency-Key`.'
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
           examples:
           - 2a599fd1f6949ec5-1
           type: string
         id:
-          description: 'Id of a lease: 1 to 64 letters, digits, dots, underscores or dashes.'
+          description: 'Lease id: 1 to 64 letters, digits, dots, underscores or dashes.'
           examples:
           - worker-7
           pattern: ^[A-Za-z0-9._-]{1,64}$
           type: string
         ttlSeconds:
-          description: Time to live in seconds, from one second to 365 days; fractions are possible.
+          description: Time to live, from 1 second to 365 days. May be fractional.
           examples:
           - 10
           minimum: 1
@@ -13240,7 +5706,7 @@ components:
           type: number
           format: double
         remainingSeconds:
-          description: Seconds that are left of it, as far as this node knows.
+          description: Seconds until it expires, as this node estimates.
           examples:
           - 7.5
           type: number
@@ -13254,8 +5720,7 @@ components:
       - remainingSeconds
     KeyValue:
       title: KeyValue
-      description: A key with `value`, or `valueBase64` and `contentType`, or neither if only keys are
-        asked.
+      description: A key with `value`, or with `valueBase64` and `contentType`. `keysOnly` omits both.
       type: object
       properties:
         key:
@@ -13264,8 +5729,8 @@ components:
           - colour
           type: string
         keyBase64:
-          description: 'Of a key that is not UTF-8, which only etcd''s API can make, read and change:
-            all its bytes. `key` shows some of them as `\xff`, so it may be that of another key.'
+          description: The bytes of a key that is not UTF-8, which only the etcd API can read and write.
+            `key` shows invalid bytes as `\xff`, so it may be ambiguous.
           examples:
           - dXBfL/8=
           type: string
@@ -13274,23 +5739,23 @@ components:
           examples:
           - colour: green
         valueBase64:
-          description: 'Instead of `value`: bytes that are not JSON, in base64.'
+          description: A non-JSON value in base64. Replaces `value`.
           examples:
           - iVBO
           type: string
         contentType:
-          description: Media type of what is not JSON.
+          description: Media type of a non-JSON value.
           examples:
           - image/png
           type: string
         preview:
-          description: 'With `preview`, instead of the value: its first characters; absent if it is no
-            text.'
+          description: 'With `preview`: the first characters of the value, which is omitted. Absent if
+            the value is not text.'
           examples:
           - '{"colour":"gre'
           type: string
         sizeBytes:
-          description: 'With `preview`: of the whole value.'
+          description: 'With `preview`: the size of the whole value.'
           examples:
           - 18
           type: integer
@@ -13308,13 +5773,13 @@ components:
           type: integer
           format: int64
         version:
-          description: Writes since the key was created, from 1.
+          description: Number of writes since the key was created, starting at 1.
           examples:
           - 3
           type: integer
           format: int64
         lease:
-          description: Lease whose end deletes the key; absent if none.
+          description: Lease that the key is attached to, if any.
           examples:
           - worker-7
           type: string
@@ -13323,115 +5788,36 @@ components:
       - createRevision
       - modRevision
       - version
-    KeysAnswer:
-      title: KeysAnswer
-      description: A page of a range of keys, in order, all as they were at `revision`.
-      type: object
-      properties:
-        isLeader:
-          description: Whether the node that answered leads the cluster.
-          type: boolean
-        leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
-          examples:
-          - Node-1
-          type: string
-        requestId:
-          description: 'Names this request: look it up at `/command/{id}`, or send the request again with
-            it as `Idempotency-Key`.'
-          examples:
-          - 2a599fd1f6949ec5-1
-          type: string
-        items:
-          type: array
-          items:
-            $ref: '#/components/schemas/KeyValue'
-        more:
-          description: Whether the range goes on; then there is a `cursor`.
-          type: boolean
-        cursor:
-          description: Pass it on to get the next page, of the same revision.
-          examples:
-          - lQEqksQGdXNlcnPCxAE
-          type: string
-        count:
-          description: 'With `offset`: how many keys the whole range has now.'
-          type: integer
-          format: int64
-        revision:
-          description: 'Revision of the store: the one that the write made, or the one that was read.'
-          examples:
-          - 42
-          type: integer
-          format: int64
-        lastContactMs:
-          description: 'Stale reads: milliseconds since this node last heard from a leader (0 on the leader);
-            null if it has not since it started.'
-          examples:
-          - 12
-          anyOf:
-          - type: integer
-            format: int64
-          - type: 'null'
-        behindMs:
-          description: 'Stale reads: everything that was acknowledged so many milliseconds ago is in the
-            answer (on a leader about a heartbeat at most, while a majority confirms it); null if this
-            node has not caught up since it started.'
-          examples:
-          - 15
-          anyOf:
-          - type: integer
-            format: int64
-          - type: 'null'
-        appliedIndex:
-          description: 'Stale reads: last log index applied here.'
-          examples:
-          - 118
-          type: integer
-          format: int64
-        commitIndex:
-          description: 'Stale reads: last log index known as committed here.'
-          examples:
-          - 118
-          type: integer
-          format: int64
-      required:
-      - isLeader
-      - leaderId
-      - requestId
-      - items
-      - more
-      - revision
     KeysDeletedAnswer:
       title: KeysDeletedAnswer
-      description: The keys of a range are deleted, or the first of them.
+      description: The result of deleting a range.
       type: object
       properties:
         isLeader:
-          description: Whether the node that answered leads the cluster.
+          description: Whether the responding node is the leader.
           type: boolean
         leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
+          description: SELF_ID of the leader, or empty if none is known.
           examples:
           - Node-1
           type: string
         requestId:
-          description: 'Names this request: look it up at `/command/{id}`, or send the request again with
-            it as `Idempotency-Key`.'
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
           examples:
           - 2a599fd1f6949ec5-1
           type: string
         deleted:
-          description: How many keys there were.
+          description: Number of keys deleted.
           examples:
           - 3
           type: integer
           format: int64
         more:
-          description: 'With `limit`: whether keys of the range are left.'
+          description: 'With `limit`: whether keys remain in the range.'
           type: boolean
         revision:
-          description: 'Revision of the store: the one that the write made, or the one that was read.'
+          description: Store revision that the write created or the read observed.
           examples:
           - 42
           type: integer
@@ -13443,13 +5829,92 @@ components:
       - deleted
       - more
       - revision
+    KeysAnswer:
+      title: KeysAnswer
+      description: A page of keys in order, as of `revision`.
+      type: object
+      properties:
+        isLeader:
+          description: Whether the responding node is the leader.
+          type: boolean
+        leaderId:
+          description: SELF_ID of the leader, or empty if none is known.
+          examples:
+          - Node-1
+          type: string
+        requestId:
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
+          examples:
+          - 2a599fd1f6949ec5-1
+          type: string
+        items:
+          type: array
+          items:
+            $ref: '#/components/schemas/KeyValue'
+        more:
+          description: Whether more items follow this page.
+          type: boolean
+        cursor:
+          description: Pass this as `cursor` to get the next page.
+          examples:
+          - lQEqksQGdXNlcnPCxAE
+          type: string
+        count:
+          description: 'With `offset`: the number of keys in the range.'
+          type: integer
+          format: int64
+        revision:
+          description: Store revision that the write created or the read observed.
+          examples:
+          - 42
+          type: integer
+          format: int64
+        lastContactMs:
+          description: 'Stale reads: milliseconds since this node last heard from a leader. 0 on the leader,
+            and null if there has been no contact since the node started.'
+          examples:
+          - 12
+          anyOf:
+          - type: integer
+            format: int64
+          - type: 'null'
+        behindMs:
+          description: 'Stale reads: the response includes every write acknowledged at least this many
+            milliseconds ago. On a leader with a quorum this is about one heartbeat at most. Null if the
+            node has not caught up since it started.'
+          examples:
+          - 15
+          anyOf:
+          - type: integer
+            format: int64
+          - type: 'null'
+        appliedIndex:
+          description: 'Stale reads: last log index applied on this node.'
+          examples:
+          - 118
+          type: integer
+          format: int64
+        commitIndex:
+          description: 'Stale reads: last log index known to be committed.'
+          examples:
+          - 118
+          type: integer
+          format: int64
+      required:
+      - isLeader
+      - leaderId
+      - requestId
+      - items
+      - more
+      - revision
     LeaderEvent:
       title: LeaderEvent
-      description: 'Data of `leader`: who leads now.'
+      description: The data of a `leader` event.
       type: object
       properties:
         name:
-          description: 'Of the lock or the election: any text.'
+          description: Name of the lock or election.
           examples:
           - reports/daily
           type: string
@@ -13462,47 +5927,33 @@ components:
       - leader
     LeadershipAnswer:
       title: LeadershipAnswer
-      description: Who leads now.
+      description: The new leader.
       type: object
       properties:
         isLeader:
-          description: Whether the node that answered leads the cluster.
+          description: Whether the responding node is the leader.
           type: boolean
         leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
+          description: SELF_ID of the leader, or empty if none is known.
           examples:
           - Node-1
           type: string
       required:
       - isLeader
       - leaderId
-    LeaseAnswer:
-      title: LeaseAnswer
-      description: One lease.
+    LeaseItem:
+      title: LeaseItem
+      description: A lease in a list.
       type: object
       properties:
-        isLeader:
-          description: Whether the node that answered leads the cluster.
-          type: boolean
-        leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
-          examples:
-          - Node-1
-          type: string
-        requestId:
-          description: 'Names this request: look it up at `/command/{id}`, or send the request again with
-            it as `Idempotency-Key`.'
-          examples:
-          - 2a599fd1f6949ec5-1
-          type: string
         id:
-          description: 'Id of a lease: 1 to 64 letters, digits, dots, underscores or dashes.'
+          description: 'Lease id: 1 to 64 letters, digits, dots, underscores or dashes.'
           examples:
           - worker-7
           pattern: ^[A-Za-z0-9._-]{1,64}$
           type: string
         ttlSeconds:
-          description: Time to live in seconds, from one second to 365 days; fractions are possible.
+          description: Time to live, from 1 second to 365 days. May be fractional.
           examples:
           - 10
           minimum: 1
@@ -13510,19 +5961,69 @@ components:
           type: number
           format: double
         remainingSeconds:
-          description: Seconds that are left of it, as far as this node knows.
+          description: Seconds until it expires, as this node estimates.
           examples:
           - 7.5
           type: number
           format: double
         keyCount:
-          description: Keys that end with it.
+          description: Number of attached keys.
+          examples:
+          - 3
+          type: integer
+          format: int64
+      required:
+      - id
+      - ttlSeconds
+      - remainingSeconds
+      - keyCount
+    LeaseAnswer:
+      title: LeaseAnswer
+      description: A lease.
+      type: object
+      properties:
+        isLeader:
+          description: Whether the responding node is the leader.
+          type: boolean
+        leaderId:
+          description: SELF_ID of the leader, or empty if none is known.
+          examples:
+          - Node-1
+          type: string
+        requestId:
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
+          examples:
+          - 2a599fd1f6949ec5-1
+          type: string
+        id:
+          description: 'Lease id: 1 to 64 letters, digits, dots, underscores or dashes.'
+          examples:
+          - worker-7
+          pattern: ^[A-Za-z0-9._-]{1,64}$
+          type: string
+        ttlSeconds:
+          description: Time to live, from 1 second to 365 days. May be fractional.
+          examples:
+          - 10
+          minimum: 1
+          maximum: 31536000
+          type: number
+          format: double
+        remainingSeconds:
+          description: Seconds until it expires, as this node estimates.
+          examples:
+          - 7.5
+          type: number
+          format: double
+        keyCount:
+          description: Number of attached keys.
           examples:
           - 3
           type: integer
           format: int64
         keys:
-          description: 'With `keys=true`: these, the first 10,000 in order.'
+          description: 'With `keys=true`: the first 10,000 keys.'
           type: array
           items:
             type: string
@@ -13534,58 +6035,22 @@ components:
       - ttlSeconds
       - remainingSeconds
       - keyCount
-    LeaseItem:
-      title: LeaseItem
-      description: One of many.
-      type: object
-      properties:
-        id:
-          description: 'Id of a lease: 1 to 64 letters, digits, dots, underscores or dashes.'
-          examples:
-          - worker-7
-          pattern: ^[A-Za-z0-9._-]{1,64}$
-          type: string
-        ttlSeconds:
-          description: Time to live in seconds, from one second to 365 days; fractions are possible.
-          examples:
-          - 10
-          minimum: 1
-          maximum: 31536000
-          type: number
-          format: double
-        remainingSeconds:
-          description: Seconds that are left of it, as far as this node knows.
-          examples:
-          - 7.5
-          type: number
-          format: double
-        keyCount:
-          description: Keys that end with it.
-          examples:
-          - 3
-          type: integer
-          format: int64
-      required:
-      - id
-      - ttlSeconds
-      - remainingSeconds
-      - keyCount
     LeasesAnswer:
       title: LeasesAnswer
-      description: A page of leases, by id.
+      description: A page of leases, ordered by id.
       type: object
       properties:
         isLeader:
-          description: Whether the node that answered leads the cluster.
+          description: Whether the responding node is the leader.
           type: boolean
         leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
+          description: SELF_ID of the leader, or empty if none is known.
           examples:
           - Node-1
           type: string
         requestId:
-          description: 'Names this request: look it up at `/command/{id}`, or send the request again with
-            it as `Idempotency-Key`.'
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
           examples:
           - 2a599fd1f6949ec5-1
           type: string
@@ -13594,7 +6059,7 @@ components:
           items:
             $ref: '#/components/schemas/LeaseItem'
         more:
-          description: Whether there are more behind the last one here.
+          description: Whether more items follow this page.
           type: boolean
       required:
       - isLeader
@@ -13604,54 +6069,56 @@ components:
       - more
     LevelAnswer:
       title: LevelAnswer
-      description: 'With `delimiter`: one level of the keys, as it is now, or a part of it.'
+      description: 'With `delimiter`: a page of the keys and folders directly below a prefix.'
       type: object
       properties:
         isLeader:
-          description: Whether the node that answered leads the cluster.
+          description: Whether the responding node is the leader.
           type: boolean
         leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
+          description: SELF_ID of the leader, or empty if none is known.
           examples:
           - Node-1
           type: string
         requestId:
-          description: 'Names this request: look it up at `/command/{id}`, or send the request again with
-            it as `Idempotency-Key`.'
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
           examples:
           - 2a599fd1f6949ec5-1
           type: string
         items:
-          description: The keys of this level; absent with `countOnly`.
+          description: The keys. Absent with `countOnly`.
           type: array
           items:
             $ref: '#/components/schemas/KeyValue'
         folders:
-          description: In order, like the items.
+          description: The folders, in order.
           type: array
           items:
             $ref: '#/components/schemas/FolderItem'
         count:
-          description: Keys below the prefix, those in folders included.
+          description: Number of keys below the prefix, including folders' keys.
           examples:
           - 1221
           type: integer
           format: int64
         more:
-          description: Whether the level goes on; then there is a `cursor`.
+          description: Whether more items follow this page.
           type: boolean
         cursor:
-          description: Pass it on to get the next part.
+          description: Pass this as `cursor` to get the next page.
+          examples:
+          - lQEqksQGdXNlcnPCxAE
           type: string
         revision:
-          description: 'Revision of the store: the one that the write made, or the one that was read.'
+          description: Store revision that the write created or the read observed.
           examples:
           - 42
           type: integer
           format: int64
         lastContactMs:
-          description: 'Stale reads: milliseconds since this node last heard from a leader (0 on the leader);
-            null if it has not since it started.'
+          description: 'Stale reads: milliseconds since this node last heard from a leader. 0 on the leader,
+            and null if there has been no contact since the node started.'
           examples:
           - 12
           anyOf:
@@ -13659,8 +6126,8 @@ components:
             format: int64
           - type: 'null'
         behindMs:
-          description: 'Stale reads: everything that was acknowledged so many milliseconds ago is in the
-            answer (on a leader about a heartbeat at most, while a majority confirms it); null if this
+          description: 'Stale reads: the response includes every write acknowledged at least this many
+            milliseconds ago. On a leader with a quorum this is about one heartbeat at most. Null if the
             node has not caught up since it started.'
           examples:
           - 15
@@ -13669,13 +6136,13 @@ components:
             format: int64
           - type: 'null'
         appliedIndex:
-          description: 'Stale reads: last log index applied here.'
+          description: 'Stale reads: last log index applied on this node.'
           examples:
           - 118
           type: integer
           format: int64
         commitIndex:
-          description: 'Stale reads: last log index known as committed here.'
+          description: 'Stale reads: last log index known to be committed.'
           examples:
           - 118
           type: integer
@@ -13688,27 +6155,65 @@ components:
       - count
       - more
       - revision
+    LockBody:
+      title: LockBody
+      description: A claim. Give either an existing `lease`, or `ttlSeconds` to create one.
+      type: object
+      properties:
+        lease:
+          description: 'Lease id: 1 to 64 letters, digits, dots, underscores or dashes.'
+          examples:
+          - worker-7
+          pattern: ^[A-Za-z0-9._-]{1,64}$
+          type: string
+        ttlSeconds:
+          description: Time to live, from 1 second to 365 days. May be fractional.
+          examples:
+          - 10
+          minimum: 1
+          maximum: 31536000
+          type: number
+          format: double
+        value:
+          description: Any JSON value.
+          examples:
+          - colour: green
+        waitSeconds:
+          description: How long to wait to become the holder. After that, the claim stays queued while
+            its lease lives, and repeating the request with that lease keeps its position. A new lease
+            is renewed during the wait.
+          minimum: 0
+          maximum: 60
+          type: number
+          default: 0
+          format: double
+        queue:
+          description: If false, return 409 instead of joining the queue.
+          type: boolean
+          default: true
+      required: []
+      additionalProperties: false
     LockAnswer:
       title: LockAnswer
-      description: Who holds the lock, and who waits, first come first.
+      description: The holder of a lock, and its waiters in order.
       type: object
       properties:
         isLeader:
-          description: Whether the node that answered leads the cluster.
+          description: Whether the responding node is the leader.
           type: boolean
         leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
+          description: SELF_ID of the leader, or empty if none is known.
           examples:
           - Node-1
           type: string
         requestId:
-          description: 'Names this request: look it up at `/command/{id}`, or send the request again with
-            it as `Idempotency-Key`.'
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
           examples:
           - 2a599fd1f6949ec5-1
           type: string
         name:
-          description: 'Of the lock or the election: any text.'
+          description: Name of the lock or election.
           examples:
           - reports/daily
           type: string
@@ -13721,7 +6226,7 @@ components:
           items:
             $ref: '#/components/schemas/ClaimItem'
         more:
-          description: Whether there are more behind the last one here.
+          description: Whether more items follow this page.
           type: boolean
       required:
       - isLeader
@@ -13731,52 +6236,18 @@ components:
       - holder
       - queue
       - more
-    LockBody:
-      title: LockBody
-      description: 'Who claims: an existing `lease`, or a new one of `ttlSeconds`; exactly one of them.'
-      type: object
-      properties:
-        lease:
-          description: 'Id of a lease: 1 to 64 letters, digits, dots, underscores or dashes.'
-          examples:
-          - worker-7
-          pattern: ^[A-Za-z0-9._-]{1,64}$
-          type: string
-        ttlSeconds:
-          description: Time to live in seconds, from one second to 365 days; fractions are possible.
-          examples:
-          - 10
-          minimum: 1
-          maximum: 31536000
-          type: number
-          format: double
-        value:
-          description: Any JSON value.
-          examples:
-          - colour: green
-        waitSeconds:
-          description: 'How long to wait until the claim holds; 0: not at all.'
-          minimum: 0
-          maximum: 60
-          type: number
-          default: 0
-          format: double
-        queue:
-          description: 'false: no claim is left unless it holds at once, and a taken lock is a 409.'
-          type: boolean
-          default: true
-      required: []
-      additionalProperties: false
     LogCommand:
       title: LogCommand
-      description: One command of the log; values that its type does not have are null.
+      description: A command in the log. Values that do not apply to its type are null.
       type: object
       properties:
         id:
           description: Request id of the command.
+          examples:
+          - 2a599fd1f6949ec5-1
           type: string
         key:
-          description: The key it writes; empty if that is not one.
+          description: The key that it writes, or empty.
           examples:
           - colour
           type: string
@@ -13795,10 +6266,10 @@ components:
           examples:
           - colour: green
         type:
-          description: '`set`, `compare_and_set`, `delete`; `introduce`: the member `key` tells its SELF_ID
-            and the id of its data directory. Of all others `newValue` tells what they do: `put` (with
-            a lease, a time to live or a content type), `txn`, `lease_grant`, `lease_keepalive`, `lease_revoke`,
-            `compact`, `advertise` (the client address of the member `key`).'
+          description: '`set`, `compare_and_set` or `delete`. For all other types, `newValue` is an object
+            with the details: `put` (with a lease, TTL or content type), `txn`, `lease_grant`, `lease_keepalive`,
+            `lease_revoke`, `compact`, `introduce` (the SELF_ID and data directory id of the member `key`)
+            and `advertise` (its client address).'
           examples:
           - set
           type: string
@@ -13810,7 +6281,7 @@ components:
       - type
     LogItem:
       title: LogItem
-      description: One command and the log entry that holds it; an entry can hold many.
+      description: A command and its log entry. An entry can contain many commands.
       type: object
       properties:
         index:
@@ -13826,7 +6297,7 @@ components:
           type: integer
           format: int64
         committed:
-          description: Whether it is known as committed here.
+          description: Whether this node knows that it is committed.
           type: boolean
         command:
           anyOf:
@@ -13841,7 +6312,7 @@ components:
       - command
     LogMembership:
       title: LogMembership
-      description: The members from this entry on, by their ids.
+      description: The member ids from this entry on.
       type: object
       properties:
         voters:
@@ -13849,7 +6320,7 @@ components:
           items:
             type: string
         outgoing:
-          description: 'While a change is under way: the former voters, who decide as well.'
+          description: 'During joint consensus: the old voters.'
           type: array
           items:
             type: string
@@ -13858,7 +6329,7 @@ components:
           items:
             type: string
         heirs:
-          description: Learners that take the place of a voter that lost its disk.
+          description: Learners that will replace a voter that lost its disk.
           type: array
           items:
             type: string
@@ -13867,36 +6338,13 @@ components:
       - outgoing
       - learners
       - heirs
-    LoginAnswer:
-      title: LoginAnswer
-      description: Signed in.
-      type: object
-      properties:
-        user:
-          description: Name of a user.
-          examples:
-          - ann
-          type: string
-        id:
-          description: Id of a token, which is no secret.
-          examples:
-          - 9f86d081884c7d65
-          type: string
-        token:
-          description: 'The secret for the header `Authorization: Bearer …`; it is shown this once.'
-          examples:
-          - kvt_9f86d081884c7d65_2a_60303ae2…
-          type: string
-      required:
-      - user
-      - id
     LoginBody:
       title: LoginBody
-      description: A user's name and password.
+      description: A user name and password.
       type: object
       properties:
         user:
-          description: Name of a user.
+          description: User name.
           examples:
           - ann
           type: string
@@ -13906,35 +6354,58 @@ components:
           - correct horse battery
           type: string
         name:
-          description: What it is for, or where.
+          description: A label that says what the token is for.
           examples:
           - nightly backup
           type: string
           default: ''
         cookie:
-          description: 'For web pages: the token becomes a cookie that no script can read.'
+          description: 'For web pages: return the token as an HttpOnly cookie.'
           type: boolean
           default: false
       required:
       - user
       - password
       additionalProperties: false
+    LoginAnswer:
+      title: LoginAnswer
+      description: A login token. `token` is absent if it was set as a cookie.
+      type: object
+      properties:
+        user:
+          description: User name.
+          examples:
+          - ann
+          type: string
+        id:
+          description: Token id, which is not secret.
+          examples:
+          - 9f86d081884c7d65
+          type: string
+        token:
+          description: 'The secret for `Authorization: Bearer`. It is returned only once.'
+          examples:
+          - kvt_9f86d081884c7d65_2a_60303ae2…
+          type: string
+      required:
+      - user
+      - id
     MeAnswer:
       title: MeAnswer
-      description: Who sent the request; `user` is absent if that does not count.
+      description: The caller. `user` is absent if the request was not authenticated.
       type: object
       properties:
         isLeader:
-          description: Whether the node that answered leads the cluster.
+          description: Whether the responding node is the leader.
           type: boolean
         leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
+          description: SELF_ID of the leader, or empty if none is known.
           examples:
           - Node-1
           type: string
         mode:
-          description: '`off`: everybody may do everything. `optional`: the same, but whoever would be
-            refused is noted, and only root changes users. `on`: users count.'
+          description: '`off`: all requests are allowed. `optional`: requests that `on` would reject are
+            allowed and recorded, but only root can change users. `on`: authentication is required.'
           examples:
           - 'on'
           enum:
@@ -13942,19 +6413,19 @@ components:
           - 'on'
           - optional
         user:
-          description: Name of a user.
+          description: User name.
           examples:
           - ann
           type: string
         roles:
-          description: Names of roles.
+          description: Role names.
           examples:
           - - jobs
           type: array
           items:
             type: string
         permissions:
-          description: What it allows to do with which keys.
+          description: Permissions on keys.
           type: array
           items:
             $ref: '#/components/schemas/PermissionItem'
@@ -13966,40 +6437,40 @@ components:
       - permissions
     Member:
       title: Member
-      description: One member. What only the leader knows of the others is null on other nodes.
+      description: A member. Fields that only the leader knows are null on other nodes.
       type: object
       properties:
         id:
-          description: Names the member in the log; percent-encode it in a path.
+          description: Id of the member. Percent-encode it in paths.
           examples:
           - localhost:8006#1f
           type: string
         name:
-          description: Its SELF_ID; empty until it has said so.
+          description: Its SELF_ID, or empty if it has not joined yet.
           examples:
           - Node-6
           type: string
         address:
-          description: Where the other nodes reach it.
+          description: Address at which the other nodes reach it.
           examples:
           - localhost:8006
           type: string
         role:
-          description: '`voter`; `learner`: gets the log and decides nothing; `leaving`: a voter until
-            the change under way is complete.'
+          description: '`voter`, `learner` (replicates the log but does not vote), or `leaving` (a voter
+            until the current change completes).'
           examples:
-          - learner
+          - voter
           type: string
         isLeader:
-          description: Whether it leads, as far as this node knows.
+          description: Whether this node considers it the leader.
           type: boolean
         active:
-          description: Heard from within the last election timeout.
+          description: Whether it responded within the last election timeout.
           anyOf:
           - type: boolean
           - type: 'null'
         matchIndex:
-          description: Last index known stored there.
+          description: Last log index known to be replicated there.
           examples:
           - 118
           anyOf:
@@ -14007,7 +6478,7 @@ components:
             format: int64
           - type: 'null'
         lag:
-          description: Log entries that it lacks, without those of the last moment.
+          description: Number of log entries it lacks, except very recent ones.
           examples:
           - 0
           anyOf:
@@ -14025,10 +6496,11 @@ components:
       - lag
     MemberBody:
       title: MemberBody
-      description: Where the other nodes will reach the new member (its SELF_ADDRESS).
+      description: A new member. `address` must be its SELF_ADDRESS.
       type: object
       properties:
         address:
+          description: Address at which the other nodes reach it.
           examples:
           - localhost:8006
           type: string
@@ -14036,34 +6508,39 @@ components:
       - address
     MemberStatusItem:
       title: MemberStatusItem
-      description: One member. What it does not say now is null; `recent` and `release` are as it said
-        last.
+      description: 'The status of a member. Fields that it has not reported recently are null.
+
+
+        `recent` and `release` keep their last known values.'
       type: object
       properties:
         id:
-          description: Names the member in the log.
+          description: Id of the member. Percent-encode it in paths.
           examples:
-          - 10.0.0.1:8001
+          - localhost:8006#1f
           type: string
         name:
-          description: Its SELF_ID; empty until it has said so.
+          description: Its SELF_ID, or empty if it has not joined yet.
           examples:
-          - Node-1
+          - Node-6
           type: string
         address:
-          description: Where the other nodes reach it.
+          description: Address at which the other nodes reach it.
           examples:
-          - 10.0.0.1:8001
+          - localhost:8006
           type: string
         url:
-          description: Its REST_URL, where people reach it; null if that is not set.
+          description: Its REST_URL, if set.
           examples:
           - https://node1.kv.example/
           anyOf:
           - type: string
           - type: 'null'
         role:
-          description: '`voter`, `learner` or `leaving`, as in `/cluster/members`.'
+          description: '`voter`, `learner` (replicates the log but does not vote), or `leaving` (a voter
+            until the current change completes).'
+          examples:
+          - voter
           type: string
         state:
           description: '`leader`, `follower`, `pre-candidate`, `candidate` or `unknown`.'
@@ -14071,11 +6548,10 @@ components:
           - leader
           type: string
         answers:
-          description: Whether it answers the node that was asked, or the leader.
+          description: Whether it responds to this node or to the leader.
           type: boolean
         ageMs:
-          description: How long ago one of these heard it, in ms; 0 for the node itself, null if that
-            is not known.
+          description: Milliseconds since either heard from it. 0 for this node.
           examples:
           - 120
           anyOf:
@@ -14083,18 +6559,22 @@ components:
             format: int64
           - type: 'null'
         refusal:
-          description: Why it stopped serving; null as long as it serves.
+          description: Why it stopped serving, or null if it is serving.
+          examples:
+          - null
           anyOf:
           - type: string
           - type: 'null'
         mismatches:
-          description: How often it found the states of nodes to differ since all voters agreed.
+          description: Number of state hash mismatches it has found since all voters agreed.
           anyOf:
           - type: integer
             format: int64
           - type: 'null'
         isDiskStalled:
-          description: Whether a write to its log takes longer than an election timeout.
+          description: Whether a log write is taking longer than an election timeout.
+          examples:
+          - false
           anyOf:
           - type: boolean
           - type: 'null'
@@ -14108,24 +6588,30 @@ components:
           - type: 'null'
         commitIndex:
           description: Last committed log index.
+          examples:
+          - 118
           anyOf:
           - type: integer
             format: int64
           - type: 'null'
         lastApplied:
           description: Last applied log index.
+          examples:
+          - 118
           anyOf:
           - type: integer
             format: int64
           - type: 'null'
         lastIndex:
-          description: Last log index stored there.
+          description: Last log index on that member.
+          examples:
+          - 118
           anyOf:
           - type: integer
             format: int64
           - type: 'null'
         lag:
-          description: Log entries that it lacks.
+          description: Number of log entries that it lacks.
           examples:
           - 0
           anyOf:
@@ -14137,7 +6623,7 @@ components:
           - $ref: '#/components/schemas/MemberStoreItem'
           - type: 'null'
         syncMs:
-          description: What making a batch of the log durable took lately.
+          description: Recent duration of a log fsync.
           examples:
           - 1.7
           anyOf:
@@ -14145,26 +6631,30 @@ components:
             format: double
           - type: 'null'
         memoryBytes:
-          description: Memory that the process has in use.
+          description: Memory used by the process.
+          examples:
+          - 133000000
           anyOf:
           - type: integer
             format: int64
           - type: 'null'
         diskFreeBytes:
-          description: Room left for DATA_DIR.
+          description: Free space for DATA_DIR.
+          examples:
+          - 9000000000
           anyOf:
           - type: integer
             format: int64
           - type: 'null'
         release:
-          description: Of kvorum; null if it is too old to say so.
+          description: Its kvorum version, unless too old to report it.
           examples:
           - 0.3.0
           anyOf:
           - type: string
           - type: 'null'
         upMs:
-          description: Since its start, in ms.
+          description: Milliseconds since it started.
           examples:
           - 600000
           anyOf:
@@ -14202,25 +6692,32 @@ components:
       - recent
     MemberStoreItem:
       title: MemberStoreItem
-      description: How much a member's store holds.
+      description: The size of a member's store.
       type: object
       properties:
         keys:
-          description: How many there are.
+          description: Number of keys.
           examples:
           - 1204
           type: integer
           format: int64
         sizeBytes:
-          description: What all keys count for the quota.
+          description: Size of all keys, as counted against the quota.
+          examples:
+          - 98304
           type: integer
           format: int64
         quotaBytes:
-          description: 'Bound of `sizeBytes`; 0: none.'
+          description: Limit on `sizeBytes`, or 0 for none.
+          examples:
+          - 2147483648
           type: integer
           format: int64
         isFull:
-          description: 'The quota was reached: writes are refused.'
+          description: Whether the quota was reached. Writes that grow the store are rejected until it
+            shrinks to 90 % of the quota.
+          examples:
+          - false
           type: boolean
       required:
       - keys
@@ -14229,32 +6726,36 @@ components:
       - isFull
     MembersAnswer:
       title: MembersAnswer
-      description: The membership in force on the node that answers.
+      description: The current membership on the responding node.
       type: object
       properties:
         isLeader:
-          description: Whether the node that answered leads the cluster.
+          description: Whether the responding node is the leader.
           type: boolean
         leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
+          description: SELF_ID of the leader, or empty if none is known.
           examples:
           - Node-1
           type: string
         clusterId:
-          description: Identity of the cluster.
+          description: Id of the cluster.
+          examples:
+          - 5f0c2a9e3b7d1846
           type: string
         index:
-          description: 'Log entry as of which it is in force: the one that changed it or, once a snapshot
-            covers that, the last one covered; 0 for the first members.'
+          description: Log index of this membership, or of the snapshot that includes it. 0 for the initial
+            members.
           examples:
           - 31
           type: integer
           format: int64
         isJoint:
-          description: 'Whether a change of voters is under way: two majorities decide.'
+          description: Whether the voters are changing, under joint consensus.
+          examples:
+          - false
           type: boolean
         member:
-          description: The one added or promoted.
+          description: The member that was added or promoted.
           $ref: '#/components/schemas/Member'
         members:
           type: array
@@ -14267,22 +6768,42 @@ components:
       - index
       - isJoint
       - members
+    ModeBody:
+      title: ModeBody
+      description: An authentication mode.
+      type: object
+      properties:
+        mode:
+          description: '`off`: all requests are allowed. `optional`: requests that `on` would reject are
+            allowed and recorded, but only root can change users. `on`: authentication is required.'
+          examples:
+          - 'on'
+          enum:
+          - 'off'
+          - 'on'
+          - optional
+        password:
+          description: The password of `root`. Required for `on`.
+          type: string
+      required:
+      - mode
+      additionalProperties: false
     ModeAnswer:
       title: ModeAnswer
-      description: Whether users count, and who would be refused.
+      description: The authentication mode, and the clients that mode `on` would reject.
       type: object
       properties:
         isLeader:
-          description: Whether the node that answered leads the cluster.
+          description: Whether the responding node is the leader.
           type: boolean
         leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
+          description: SELF_ID of the leader, or empty if none is known.
           examples:
           - Node-1
           type: string
         mode:
-          description: '`off`: everybody may do everything. `optional`: the same, but whoever would be
-            refused is noted, and only root changes users. `on`: users count.'
+          description: '`off`: all requests are allowed. `optional`: requests that `on` would reject are
+            allowed and recorded, but only root can change users. `on`: authentication is required.'
           examples:
           - 'on'
           enum:
@@ -14290,20 +6811,19 @@ components:
           - 'on'
           - optional
         users:
-          description: How many users there are.
+          description: Number of users.
           examples:
           - 3
           type: integer
           format: int64
         hasOpenPeers:
-          description: 'Whoever reaches the nodes'' own port is taken for one of them, and gets around
-            all users: there is neither PEER_TLS_MODE=required nor a CLUSTER_SECRET_FILE without a line
-            -.'
+          description: Whether the peer port accepts unauthenticated connections, which bypass all permissions.
+            To close it, set PEER_TLS_MODE=required, or a CLUSTER_SECRET_FILE without a `-` line.
           examples:
           - false
           type: boolean
         visitors:
-          description: Within a day, while users were optional, the latest first; of this node alone.
+          description: Seen by this node in the last day in mode `optional`, newest first.
           type: array
           items:
             $ref: '#/components/schemas/VisitorItem'
@@ -14314,54 +6834,34 @@ components:
       - users
       - hasOpenPeers
       - visitors
-    ModeBody:
-      title: ModeBody
-      description: '`password` is that of the user `root`: whoever closes the door has the key.'
-      type: object
-      properties:
-        mode:
-          description: '`off`: everybody may do everything. `optional`: the same, but whoever would be
-            refused is noted, and only root changes users. `on`: users count.'
-          examples:
-          - 'on'
-          enum:
-          - 'off'
-          - 'on'
-          - optional
-        password:
-          description: Password of `root`; needed for `on`.
-          type: string
-      required:
-      - mode
-      additionalProperties: false
     NamesAnswer:
       title: NamesAnswer
-      description: A page of names that somebody claims, in the order of their percent-encoded form.
+      description: A page of names, ordered by their percent-encoded form.
       type: object
       properties:
         isLeader:
-          description: Whether the node that answered leads the cluster.
+          description: Whether the responding node is the leader.
           type: boolean
         leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
+          description: SELF_ID of the leader, or empty if none is known.
           examples:
           - Node-1
           type: string
         requestId:
-          description: 'Names this request: look it up at `/command/{id}`, or send the request again with
-            it as `Idempotency-Key`.'
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
           examples:
           - 2a599fd1f6949ec5-1
           type: string
         names:
           type: array
           items:
-            description: 'Of the lock or the election: any text.'
+            description: Name of the lock or election.
             examples:
             - reports/daily
             type: string
         more:
-          description: Whether there are more behind the last one here.
+          description: Whether more items follow this page.
           type: boolean
       required:
       - isLeader
@@ -14371,35 +6871,35 @@ components:
       - more
     NewTokenAnswer:
       title: NewTokenAnswer
-      description: 'The token: keep it now.'
+      description: A token with its secret. A retry with the same `Idempotency-Key` returns 409 instead.
       type: object
       properties:
         isLeader:
-          description: Whether the node that answered leads the cluster.
+          description: Whether the responding node is the leader.
           type: boolean
         leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
+          description: SELF_ID of the leader, or empty if none is known.
           examples:
           - Node-1
           type: string
         requestId:
-          description: 'Names this request: look it up at `/command/{id}`, or send the request again with
-            it as `Idempotency-Key`.'
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
           examples:
           - 2a599fd1f6949ec5-1
           type: string
         id:
-          description: Id of a token, which is no secret.
+          description: Token id, which is not secret.
           examples:
           - 9f86d081884c7d65
           type: string
         token:
-          description: 'The secret for the header `Authorization: Bearer …`; it is shown this once.'
+          description: 'The secret for `Authorization: Bearer`. It is returned only once.'
           examples:
           - kvt_9f86d081884c7d65_2a_60303ae2…
           type: string
         endsInSeconds:
-          description: 'Absent: it does not end by itself.'
+          description: Seconds until the token expires. Absent if it never does.
           type: number
           format: double
       required:
@@ -14410,19 +6910,21 @@ components:
       - token
     NodeInfo:
       title: NodeInfo
-      description: Where the answering node stands.
+      description: The Raft state of the responding node.
       type: object
       properties:
         nodeId:
-          description: SELF_ID of this node.
+          description: SELF_ID of the responding node.
           examples:
           - Node-1
           type: string
         clusterId:
-          description: Identity of the cluster.
+          description: Id of the cluster.
+          examples:
+          - 5f0c2a9e3b7d1846
           type: string
         role:
-          description: follower, pre-candidate, candidate or leader.
+          description: '`follower`, `pre-candidate`, `candidate` or `leader`.'
           examples:
           - leader
           type: string
@@ -14445,42 +6947,44 @@ components:
           type: integer
           format: int64
         lastIndex:
-          description: Last log index stored here.
+          description: Last log index on this node.
           examples:
           - 118
           type: integer
           format: int64
         lastTerm:
-          description: Term of the entry at `lastIndex`; 0 without any.
+          description: Term of the entry at `lastIndex`, or 0 if there is none.
           examples:
           - 3
           type: integer
           format: int64
         revision:
-          description: 'Revision of the store: the one that the write made, or the one that was read.'
+          description: Store revision that the write created or the read observed.
           examples:
           - 42
           type: integer
           format: int64
         nextIndex:
-          description: 'Leader: next log index for each of `members`; empty elsewhere.'
+          description: 'On the leader: next log index for each of `members`.'
           type: array
           items:
             type: integer
             format: int64
         matchIndex:
-          description: 'Leader: last index stored by each of `members`; empty elsewhere.'
+          description: 'On the leader: last log index of each of `members`.'
           type: array
           items:
             type: integer
             format: int64
         members:
-          description: Peer addresses of all members, this node's included.
+          description: Peer addresses of all members.
+          examples:
+          - - localhost:8001
           type: array
           items:
             type: string
         peers:
-          description: 'Leader: its followers; empty elsewhere.'
+          description: 'On the leader: its followers. Empty on other nodes.'
           type: array
           items:
             $ref: '#/components/schemas/Peer'
@@ -14499,8 +7003,9 @@ components:
       - members
       - peers
     Operation:
+      title: Operation
+      description: Exactly one of `put`, `delete` and `get`.
       type: object
-      description: A put, a delete or a get.
       properties:
         put:
           $ref: '#/components/schemas/PutOperation'
@@ -14508,22 +7013,23 @@ components:
           $ref: '#/components/schemas/DeleteOperation'
         get:
           $ref: '#/components/schemas/GetOperation'
+      required: []
       additionalProperties: false
       minProperties: 1
       maxProperties: 1
     PasswordBody:
       title: PasswordBody
-      description: A new password; all tokens of the user end.
+      description: A new password. All tokens of the user are revoked.
       type: object
       properties:
         password:
-          description: 12 characters at least.
+          description: A password of at least 12 characters.
           examples:
           - correct horse battery
           type: string
         currentPassword:
-          description: 'The current one: needed from users who change their own and came by a token or
-            certificate, unless they are root.'
+          description: Required when a user other than root changes their own password, and has authenticated
+            with a token or a certificate.
           examples:
           - incorrect donkey battery
           type: string
@@ -14532,11 +7038,11 @@ components:
       additionalProperties: false
     Peer:
       title: Peer
-      description: A follower as the leader sees it.
+      description: The leader's view of a follower.
       type: object
       properties:
         node:
-          description: SELF_ID of the peer.
+          description: SELF_ID of the follower.
           examples:
           - Node-2
           type: string
@@ -14547,7 +7053,7 @@ components:
           type: integer
           format: int64
         matchIndex:
-          description: Last index known stored there.
+          description: Last log index known to be replicated there.
           examples:
           - 118
           type: integer
@@ -14558,35 +7064,39 @@ components:
       - matchIndex
     PermissionBody:
       title: PermissionBody
-      description: Give `key`, `prefix`, or `start` and `end`; an empty prefix means all keys.
+      description: Access to the keys selected by `key`, by `prefix`, or by `start` and `end`.
       type: object
       properties:
+        prefix:
+          description: Select keys with this prefix, or all if empty.
+          type: string
+        start:
+          description: First key of the range, inclusive.
+          type: string
+        end:
+          description: End of the range, exclusive.
+          type: string
+        key:
+          description: Select only this key.
+          type: string
         access:
-          description: What is allowed.
+          description: The access granted.
           examples:
           - both
           enum:
           - both
           - read
           - write
-        key:
-          type: string
-        prefix:
-          type: string
-        start:
-          type: string
-        end:
-          type: string
       required:
       - access
       additionalProperties: false
     PermissionItem:
       title: PermissionItem
-      description: What is allowed with one key, or with those that have a prefix or are in a range.
+      description: Access to one key, a prefix or a range.
       type: object
       properties:
         access:
-          description: What is allowed.
+          description: The access granted.
           examples:
           - both
           enum:
@@ -14605,7 +7115,8 @@ components:
       - access
     Position:
       title: Position
-      description: Where a body stops being JSON; ``byte`` from 0, ``line`` and ``column`` from 1.
+      description: The location of a JSON syntax error. `byte` counts from 0, `line` and `column` from
+        1.
       type: object
       properties:
         byte:
@@ -14623,26 +7134,25 @@ components:
       - column
     Problem:
       title: Problem
-      description: 'An error: RFC 9457, and the fields that every answer has.
+      description: 'An RFC 9457 problem document.
 
 
-        Every 4xx, 503 and 507 means that nothing was applied; after a 500 or 504 the
-
-        outcome is unknown.'
+        Every 4xx, 503 and 507 means that nothing was applied. After a 500 or 504 the outcome of a write
+        is unknown.'
       type: object
       properties:
         type:
-          description: Identifies the kind of problem.
+          description: URI of the problem type.
           type: string
         title:
-          description: The kind of problem in words.
+          description: Name of the problem type.
           type: string
         status:
-          description: The HTTP status.
+          description: HTTP status code.
           type: integer
           format: int64
         detail:
-          description: What was wrong this time, and what to do.
+          description: What went wrong, and what to do next.
           type: string
         instance:
           description: Path of the request.
@@ -14653,53 +7163,52 @@ components:
           description: Same as `detail`.
           type: string
         isLeader:
-          description: Whether the node that answered leads the cluster.
+          description: Whether the responding node is the leader.
           type: boolean
         leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
+          description: SELF_ID of the leader, or empty if none is known.
           examples:
           - Node-1
           type: string
         requestId:
-          description: 'Names this request: look it up at `/command/{id}`, or send the request again with
-            it as `Idempotency-Key`.'
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
           examples:
           - 2a599fd1f6949ec5-1
           type: string
         success:
-          description: Whether the command did what it was asked to.
+          description: Whether the command succeeded.
           type: boolean
         message:
-          description: '`success`, or why not: `key not found`, `old value does not match`, `key "K" doesn''t
-            exist`.'
+          description: '`success`, or the reason for the failure: `key not found`, `old value does not
+            match`, `key "K" doesn''t exist`.'
           examples:
           - success
           type: string
         revision:
-          description: 'Revision of the store: the one that the write made, or the one that was read.'
+          description: Store revision that the write created or the read observed.
           examples:
           - 42
           type: integer
           format: int64
         position:
-          description: Where the body stops being JSON.
+          description: Location of a JSON syntax error.
           $ref: '#/components/schemas/Position'
         modRevision:
-          description: 'Of a precondition that does not hold: revision at which the key was last written,
-            0 if it does not exist.'
+          description: 'Failed preconditions: the key''s `modRevision`, or 0 if absent.'
           examples:
           - 42
           type: integer
           format: int64
         oldestRevision:
-          description: 'Of a revision that is compacted: the oldest one left.'
+          description: 'Compacted revisions: the oldest revision available.'
           examples:
           - 9000
           type: integer
           format: int64
         lastContactMs:
-          description: 'Stale reads: milliseconds since this node last heard from a leader (0 on the leader);
-            null if it has not since it started.'
+          description: 'Stale reads: milliseconds since this node last heard from a leader. 0 on the leader,
+            and null if there has been no contact since the node started.'
           examples:
           - 12
           anyOf:
@@ -14707,8 +7216,8 @@ components:
             format: int64
           - type: 'null'
         behindMs:
-          description: 'Stale reads: everything that was acknowledged so many milliseconds ago is in the
-            answer (on a leader about a heartbeat at most, while a majority confirms it); null if this
+          description: 'Stale reads: the response includes every write acknowledged at least this many
+            milliseconds ago. On a leader with a quorum this is about one heartbeat at most. Null if the
             node has not caught up since it started.'
           examples:
           - 15
@@ -14717,13 +7226,13 @@ components:
             format: int64
           - type: 'null'
         appliedIndex:
-          description: 'Stale reads: last log index applied here.'
+          description: 'Stale reads: last log index applied on this node.'
           examples:
           - 118
           type: integer
           format: int64
         commitIndex:
-          description: 'Stale reads: last log index known as committed here.'
+          description: 'Stale reads: last log index known to be committed.'
           examples:
           - 118
           type: integer
@@ -14739,11 +7248,11 @@ components:
       - leaderId
     ProclaimBody:
       title: ProclaimBody
-      description: The leader's lease, and what it has to say now.
+      description: The leader's lease and its new value.
       type: object
       properties:
         lease:
-          description: 'Id of a lease: 1 to 64 letters, digits, dots, underscores or dashes.'
+          description: 'Lease id: 1 to 64 letters, digits, dots, underscores or dashes.'
           examples:
           - worker-7
           pattern: ^[A-Za-z0-9._-]{1,64}$
@@ -14757,103 +7266,109 @@ components:
       - value
       additionalProperties: false
     PutBody:
+      title: PutBody
+      description: 'A value to store, as UTF-8 JSON (RFC 8259).
+
+
+        Give exactly one of `value` and `valueBase64`, and at most one of `lease` and `ttlSeconds`. A
+        value is stored as sent. It may have VALUE_BYTES_MAX bytes (default 1.5 MiB) and 100 levels of
+        nesting.'
       type: object
-      description: What to store, and how long. Exactly one of `value` and `valueBase64`, at most one
-        of `lease` and `ttlSeconds`.
       properties:
         value:
           description: Any JSON value.
           examples:
           - colour: green
         valueBase64:
-          type: string
+          description: Bytes in padded base64. Replaces `value`.
           pattern: ^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$
-          description: 'Instead of `value`: any bytes, in base64 with padding.'
-        contentType:
           type: string
+        contentType:
+          description: Media type of `valueBase64`. With `value`, only the default is accepted.
           pattern: ^[A-Za-z0-9.+-]{1,60}/[A-Za-z0-9.+-]{1,60}$
+          default: application/octet-stream
           not:
             pattern: ^(application/json|application/x-www-form-urlencoded|multipart/form-data)$
-          default: application/octet-stream
-          description: 'With `valueBase64`: the media type under which the bytes are given back. Beside
-            `value` the default says nothing, and any other is refused.'
-        lease:
           type: string
+        lease:
+          description: Lease to attach the key to. A write without it detaches the key from its lease.
           pattern: ^[A-Za-z0-9._-]{1,64}$
-          description: The key is deleted when this lease ends. A write without it takes the key out of
-            its lease.
+          type: string
         ttlSeconds:
-          type: number
+          description: Delete the key after this many seconds, unless it is written again.
           minimum: 1
           maximum: 31536000
-          description: 'Instead of `lease`: the key is deleted after so long, unless it is written again.'
+          type: number
           format: double
+      required: []
       additionalProperties: false
     PutOperation:
+      title: PutOperation
+      description: 'Set a key.
+
+
+        Give exactly one of `value` and `valueBase64`, and at most one of `lease` and `ttlSeconds`.'
       type: object
-      description: Set a key. Exactly one of `value` and `valueBase64`, at most one of `lease` and `ttlSeconds`.
       properties:
-        key:
-          type: string
-          minLength: 1
-          description: Any text; at most KEY_BYTES_MAX bytes of UTF-8.
-          examples:
-          - colour
         value:
           description: Any JSON value.
           examples:
           - colour: green
         valueBase64:
-          type: string
+          description: Bytes in padded base64. Replaces `value`.
           pattern: ^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$
-          description: 'Instead of `value`: any bytes, in base64 with padding.'
-        contentType:
           type: string
+        contentType:
+          description: Media type of `valueBase64`. With `value`, only the default is accepted.
           pattern: ^[A-Za-z0-9.+-]{1,60}/[A-Za-z0-9.+-]{1,60}$
+          default: application/octet-stream
           not:
             pattern: ^(application/json|application/x-www-form-urlencoded|multipart/form-data)$
-          default: application/octet-stream
-          description: 'With `valueBase64`: the media type under which the bytes are given back. Beside
-            `value` the default says nothing, and any other is refused.'
-        lease:
           type: string
+        lease:
+          description: Lease to attach the key to. A write without it detaches the key from its lease.
           pattern: ^[A-Za-z0-9._-]{1,64}$
-          description: The key is deleted when this lease ends. A write without it takes the key out of
-            its lease.
+          type: string
         ttlSeconds:
-          type: number
+          description: Delete the key after this many seconds, unless it is written again.
           minimum: 1
           maximum: 31536000
-          description: 'Instead of `lease`: the key is deleted after so long, unless it is written again.'
+          type: number
           format: double
-      additionalProperties: false
+        key:
+          description: 'The key: at most KEY_BYTES_MAX bytes.'
+          examples:
+          - colour
+          minLength: 1
+          type: string
       required:
       - key
+      additionalProperties: false
     ReadAnswer:
       title: ReadAnswer
-      description: The value of a key, and the revisions that made it.
+      description: The value of a key and its revisions.
       type: object
       properties:
         isLeader:
-          description: Whether the node that answered leads the cluster.
+          description: Whether the responding node is the leader.
           type: boolean
         leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
+          description: SELF_ID of the leader, or empty if none is known.
           examples:
           - Node-1
           type: string
         requestId:
-          description: 'Names this request: look it up at `/command/{id}`, or send the request again with
-            it as `Idempotency-Key`.'
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
           examples:
           - 2a599fd1f6949ec5-1
           type: string
         success:
-          description: Whether the command did what it was asked to.
+          description: Whether the command succeeded.
           type: boolean
         message:
-          description: '`success`, or why not: `key not found`, `old value does not match`, `key "K" doesn''t
-            exist`.'
+          description: '`success`, or the reason for the failure: `key not found`, `old value does not
+            match`, `key "K" doesn''t exist`.'
           examples:
           - success
           type: string
@@ -14862,17 +7377,17 @@ components:
           examples:
           - colour: green
         valueBase64:
-          description: 'Instead of `value`: bytes that are not JSON, in base64.'
+          description: A non-JSON value in base64. Replaces `value`.
           examples:
           - iVBO
           type: string
         contentType:
-          description: Media type of what is not JSON.
+          description: Media type of a non-JSON value.
           examples:
           - image/png
           type: string
         revision:
-          description: 'Revision of the store: the one that the write made, or the one that was read.'
+          description: Store revision that the write created or the read observed.
           examples:
           - 42
           type: integer
@@ -14890,19 +7405,19 @@ components:
           type: integer
           format: int64
         version:
-          description: Writes since the key was created, from 1.
+          description: Number of writes since the key was created, starting at 1.
           examples:
           - 3
           type: integer
           format: int64
         lease:
-          description: Lease whose end deletes the key; absent if none.
+          description: Lease that the key is attached to, if any.
           examples:
           - worker-7
           type: string
         lastContactMs:
-          description: 'Stale reads: milliseconds since this node last heard from a leader (0 on the leader);
-            null if it has not since it started.'
+          description: 'Stale reads: milliseconds since this node last heard from a leader. 0 on the leader,
+            and null if there has been no contact since the node started.'
           examples:
           - 12
           anyOf:
@@ -14910,8 +7425,8 @@ components:
             format: int64
           - type: 'null'
         behindMs:
-          description: 'Stale reads: everything that was acknowledged so many milliseconds ago is in the
-            answer (on a leader about a heartbeat at most, while a majority confirms it); null if this
+          description: 'Stale reads: the response includes every write acknowledged at least this many
+            milliseconds ago. On a leader with a quorum this is about one heartbeat at most. Null if the
             node has not caught up since it started.'
           examples:
           - 15
@@ -14920,13 +7435,13 @@ components:
             format: int64
           - type: 'null'
         appliedIndex:
-          description: 'Stale reads: last log index applied here.'
+          description: 'Stale reads: last log index applied on this node.'
           examples:
           - 118
           type: integer
           format: int64
         commitIndex:
-          description: 'Stale reads: last log index known as committed here.'
+          description: 'Stale reads: last log index known to be committed.'
           examples:
           - 118
           type: integer
@@ -14943,25 +7458,25 @@ components:
       - version
     ReleaseAnswer:
       title: ReleaseAnswer
-      description: The claim is not there any more.
+      description: The lease no longer has a claim.
       type: object
       properties:
         isLeader:
-          description: Whether the node that answered leads the cluster.
+          description: Whether the responding node is the leader.
           type: boolean
         leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
+          description: SELF_ID of the leader, or empty if none is known.
           examples:
           - Node-1
           type: string
         requestId:
-          description: 'Names this request: look it up at `/command/{id}`, or send the request again with
-            it as `Idempotency-Key`.'
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
           examples:
           - 2a599fd1f6949ec5-1
           type: string
         released:
-          description: Whether there was one.
+          description: Whether it had one.
           type: boolean
       required:
       - isLeader
@@ -14970,31 +7485,31 @@ components:
       - released
     RevokeAnswer:
       title: RevokeAnswer
-      description: It is over.
+      description: The lease was revoked.
       type: object
       properties:
         isLeader:
-          description: Whether the node that answered leads the cluster.
+          description: Whether the responding node is the leader.
           type: boolean
         leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
+          description: SELF_ID of the leader, or empty if none is known.
           examples:
           - Node-1
           type: string
         requestId:
-          description: 'Names this request: look it up at `/command/{id}`, or send the request again with
-            it as `Idempotency-Key`.'
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
           examples:
           - 2a599fd1f6949ec5-1
           type: string
         revision:
-          description: 'Revision of the store: the one that the write made, or the one that was read.'
+          description: Store revision that the write created or the read observed.
           examples:
           - 42
           type: integer
           format: int64
         deleted:
-          description: Keys that were deleted at once, at most 10,000; the others follow.
+          description: Number of keys deleted at once, at most 10,000.
           examples:
           - 3
           type: integer
@@ -15005,63 +7520,24 @@ components:
       - requestId
       - revision
       - deleted
-    RoleAnswer:
-      title: RoleAnswer
-      description: One role.
-      type: object
-      properties:
-        isLeader:
-          description: Whether the node that answered leads the cluster.
-          type: boolean
-        leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
-          examples:
-          - Node-1
-          type: string
-        requestId:
-          description: 'Names this request: look it up at `/command/{id}`, or send the request again with
-            it as `Idempotency-Key`.'
-          examples:
-          - 2a599fd1f6949ec5-1
-          type: string
-        name:
-          description: Name of a role.
-          examples:
-          - jobs
-          type: string
-        permissions:
-          description: What it allows to do with which keys.
-          type: array
-          items:
-            $ref: '#/components/schemas/PermissionItem'
-        isFixed:
-          description: Whether it comes with kvorum.
-          type: boolean
-      required:
-      - isLeader
-      - leaderId
-      - requestId
-      - name
-      - permissions
-      - isFixed
     RoleChangeItem:
       title: RoleChangeItem
-      description: Since when a member was what, until the change before this one in the list.
+      description: A change of a member's Raft state.
       type: object
       properties:
         state:
-          description: As in the member's `state`; never `unknown`.
+          description: The new state.
           examples:
           - leader
           type: string
         term:
-          description: Raft term at that moment.
+          description: Raft term.
           examples:
           - 3
           type: integer
           format: int64
         ageMs:
-          description: How long ago it was, in ms.
+          description: Milliseconds since the change.
           examples:
           - 13000
           type: integer
@@ -15072,42 +7548,85 @@ components:
       - ageMs
     RoleItem:
       title: RoleItem
-      description: One role; a fixed one cannot be changed, and allows more than keys.
+      description: A role in a list. Built-in roles also allow operations that are not about keys.
       type: object
       properties:
         name:
-          description: Name of a role.
+          description: Role name.
           examples:
           - jobs
           type: string
         permissions:
-          description: What it allows to do with which keys.
+          description: Permissions on keys.
           type: array
           items:
             $ref: '#/components/schemas/PermissionItem'
         isFixed:
-          description: Whether it comes with kvorum.
+          description: Whether the role is built in and cannot be changed.
+          examples:
+          - false
           type: boolean
       required:
       - name
       - permissions
       - isFixed
-    RolesAnswer:
-      title: RolesAnswer
-      description: 'All roles: those that were added, by name, then the fixed ones.'
+    RoleAnswer:
+      title: RoleAnswer
+      description: A role.
       type: object
       properties:
         isLeader:
-          description: Whether the node that answered leads the cluster.
+          description: Whether the responding node is the leader.
           type: boolean
         leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
+          description: SELF_ID of the leader, or empty if none is known.
           examples:
           - Node-1
           type: string
         requestId:
-          description: 'Names this request: look it up at `/command/{id}`, or send the request again with
-            it as `Idempotency-Key`.'
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
+          examples:
+          - 2a599fd1f6949ec5-1
+          type: string
+        name:
+          description: Role name.
+          examples:
+          - jobs
+          type: string
+        permissions:
+          description: Permissions on keys.
+          type: array
+          items:
+            $ref: '#/components/schemas/PermissionItem'
+        isFixed:
+          description: Whether the role is built in and cannot be changed.
+          examples:
+          - false
+          type: boolean
+      required:
+      - isLeader
+      - leaderId
+      - requestId
+      - name
+      - permissions
+      - isFixed
+    RolesAnswer:
+      title: RolesAnswer
+      description: The custom roles, ordered by name, followed by the built-in roles.
+      type: object
+      properties:
+        isLeader:
+          description: Whether the responding node is the leader.
+          type: boolean
+        leaderId:
+          description: SELF_ID of the leader, or empty if none is known.
+          examples:
+          - Node-1
+          type: string
+        requestId:
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
           examples:
           - 2a599fd1f6949ec5-1
           type: string
@@ -15122,19 +7641,18 @@ components:
       - roles
     RotateBody:
       title: RotateBody
-      description: The former secret stays valid for `overlapSeconds`, the token for `lastsSeconds` from
-        now.
+      description: The options of a token rotation.
       type: object
       properties:
         overlapSeconds:
-          description: '0: it ends now.'
+          description: How long the old secret stays valid.
           examples:
           - 86400
           type: integer
           default: 0
           format: int64
         lastsSeconds:
-          description: '0: as long as it would have been.'
+          description: New lifetime from now, or 0 to keep the expiry.
           examples:
           - 7776000
           type: integer
@@ -15144,76 +7662,78 @@ components:
       additionalProperties: false
     StoreItem:
       title: StoreItem
-      description: What the answering node's store holds.
+      description: Statistics of the responding node's store.
       type: object
       properties:
         keys:
-          description: How many there are.
+          description: Number of keys.
           examples:
           - 1204
           type: integer
           format: int64
         sizeBytes:
-          description: What all keys count for the quota.
+          description: Size of all keys, as counted against the quota.
           examples:
           - 98304
           type: integer
           format: int64
         quotaBytes:
-          description: 'Bound of `sizeBytes`; 0: none.'
+          description: Limit on `sizeBytes`, or 0 for none.
           examples:
           - 2147483648
           type: integer
           format: int64
         isFull:
-          description: 'The quota was reached: writes that make the store larger are refused until it
-            has shrunk to 90 % of it.'
+          description: Whether the quota was reached. Writes that grow the store are rejected until it
+            shrinks to 90 % of the quota.
+          examples:
+          - false
           type: boolean
         revision:
-          description: 'Revision of the store: the one that the write made, or the one that was read.'
+          description: Store revision that the write created or the read observed.
           examples:
           - 42
           type: integer
           format: int64
         compactedRevision:
-          description: The oldest revision that can be read.
+          description: Oldest revision that can be read.
           examples:
           - 12
           type: integer
           format: int64
         historyRevisions:
-          description: Revisions that history keeps.
+          description: Number of revisions in the history.
           examples:
           - 30
           type: integer
           format: int64
         historyBytes:
-          description: What they take.
+          description: Size of the history.
           examples:
           - 8192
           type: integer
           format: int64
         leases:
-          description: How many there are.
+          description: Number of leases.
           examples:
           - 3
           type: integer
           format: int64
         watchers:
-          description: Watches open on this node.
+          description: Number of watches open on this node.
           examples:
           - 5
           type: integer
           format: int64
         formatLevel:
-          description: The format of what the cluster stores. It is raised once all members run a release
-            that knows the next one; older releases are refused from then on.
+          description: Format version of the stored data. It is raised when all members support the next
+            version. Older releases cannot join after that.
           examples:
           - 4
           type: integer
           format: int64
         formatLevelMax:
-          description: The newest one that this node's release knows.
+          description: Newest format version that this node supports.
           examples:
           - 4
           type: integer
@@ -15233,11 +7753,13 @@ components:
       - formatLevelMax
     StreamEvent:
       title: StreamEvent
-      description: One server-sent event; which data it carries is told by the operation.
+      description: One server-sent event of a stream that stays open.
       type: object
       properties:
         event:
-          description: Its type.
+          description: Event type.
+          examples:
+          - opened
           enum:
           - bookmark
           - cancelled
@@ -15245,17 +7767,17 @@ components:
           - leader
           - opened
         data:
-          description: JSON text.
+          description: JSON text, as described by the operation.
           examples:
           - '{"revision":41}'
           type: string
         id:
-          description: Revision to go on behind.
+          description: Revision after which to resume.
           examples:
           - '41'
           type: string
         retry:
-          description: Milliseconds before connecting again.
+          description: Milliseconds to wait before reconnecting.
           examples:
           - 1000
           type: integer
@@ -15265,7 +7787,7 @@ components:
       - data
     SwapBody:
       title: SwapBody
-      description: What the key must hold, compared deeply, numbers as numbers; and what to store then.
+      description: The value that the key must have, and the value to store.
       type: object
       properties:
         oldValue:
@@ -15281,21 +7803,21 @@ components:
       - newValue
     TokenBody:
       title: TokenBody
-      description: A token for a program; without `user` for whoever asks.
+      description: A new API token. `user` defaults to the caller.
       type: object
       properties:
         name:
-          description: What it is for, or where.
+          description: A label that says what the token is for.
           examples:
           - nightly backup
           type: string
         user:
-          description: Name of a user.
+          description: User name.
           examples:
           - ann
           type: string
         lastsSeconds:
-          description: 'How long it is valid; 0: until it is revoked.'
+          description: Lifetime, or 0 for no expiry.
           examples:
           - 7776000
           type: integer
@@ -15306,43 +7828,45 @@ components:
       additionalProperties: false
     TokenItem:
       title: TokenItem
-      description: One token, without its secret.
+      description: A token without its secret.
       type: object
       properties:
         id:
-          description: Id of a token, which is no secret.
+          description: Token id, which is not secret.
           examples:
           - 9f86d081884c7d65
           type: string
         user:
-          description: Name of a user.
+          description: User name.
           examples:
           - ann
           type: string
         name:
-          description: What it is for, or where.
+          description: A label that says what the token is for.
           examples:
           - nightly backup
           type: string
         isLogin:
-          description: It ends some time after its last use.
+          description: Whether it is a login token, which expires when unused.
+          examples:
+          - false
           type: boolean
         ageSeconds:
-          description: Since it was made.
+          description: Seconds since it was created.
           examples:
           - 3600
           type: number
           format: double
         endsInSeconds:
-          description: 'Absent: it does not end by itself.'
+          description: Seconds until the token expires. Absent if it never does.
           type: number
           format: double
         unusedSeconds:
-          description: 'Since it was used, about; absent: never.'
+          description: Approximate seconds since its last use. Absent if never used.
           type: number
           format: double
         hasTwoSecrets:
-          description: A former secret is still valid.
+          description: Whether an old secret is still valid.
           examples:
           - false
           type: boolean
@@ -15355,20 +7879,20 @@ components:
       - ageSeconds
     TokensAnswer:
       title: TokensAnswer
-      description: Tokens, the oldest first.
+      description: The tokens, oldest first.
       type: object
       properties:
         isLeader:
-          description: Whether the node that answered leads the cluster.
+          description: Whether the responding node is the leader.
           type: boolean
         leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
+          description: SELF_ID of the leader, or empty if none is known.
           examples:
           - Node-1
           type: string
         requestId:
-          description: 'Names this request: look it up at `/command/{id}`, or send the request again with
-            it as `Idempotency-Key`.'
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
           examples:
           - 2a599fd1f6949ec5-1
           type: string
@@ -15383,10 +7907,11 @@ components:
       - tokens
     TransferBody:
       title: TransferBody
-      description: 'Who shall lead: a voter''s id, address or name; null for whoever is fit.'
+      description: The next leader.
       type: object
       properties:
         target:
+          description: Id, address or name of a voter. If null, the leader chooses.
           examples:
           - Node-2
           anyOf:
@@ -15394,77 +7919,45 @@ components:
           - type: 'null'
           default: null
       required: []
-    TxnAnswer:
-      title: TxnAnswer
-      description: The transaction is committed and applied.
-      type: object
-      properties:
-        isLeader:
-          description: Whether the node that answered leads the cluster.
-          type: boolean
-        leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
-          examples:
-          - Node-1
-          type: string
-        requestId:
-          description: 'Names this request: look it up at `/command/{id}`, or send the request again with
-            it as `Idempotency-Key`.'
-          examples:
-          - 2a599fd1f6949ec5-1
-          type: string
-        succeeded:
-          description: 'Whether all comparisons held: `then` was done, not `else`.'
-          type: boolean
-        revision:
-          description: 'Revision of the store: the one that the write made, or the one that was read.'
-          examples:
-          - 42
-          type: integer
-          format: int64
-        results:
-          description: One for each operation that was done, in order; absent if what it read is compacted
-            (of a repeated request), or more than 64 MiB.
-          type: array
-          items:
-            $ref: '#/components/schemas/TxnOpResult'
-      required:
-      - isLeader
-      - leaderId
-      - requestId
-      - succeeded
-      - revision
     TxnBody:
+      title: TxnBody
+      description: 'A transaction: run `then` if every comparison is true, otherwise `else`, at one revision.
+
+
+        The body may have twice VALUE_BYTES_MAX bytes plus 1 MiB.'
       type: object
-      description: If all of `compare` hold, `then` is done, otherwise `else`; all at one revision.
       properties:
         compare:
+          description: If empty, `then` always runs.
+          maxItems: 512
           type: array
           items:
             $ref: '#/components/schemas/Compare'
-          maxItems: 512
-          description: 'None: `then` is done in any case.'
+          default: []
         then:
+          description: No two operations may write the same key.
+          maxItems: 512
           type: array
           items:
             $ref: '#/components/schemas/Operation'
-          maxItems: 512
-          description: No key may be written by two of them.
+          default: []
         else:
+          description: No two operations may write the same key.
+          maxItems: 512
           type: array
           items:
             $ref: '#/components/schemas/Operation'
-          maxItems: 512
-          description: No key may be written by two of them.
+          default: []
+      required: []
       additionalProperties: false
       minProperties: 1
     TxnDeleted:
       title: TxnDeleted
-      description: How many keys a deletion met.
+      description: The result of a delete.
       type: object
       properties:
         deleted:
-          description: Keys that were there.
+          description: Number of keys deleted.
           examples:
           - 2
           type: integer
@@ -15473,7 +7966,7 @@ components:
       - deleted
     TxnOpResult:
       title: TxnOpResult
-      description: 'What one operation did: the member is named as the operation is.'
+      description: The result of one operation, under the operation's name.
       type: object
       properties:
         put:
@@ -15485,13 +7978,13 @@ components:
       required: []
     TxnPut:
       title: TxnPut
-      description: A put has nothing to tell.
+      description: The result of a put, which has no fields.
       type: object
       properties: {}
       required: []
     TxnRead:
       title: TxnRead
-      description: Keys as they were before the writes of the transaction.
+      description: 'The result of a get: the keys as they were before the transaction''s writes.'
       type: object
       properties:
         items:
@@ -15499,64 +7992,63 @@ components:
           items:
             $ref: '#/components/schemas/KeyValue'
         more:
-          description: Whether there are more keys than `limit`.
+          description: Whether the range has more than `limit` keys.
           type: boolean
       required:
       - items
       - more
-    UserAnswer:
-      title: UserAnswer
-      description: One user.
+    TxnAnswer:
+      title: TxnAnswer
+      description: The transaction is committed and applied.
       type: object
       properties:
         isLeader:
-          description: Whether the node that answered leads the cluster.
+          description: Whether the responding node is the leader.
           type: boolean
         leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
+          description: SELF_ID of the leader, or empty if none is known.
           examples:
           - Node-1
           type: string
         requestId:
-          description: 'Names this request: look it up at `/command/{id}`, or send the request again with
-            it as `Idempotency-Key`.'
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
           examples:
           - 2a599fd1f6949ec5-1
           type: string
-        name:
-          description: Name of a user.
+        succeeded:
+          description: Whether all comparisons were true, so that `then` ran.
+          type: boolean
+        revision:
+          description: Store revision that the write created or the read observed.
           examples:
-          - ann
-          type: string
-        roles:
-          description: Names of roles.
-          examples:
-          - - jobs
+          - 42
+          type: integer
+          format: int64
+        results:
+          description: One result per operation that ran, in order. Absent if the reads exceed 64 MiB,
+            or if the request is a retry and their revision has been compacted.
           type: array
           items:
-            type: string
-        hasPassword:
-          description: Whether there is one.
-          type: boolean
+            $ref: '#/components/schemas/TxnOpResult'
       required:
       - isLeader
       - leaderId
       - requestId
-      - name
-      - roles
-      - hasPassword
+      - succeeded
+      - revision
     UserBody:
       title: UserBody
-      description: A new user. Without a password they come by token or certificate.
+      description: A new user. Without a password, the user needs a token or a certificate.
       type: object
       properties:
         password:
-          description: 12 characters at least.
+          description: A password of at least 12 characters.
           examples:
           - correct horse battery
           type: string
         roles:
-          description: Names of roles.
+          description: Role names.
           examples:
           - - jobs
           type: array
@@ -15566,44 +8058,85 @@ components:
       additionalProperties: false
     UserItem:
       title: UserItem
-      description: One user.
+      description: A user in a list.
       type: object
       properties:
         name:
-          description: Name of a user.
+          description: User name.
           examples:
           - ann
           type: string
         roles:
-          description: Names of roles.
+          description: Role names.
           examples:
           - - jobs
           type: array
           items:
             type: string
         hasPassword:
-          description: Whether there is one.
+          description: Whether the user has a password.
           type: boolean
       required:
       - name
       - roles
       - hasPassword
-    UsersAnswer:
-      title: UsersAnswer
-      description: All users, by name.
+    UserAnswer:
+      title: UserAnswer
+      description: A user.
       type: object
       properties:
         isLeader:
-          description: Whether the node that answered leads the cluster.
+          description: Whether the responding node is the leader.
           type: boolean
         leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
+          description: SELF_ID of the leader, or empty if none is known.
           examples:
           - Node-1
           type: string
         requestId:
-          description: 'Names this request: look it up at `/command/{id}`, or send the request again with
-            it as `Idempotency-Key`.'
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
+          examples:
+          - 2a599fd1f6949ec5-1
+          type: string
+        name:
+          description: User name.
+          examples:
+          - ann
+          type: string
+        roles:
+          description: Role names.
+          examples:
+          - - jobs
+          type: array
+          items:
+            type: string
+        hasPassword:
+          description: Whether the user has a password.
+          type: boolean
+      required:
+      - isLeader
+      - leaderId
+      - requestId
+      - name
+      - roles
+      - hasPassword
+    UsersAnswer:
+      title: UsersAnswer
+      description: The users, ordered by name.
+      type: object
+      properties:
+        isLeader:
+          description: Whether the responding node is the leader.
+          type: boolean
+        leaderId:
+          description: SELF_ID of the leader, or empty if none is known.
+          examples:
+          - Node-1
+          type: string
+        requestId:
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
           examples:
           - 2a599fd1f6949ec5-1
           type: string
@@ -15618,30 +8151,30 @@ components:
       - users
     VisitorItem:
       title: VisitorItem
-      description: Somebody who would be refused if users counted.
+      description: A client whose requests would be rejected in mode `on`.
       type: object
       properties:
         user:
-          description: Name of a user.
+          description: User name.
           examples:
           - ann
           type: string
         address:
-          description: Where from.
+          description: Address of the client.
           examples:
           - 10.0.0.7
           type: string
         reason:
-          description: What would be refused, and why.
+          description: What would be rejected, and why.
           type: string
         requests:
-          description: How many there were.
+          description: Number of such requests.
           examples:
           - 3
           type: integer
           format: int64
         lastSeenSeconds:
-          description: How long ago the last one was.
+          description: Seconds since the last one.
           examples:
           - 12.5
           type: number
@@ -15653,11 +8186,11 @@ components:
       - lastSeenSeconds
     WatchBookmark:
       title: WatchBookmark
-      description: 'Data of `bookmark`: up to this revision nothing more will come.'
+      description: The data of `bookmark`, a progress notification.
       type: object
       properties:
         revision:
-          description: All changes at or below it were sent; also the event's id.
+          description: All changes up to this revision have been sent.
           examples:
           - 57
           type: integer
@@ -15666,26 +8199,26 @@ components:
       - revision
     WatchCancelled:
       title: WatchCancelled
-      description: 'Data of `cancelled`, the last event: why the stream ends, and how to go on.'
+      description: The data of `cancelled`, the last event.
       type: object
       properties:
         reason:
-          description: '`compacted`: the history that is needed is forgotten; `lagging`: the stream was
-            read too slowly; `stopping`: the node stops; `forbidden`: the user may not read these keys
-            any more, or has to sign in again.'
+          description: '`compacted`: the required history is gone. `lagging`: the client read too slowly.
+            `stopping`: the node is stopping. `forbidden`: the user has lost permission to read the keys,
+            or must log in again.'
           enum:
           - compacted
           - forbidden
           - lagging
           - stopping
         resumeRevision:
-          description: Watch on from here (`fromRevision`); after `compacted`, read the keys anew first.
+          description: Resume with this as `fromRevision`. After `compacted`, reread the keys first.
           examples:
           - 43
           type: integer
           format: int64
         detail:
-          description: The reason in words.
+          description: Explanation of the reason.
           type: string
       required:
       - reason
@@ -15693,17 +8226,17 @@ components:
       - detail
     WatchChange:
       title: WatchChange
-      description: 'Data of `change`: everything that one revision did to the keys that are watched.'
+      description: 'The data of `change`: all changes that one revision made to the watched keys.'
       type: object
       properties:
         revision:
-          description: Revision of the store that made the change.
+          description: Revision of the changes.
           examples:
           - 42
           type: integer
           format: int64
         events:
-          description: In the order they were written.
+          description: The changes, in the order they were made.
           type: array
           items:
             $ref: '#/components/schemas/WatchEvent'
@@ -15712,11 +8245,11 @@ components:
       - events
     WatchEvent:
       title: WatchEvent
-      description: One key that was put, with what it holds now, or deleted.
+      description: A put, with the key's new value, or a delete.
       type: object
       properties:
         type:
-          description: What was done to the key.
+          description: Type of the change.
           enum:
           - delete
           - put
@@ -15730,23 +8263,23 @@ components:
           examples:
           - colour: green
         valueBase64:
-          description: 'Instead of `value`: bytes that are not JSON, in base64.'
+          description: A non-JSON value in base64. Replaces `value`.
           examples:
           - iVBO
           type: string
         contentType:
-          description: Media type of what is not JSON.
+          description: Media type of a non-JSON value.
           examples:
           - image/png
           type: string
         preview:
-          description: 'With `preview`, instead of the value: its first characters; absent if it is no
-            text.'
+          description: 'With `preview`: the first characters of the value, which is omitted. Absent if
+            the value is not text.'
           examples:
           - '{"colour":"gre'
           type: string
         sizeBytes:
-          description: 'With `preview`: of the whole value.'
+          description: 'With `preview`: the size of the whole value.'
           examples:
           - 18
           type: integer
@@ -15764,18 +8297,18 @@ components:
           type: integer
           format: int64
         version:
-          description: Writes since the key was created, from 1.
+          description: Number of writes since the key was created, starting at 1.
           examples:
           - 3
           type: integer
           format: int64
         lease:
-          description: Lease whose end deletes the key; absent if none.
+          description: Lease that the key is attached to, if any.
           examples:
           - worker-7
           type: string
         previous:
-          description: 'With `previous=true`: what the key held before, null if it did not exist.'
+          description: 'With `previous=true`: the key before the change, or null if it did not exist.'
           anyOf:
           - $ref: '#/components/schemas/KeyValue'
           - type: 'null'
@@ -15784,54 +8317,67 @@ components:
       - key
     WatchOpened:
       title: WatchOpened
-      description: Data of `opened`, the first event.
+      description: The data of `opened`, the first event.
       type: object
       properties:
         revision:
-          description: Revision of this node's store now.
+          description: Current revision of this node's store.
           examples:
           - 41
           type: integer
           format: int64
       required:
       - revision
+    WriteOperation:
+      title: WriteOperation
+      description: Exactly one of `put` and `delete`.
+      type: object
+      properties:
+        put:
+          $ref: '#/components/schemas/PutOperation'
+        delete:
+          $ref: '#/components/schemas/DeleteOperation'
+      required: []
+      additionalProperties: false
+      minProperties: 1
+      maxProperties: 1
     WriteAnswer:
       title: WriteAnswer
       description: The write is committed and applied.
       type: object
       properties:
         isLeader:
-          description: Whether the node that answered leads the cluster.
+          description: Whether the responding node is the leader.
           type: boolean
         leaderId:
-          description: SELF_ID of the leader as far as this node knows; empty while there is none.
+          description: SELF_ID of the leader, or empty if none is known.
           examples:
           - Node-1
           type: string
         requestId:
-          description: 'Names this request: look it up at `/command/{id}`, or send the request again with
-            it as `Idempotency-Key`.'
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
           examples:
           - 2a599fd1f6949ec5-1
           type: string
         success:
-          description: Whether the command did what it was asked to.
+          description: Whether the command succeeded.
           type: boolean
         message:
-          description: '`success`, or why not: `key not found`, `old value does not match`, `key "K" doesn''t
-            exist`.'
+          description: '`success`, or the reason for the failure: `key not found`, `old value does not
+            match`, `key "K" doesn''t exist`.'
           examples:
           - success
           type: string
         revision:
-          description: 'Revision of the store: the one that the write made, or the one that was read.'
+          description: Store revision that the write created or the read observed.
           examples:
           - 42
           type: integer
           format: int64
         previous:
-          description: 'With `previous=true`: what the key held before, null if it did not exist; absent
-            if that is compacted (of a repeated request).'
+          description: 'With `previous=true`: the key before the write, or null if it did not exist. Absent
+            if the request is a retry and that revision has been compacted.'
           anyOf:
           - $ref: '#/components/schemas/KeyValue'
           - type: 'null'
@@ -15842,633 +8388,464 @@ components:
       - success
       - message
       - revision
-    WriteOperation:
-      type: object
-      description: A put or a delete.
-      properties:
-        put:
-          $ref: '#/components/schemas/PutOperation'
-        delete:
-          $ref: '#/components/schemas/DeleteOperation'
-      additionalProperties: false
-      minProperties: 1
-      maxProperties: 1
-  parameters:
-    Key:
-      name: key
-      in: path
-      required: true
-      description: 'Any UTF-8 text, percent-encoded; at most KEY_BYTES_MAX bytes (1024 unless configured)
-        once decoded. It may contain `/`, encoded or not, and is never normalised: `a//b` and `a/b` are
-        two keys.'
-      schema:
-        type: string
-        minLength: 1
-      example: colour
-    RequestIdInPath:
-      name: id
-      in: path
-      required: true
-      description: The `requestId` of an answer, or the Idempotency-Key of a request; percent-encoded.
-      schema:
-        type: string
-        minLength: 1
-        maxLength: 128
-      example: order-4711-put
-    MemberInPath:
-      name: id
-      in: path
-      required: true
-      description: 'Id, address or name (SELF_ID) of a member, percent-encoded: `#` is `%23`. An address
-        or a name must fit one member only.'
-      schema:
-        type: string
-        minLength: 1
-      example: Node-3
-    Consistency:
-      name: consistency
-      in: query
-      description: '`linearizable`: sees every write acknowledged before the request began; costs one
-        round trip to a majority. `stale`: what this node has now; the answer says how far behind that
-        may be. A revision that this node has not reached yet is waited for.'
-      schema:
-        type: string
-        enum:
-        - linearizable
-        - stale
-        default: linearizable
-    CommandConsistency:
-      name: consistency
-      in: query
-      description: '`linearizable`: a node that does not know the request catches up before it says so.
-        `stale`: only what this node knows now.'
-      schema:
-        type: string
-        enum:
-        - linearizable
-        - stale
-        default: linearizable
-    SnapshotConsistency:
-      name: consistency
-      in: query
-      description: '`linearizable`: everything acknowledged before the request. `stale`: what this node
-        has, also without a leader.'
-      schema:
-        type: string
-        enum:
-        - linearizable
-        - stale
-        default: linearizable
-    IdempotencyKey:
-      name: Idempotency-Key
-      in: header
-      description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with an
-        id that was used before applies nothing and gets the first outcome again, on any node, while outcomes
-        are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). Such an answer has the header `Idempotent-Replayed:
-        true`, unless the node took the request before it had heard of that outcome.'
-      schema:
-        type: string
-        minLength: 1
-        maxLength: 130
-      examples:
-        none:
-          summary: a new request
-          value: ''
-        chosen:
-          summary: a request that may be repeated
-          value: order-4711-put
-    Prefer:
-      name: Prefer
-      in: header
-      description: '`respond-async` (RFC 7240): answer 202 at once; the outcome is then found at `/command/{requestId}`.'
-      schema:
-        type: string
-      examples:
-        wait:
-          summary: wait for the outcome
-          value: ''
-        async:
-          summary: answer at once
-          value: respond-async
-    LogFrom:
-      name: from
-      in: query
-      description: Index of the first entry. Below `firstIndex` the page begins with the first one there
-        is.
-      schema:
-        type: integer
-        minimum: 1
-        default: 1
-        format: int64
-    LogLimit:
-      name: limit
-      in: query
-      description: Log entries in the page, at most.
-      schema:
-        type: integer
-        minimum: 1
-        maximum: 1000
-        default: 100
-        format: int64
-    Verbose:
-      name: verbose
-      in: query
-      description: Say more than `ok`, whatever its value is.
-      schema:
-        title: Anything
-      allowEmptyValue: true
-      example: ''
-    StartWait:
-      name: startWaitMs
-      in: query
-      description: While this node starts, wait for so many milliseconds until it is ready. From then
-        on every answer comes at once.
-      schema:
-        type: integer
-        minimum: 0
-        maximum: 60000
-        default: 0
-        format: int64
-    AtRevision:
-      name: revision
-      in: query
-      description: Show the state as of this revision of the store; by default the present one.
-      schema:
-        type: integer
-        minimum: 1
-        maximum: 9223372036854775807
-        format: int64
-    IfNoneMatchRead:
-      name: If-None-Match
-      in: header
-      description: Answer 304, without a body, if this is the ETag still.
-      schema:
-        type: string
-      examples:
-        none:
-          summary: no condition
-          value: ''
-        any:
-          summary: any state of the key
-          value: '*'
-        one:
-          summary: the state with this modRevision
-          value: '"42"'
-    IfMatch:
-      name: If-Match
-      in: header
-      description: 'Write only if this is the ETag (the `modRevision`) still; `*`: if it exists.'
-      schema:
-        type: string
-        pattern: ^([*]|"[1-9][0-9]{0,17}")?$
-      examples:
-        none:
-          summary: no condition
-          value: ''
-        any:
-          summary: any state of the key
-          value: '*'
-        one:
-          summary: the state with this modRevision
-          value: '"42"'
-    IfNoneMatch:
-      name: If-None-Match
-      in: header
-      description: '`*`: write only if the key does not exist; an ETag: if that is not it.'
-      schema:
-        type: string
-        pattern: ^([*]|"[1-9][0-9]{0,17}")?$
-      examples:
-        none:
-          summary: no condition
-          value: ''
-        any:
-          summary: any state of the key
-          value: '*'
-        one:
-          summary: the state with this modRevision
-          value: '"42"'
-    Previous:
-      name: previous
-      in: query
-      description: Show what the key held before.
-      schema:
-        type: boolean
-        default: false
-    LeaseOfKey:
-      name: lease
-      in: query
-      description: 'For a value that is sent as it is: the key is deleted when this lease ends.'
-      schema:
-        type: string
-        pattern: ^[A-Za-z0-9._-]{1,64}$
-    TtlSeconds:
-      name: ttlSeconds
-      in: query
-      description: 'For a value that is sent as it is: the key is deleted after so long, unless it is
-        written again. Not with `lease`.'
-      schema:
-        type: number
-        minimum: 1
-        maximum: 31536000
-        format: double
-    SelectKey:
-      name: key
-      in: query
-      description: This key only.
-      schema:
-        type: string
-        minLength: 1
-    SelectPrefix:
-      name: prefix
-      in: query
-      description: 'All keys that begin with it; empty: every key.'
-      schema:
-        type: string
-      example: config/
-    SelectStart:
-      name: start
-      in: query
-      description: All keys from this one on.
-      schema:
-        type: string
-    SelectEnd:
-      name: end
-      in: query
-      description: All keys up to, but without, this one.
-      schema:
-        type: string
-    PageLimit:
-      name: limit
-      in: query
-      description: Keys in the page, at most; a page of large values ends earlier.
-      schema:
-        type: integer
-        minimum: 1
-        maximum: 10000
-        default: 100
-        format: int64
-    PageCursor:
-      name: cursor
-      in: query
-      description: Of the page before. It fixes keys, revision and direction, which may be repeated or
-        left out.
-      schema:
-        type: string
-      examples:
-        first:
-          summary: the first page
-          value: ''
-    Reverse:
-      name: reverse
-      in: query
-      description: Last key first.
-      schema:
-        type: boolean
-        default: false
-    KeysOnly:
-      name: keysOnly
-      in: query
-      description: Leave the values out.
-      schema:
-        type: boolean
-        default: false
-    CountOnly:
-      name: countOnly
-      in: query
-      description: Only count the keys, with `delimiter` also those of each folder; not with parameters
-        of pages.
-      schema:
-        type: boolean
-        default: false
-    PageOffset:
-      name: offset
-      in: query
-      description: Begin behind so many keys of the range, as it is now; the answer then has its `count`.
-        Not with `cursor` or `revision`.
-      schema:
-        type: integer
-        minimum: 0
-        maximum: 9223372036854775807
-        format: int64
-    Delimiter:
-      name: delimiter
-      in: query
-      description: 'One character, as `/`: show one level below `prefix`, and what lies deeper as `folders`.
-        An answer looks at some 50,000 keys, and shows them as they are now.'
-      schema:
-        type: string
-        maxLength: 1
-      examples:
-        none:
-          summary: no folders
-          value: ''
-    Contains:
-      name: contains
-      in: query
-      description: 'Only keys whose names contain this text, behind `prefix` if there is one. An answer
-        looks at some 10,000 keys: it may have no items and still a `cursor`. Repeat this with it.'
-      schema:
-        type: string
-      examples:
-        none:
-          summary: all keys
-          value: ''
-    HistoryOf:
-      name: key
-      in: query
-      description: Whose history.
-      schema:
-        type: string
-        minLength: 1
-      required: true
-      example: colour
-    BeforeRevision:
-      name: before
-      in: query
-      description: Only changes of lower revisions.
-      schema:
-        type: integer
-        minimum: 1
-        maximum: 9223372036854775807
-        format: int64
-    Preview:
-      name: preview
-      in: query
-      description: Show so many characters of each value, as `preview`, and its `sizeBytes`.
-      schema:
-        type: integer
-        minimum: 1
-        maximum: 1000
-        format: int64
-    DeleteLimit:
-      name: limit
-      in: query
-      description: 'Delete the first so many keys. Without it: all, which fails if they are more than
-        10,000.'
-      schema:
-        type: integer
-        minimum: 1
-        maximum: 10000
-        format: int64
-    DeleteAll:
-      name: all
-      in: query
-      description: Say so if every key of the store is to be deleted.
-      schema:
-        type: boolean
-        default: false
-    LeaseInPath:
-      name: id
-      in: path
-      required: true
-      description: Id of the lease.
-      schema:
-        type: string
-        pattern: ^[A-Za-z0-9._-]{1,64}$
-      example: worker-7
-    LeaseAfter:
-      name: after
-      in: query
-      description: The id behind which the page begins.
-      schema:
-        type: string
-    LeaseOfClaim:
-      name: lease
-      in: query
-      description: Whose claim.
-      schema:
-        type: string
-        pattern: ^[A-Za-z0-9._-]{1,64}$
-      required: true
-      example: worker-7
-    NameAfter:
-      name: after
-      in: query
-      description: The name behind which the page begins.
-      schema:
-        type: string
-    ListLimit:
-      name: limit
-      in: query
-      description: Items in the page, at most.
-      schema:
-        type: integer
-        minimum: 1
-        maximum: 1000
-        default: 100
-        format: int64
-    KeysOfLease:
-      name: keys
-      in: query
-      description: Show the keys too, the first 10,000 of them.
-      schema:
-        type: boolean
-        default: false
-    LockName:
-      name: name
-      in: path
-      required: true
-      description: 'Of the lock: any UTF-8 text of at most 256 bytes, percent-encoded; a slash is `%2F`.'
-      schema:
-        type: string
-        minLength: 1
-        maxLength: 256
-      example: reports
-    ElectionName:
-      name: name
-      in: path
-      required: true
-      description: 'Of the election: any UTF-8 text of at most 256 bytes, percent-encoded; a slash is
-        `%2F`.'
-      schema:
-        type: string
-        minLength: 1
-        maxLength: 256
-      example: scheduler
-    FromRevision:
-      name: fromRevision
-      in: query
-      description: 'Begin with the changes of this revision, which may be the next one of the store. Without
-        it: what happens from now on.'
-      schema:
-        type: integer
-        minimum: 1
-        format: int64
-    WatchTypes:
-      name: types
-      in: query
-      description: Tell only of these.
-      schema:
-        type: array
-        items:
-          type: string
-          enum:
-          - put
-          - delete
-        minItems: 1
-      style: form
-      explode: false
-    HeartbeatSeconds:
-      name: heartbeatSeconds
-      in: query
-      description: After so long without an event a comment (or a bookmark) shows that the stream lives.
-      schema:
-        type: integer
-        minimum: 1
-        maximum: 300
-        default: 15
-        format: int64
-    Bookmarks:
-      name: bookmarks
-      in: query
-      description: Heartbeats are events that tell up to which revision everything was sent.
-      schema:
-        type: boolean
-        default: false
-    LastEventId:
-      name: Last-Event-ID
-      in: header
-      description: Go on behind the event with this id; sent by `EventSource` when it connects again,
-        and stronger than `fromRevision`.
-      schema:
-        type: string
-        pattern: ^[0-9]{0,18}$
-    UserInPath:
-      name: name
-      in: path
-      description: Name of the user, percent-encoded.
-      schema:
-        type: string
-        minLength: 1
-      required: true
-      example: ann
-    RoleInPath:
-      name: name
-      in: path
-      description: Name of the role, percent-encoded.
-      schema:
-        type: string
-        minLength: 1
-      required: true
-      example: jobs
-    RoleOfUser:
-      name: role
-      in: path
-      description: Name of the role, percent-encoded.
-      schema:
-        type: string
-        minLength: 1
-      required: true
-      example: jobs
-    TokenInPath:
-      name: id
-      in: path
-      description: Id of the token.
-      schema:
-        type: string
-        minLength: 1
-      required: true
-      example: 9f86d081884c7d65
-    UserOfTokens:
-      name: user
-      in: query
-      description: Only tokens of this user.
-      schema:
-        type: string
-    AllTokens:
-      name: all
-      in: query
-      description: Say so if everybody has to sign in again.
-      schema:
-        type: boolean
-        default: false
-  headers:
-    Location:
-      description: Where the outcome of the request is found.
-      schema:
-        type: string
-      example: /command/2a599fd1f6949ec5-1
-    PreferenceApplied:
-      description: The preference that was honoured (RFC 7240).
-      schema:
-        type: string
-      example: respond-async
-    RetryAfter:
-      description: Seconds to wait before trying again.
-      schema:
-        type: integer
-        format: int64
-      example: 1
-    IdempotentReplayed:
-      description: Sent if the answer repeats the outcome of an earlier attempt under the same `Idempotency-Key`.
-      schema:
-        type: string
-      example: 'true'
-    Challenge:
-      description: How to sign in (RFC 9110). Scripts of web pages are not offered Basic.
-      schema:
-        type: string
-      example: Bearer, Basic realm="kvorum", charset="UTF-8"
-    LoginCookie:
-      description: 'The token for browsers, which keep it from scripts: after a login with `cookie: true`.
-        Its name ends with the cluster''s id. Logging out empties it.'
-      schema:
-        type: string
-      example: kvorum-login-http-5f0c2a9e3b7d1846=kvt_9f86d081884c7d65_2a_60303ae2…; Path=/; HttpOnly;
-        SameSite=Strict
-    ETag:
-      description: The `modRevision` in quotes, for If-Match and If-None-Match; with the bytes `-bytes`
-        stands behind it.
-      schema:
-        type: string
-      example: '"42"'
-    KeyStoreRevision:
-      description: 'With the bytes: revision of the store.'
-      schema:
-        type: integer
-        format: int64
-      example: 42
-    KeyModRevision:
-      description: 'With the bytes: revision of the last write.'
-      schema:
-        type: integer
-        format: int64
-      example: 42
-    KeyCreateRevision:
-      description: 'With the bytes: revision that created the key.'
-      schema:
-        type: integer
-        format: int64
-      example: 7
-    KeyVersion:
-      description: 'With the bytes: writes since the key was created.'
-      schema:
-        type: integer
-        format: int64
-      example: 3
-    LeaseLocation:
-      description: Path of the lease.
-      schema:
-        type: string
-      example: /leases/worker-7
-    ContentDisposition:
-      description: A name for the file.
-      schema:
-        type: string
-      example: attachment; filename="kvorum-118.snapshot"
-    KvorumRevision:
-      description: Revision of the store; the backup holds that much at least.
-      schema:
-        type: integer
-        format: int64
-      example: 42
+  responses:
+    Accepted:
+      description: 'With `Prefer: respond-async`: accepted, but not yet committed.'
+      headers:
+        Location:
+          description: Where to look up the outcome.
+          schema:
+            type: string
+          example: /command/2a599fd1f6949ec5-1
+        Preference-Applied:
+          description: The preference that was used.
+          schema:
+            type: string
+          example: respond-async
+      content:
+        application/json:
+          schema:
+            $ref: '#/components/schemas/AcceptedAnswer'
+          example:
+            isLeader: true
+            leaderId: Node-1
+            requestId: 2a599fd1f6949ec5-1
+    NotModified:
+      description: The key still has the ETag that If-None-Match names.
+      headers:
+        ETag:
+          description: The `modRevision` in quotes, for If-Match and If-None-Match. Raw values add `-bytes`.
+          schema:
+            type: string
+          example: '"42"'
+    InvalidRequest:
+      description: A parameter, a header or the body is invalid.
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/Problem'
+          example:
+            type: urn:kvorum:problem:invalid-request
+            title: Invalid request
+            status: 400
+            detail: A parameter, a header or the body is invalid.
+            instance: /key/colour
+            error: A parameter, a header or the body is invalid.
+            isLeader: true
+            leaderId: Node-1
+      headers:
+        Idempotent-Replayed:
+          description: Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.
+          schema:
+            type: string
+          example: 'true'
+    Unauthenticated:
+      description: Authentication is enabled, and the credentials are missing or invalid.
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/Problem'
+          example:
+            type: urn:kvorum:problem:unauthenticated
+            title: Not signed in
+            status: 401
+            detail: Authentication is enabled, and the credentials are missing or invalid.
+            instance: /key/colour
+            error: Authentication is enabled, and the credentials are missing or invalid.
+            isLeader: true
+            leaderId: Node-1
+      headers:
+        WWW-Authenticate:
+          description: The supported schemes (RFC 9110). Scripts in web pages are not offered Basic.
+          schema:
+            type: string
+          example: Bearer, Basic realm="kvorum", charset="UTF-8"
+    PermissionDenied:
+      description: The caller lacks a required permission.
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/Problem'
+          example:
+            type: urn:kvorum:problem:permission-denied
+            title: Permission denied
+            status: 403
+            detail: The caller lacks a required permission.
+            instance: /key/colour
+            error: The caller lacks a required permission.
+            isLeader: true
+            leaderId: Node-1
+    KeyNotFound:
+      description: The key does not exist.
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/Problem'
+          example:
+            type: urn:kvorum:problem:key-not-found
+            title: Key not found
+            status: 404
+            detail: The key does not exist.
+            instance: /key/colour
+            error: The key does not exist.
+            isLeader: true
+            leaderId: Node-1
+      headers:
+        Idempotent-Replayed:
+          description: Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.
+          schema:
+            type: string
+          example: 'true'
+    LeaseNotFound:
+      description: The lease does not exist or has expired.
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/Problem'
+          example:
+            type: urn:kvorum:problem:lease-not-found
+            title: Lease not found
+            status: 404
+            detail: The lease does not exist or has expired.
+            instance: /key/colour
+            error: The lease does not exist or has expired.
+            isLeader: true
+            leaderId: Node-1
+      headers:
+        Idempotent-Replayed:
+          description: Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.
+          schema:
+            type: string
+          example: 'true'
+    UnknownMember:
+      description: No member has this id, address or name.
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/Problem'
+          example:
+            type: urn:kvorum:problem:unknown-member
+            title: Unknown member
+            status: 404
+            detail: No member has this id, address or name.
+            instance: /key/colour
+            error: No member has this id, address or name.
+            isLeader: true
+            leaderId: Node-1
+      headers:
+        Idempotent-Replayed:
+          description: Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.
+          schema:
+            type: string
+          example: 'true'
+    Conflict:
+      description: The request conflicts with the current state, or with an earlier request that used
+        its Idempotency-Key.
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/Problem'
+          example:
+            type: urn:kvorum:problem:conflict
+            title: Conflict
+            status: 409
+            detail: The request conflicts with the current state, or with an earlier request that used
+              its Idempotency-Key.
+            instance: /key/colour
+            error: The request conflicts with the current state, or with an earlier request that used
+              its Idempotency-Key.
+            isLeader: true
+            leaderId: Node-1
+      headers:
+        Idempotent-Replayed:
+          description: Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.
+          schema:
+            type: string
+          example: 'true'
+    ValueMismatch:
+      description: The key's value is not `oldValue`.
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/Problem'
+          example:
+            type: urn:kvorum:problem:value-mismatch
+            title: Old value does not match
+            status: 409
+            detail: The key's value is not `oldValue`.
+            instance: /key/colour
+            error: The key's value is not `oldValue`.
+            isLeader: true
+            leaderId: Node-1
+      headers:
+        Idempotent-Replayed:
+          description: Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.
+          schema:
+            type: string
+          example: 'true'
+    UserChangeRefused:
+      description: The request conflicts with the current users, roles or tokens.
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/Problem'
+          example:
+            type: urn:kvorum:problem:user-change-refused
+            title: Change of users refused
+            status: 409
+            detail: The request conflicts with the current users, roles or tokens.
+            instance: /key/colour
+            error: The request conflicts with the current users, roles or tokens.
+            isLeader: true
+            leaderId: Node-1
+      headers:
+        Idempotent-Replayed:
+          description: Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.
+          schema:
+            type: string
+          example: 'true'
+    Compacted:
+      description: The revision has been compacted; see `oldestRevision`.
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/Problem'
+          example:
+            type: urn:kvorum:problem:compacted
+            title: Compacted
+            status: 410
+            detail: The revision has been compacted; see `oldestRevision`.
+            instance: /key/colour
+            error: The revision has been compacted; see `oldestRevision`.
+            isLeader: true
+            leaderId: Node-1
+      headers:
+        Idempotent-Replayed:
+          description: Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.
+          schema:
+            type: string
+          example: 'true'
+    PreconditionFailed:
+      description: If-Match or If-None-Match is false.
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/Problem'
+          example:
+            type: urn:kvorum:problem:precondition-failed
+            title: Precondition failed
+            status: 412
+            detail: If-Match or If-None-Match is false.
+            instance: /key/colour
+            error: If-Match or If-None-Match is false.
+            isLeader: true
+            leaderId: Node-1
+      headers:
+        Idempotent-Replayed:
+          description: Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.
+          schema:
+            type: string
+          example: 'true'
+    TooLarge:
+      description: A name, a key, a value or the body exceeds its limit.
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/Problem'
+          example:
+            type: urn:kvorum:problem:too-large
+            title: Too large
+            status: 413
+            detail: A name, a key, a value or the body exceeds its limit.
+            instance: /key/colour
+            error: A name, a key, a value or the body exceeds its limit.
+            isLeader: true
+            leaderId: Node-1
+    UnsupportedMediaType:
+      description: The body's Content-Type or Content-Encoding is not supported.
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/Problem'
+          example:
+            type: urn:kvorum:problem:unsupported-media-type
+            title: Unsupported media type
+            status: 415
+            detail: The body's Content-Type or Content-Encoding is not supported.
+            instance: /key/colour
+            error: The body's Content-Type or Content-Encoding is not supported.
+            isLeader: true
+            leaderId: Node-1
+    Overloaded:
+      description: The node has reached a limit. It is safe to retry.
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/Problem'
+          example:
+            type: urn:kvorum:problem:overloaded
+            title: Overloaded
+            status: 429
+            detail: The node has reached a limit. It is safe to retry.
+            instance: /key/colour
+            error: The node has reached a limit. It is safe to retry.
+            isLeader: true
+            leaderId: Node-1
+      headers:
+        Retry-After:
+          description: Seconds to wait before retrying.
+          schema:
+            type: integer
+            format: int64
+          example: 1
+    InternalError:
+      description: An unexpected error occurred; see the node's log.
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/Problem'
+          example:
+            type: urn:kvorum:problem:internal-error
+            title: Internal error
+            status: 500
+            detail: An unexpected error occurred; see the node's log.
+            instance: /key/colour
+            error: An unexpected error occurred; see the node's log.
+            isLeader: true
+            leaderId: Node-1
+    NoLeader:
+      description: The node cannot reach a leader. It is safe to retry.
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/Problem'
+          example:
+            type: urn:kvorum:problem:no-leader
+            title: No leader
+            status: 503
+            detail: The node cannot reach a leader. It is safe to retry.
+            instance: /key/colour
+            error: The node cannot reach a leader. It is safe to retry.
+            isLeader: true
+            leaderId: Node-1
+      headers:
+        Retry-After:
+          description: Seconds to wait before retrying.
+          schema:
+            type: integer
+            format: int64
+          example: 1
+    NotReady:
+      description: The node should not receive traffic now.
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/Problem'
+          example:
+            type: urn:kvorum:problem:not-ready
+            title: Not ready
+            status: 503
+            detail: The node should not receive traffic now.
+            instance: /key/colour
+            error: The node should not receive traffic now.
+            isLeader: true
+            leaderId: Node-1
+      headers:
+        Retry-After:
+          description: Seconds to wait before retrying.
+          schema:
+            type: integer
+            format: int64
+          example: 1
+    OutcomeUnknown:
+      description: The write timed out and may still be applied. Look it up at `/command/{id}`, or retry
+        with the same Idempotency-Key.
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/Problem'
+          example:
+            type: urn:kvorum:problem:outcome-unknown
+            title: Outcome unknown
+            status: 504
+            detail: The write timed out and may still be applied. Look it up at `/command/{id}`, or retry
+              with the same Idempotency-Key.
+            instance: /key/colour
+            error: The write timed out and may still be applied. Look it up at `/command/{id}`, or retry
+              with the same Idempotency-Key.
+            isLeader: true
+            leaderId: Node-1
+      headers:
+        Location:
+          description: Where to look up the outcome.
+          schema:
+            type: string
+          example: /command/2a599fd1f6949ec5-1
+    ChangeUnconfirmed:
+      description: The change timed out and may still take effect. Check `/cluster/members` before retrying.
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/Problem'
+          example:
+            type: urn:kvorum:problem:change-unconfirmed
+            title: Change not confirmed
+            status: 504
+            detail: The change timed out and may still take effect. Check `/cluster/members` before retrying.
+            instance: /key/colour
+            error: The change timed out and may still take effect. Check `/cluster/members` before retrying.
+            isLeader: true
+            leaderId: Node-1
+    Full:
+      description: The write would exceed the quota or the lease limit.
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/Problem'
+          example:
+            type: urn:kvorum:problem:full
+            title: Store full
+            status: 507
+            detail: The write would exceed the quota or the lease limit.
+            instance: /key/colour
+            error: The write would exceed the quota or the lease limit.
+            isLeader: true
+            leaderId: Node-1
+      headers:
+        Idempotent-Replayed:
+          description: Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.
+          schema:
+            type: string
+          example: 'true'
   securitySchemes:
     token:
       type: http
       scheme: bearer
-      description: A token of `/auth/…`.
+      description: A login token or an API token.
     password:
       type: http
       scheme: basic
-      description: A user and the password.
+      description: A user name and password.
+security:
+- {}
+- token: []
+- password: []
+tags:
+- name: keys
+  description: Read and write keys.
+- name: watch
+  description: Stream changes to keys.
+- name: leases
+  description: Delete keys automatically when their owner stops renewing a lease.
+- name: locks
+  description: Fair distributed locks with fencing tokens.
+- name: elections
+  description: Leader election.
+- name: commands
+  description: Look up the outcome of a request.
+- name: users
+  description: Authentication, users, roles and tokens.
+- name: cluster
+  description: Inspect the cluster and change its membership.
+- name: operations
+  description: Probes, metrics, compaction and backups.

@@ -31,9 +31,9 @@ from kvorum.raft.messages import (
     VoteResponse,
 )
 from kvorum.raft.types import Entry, EntryId, HardState, Index, NodeId
-from kvorum.rest.direct.dispatcher import Direct
-from kvorum.rest.http.options import RestOptions
-from kvorum.rest.http.unread_answers import UnreadAnswers
+from kvorum.rest.asgi import UnreadResponses
+from kvorum.rest.fastpath import FastPath
+from kvorum.rest.types import RestOptions
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 from kvorum.telemetry.spans import Admission
 from kvorum.testing.sim_cluster import NODE_OPTIONS
@@ -124,7 +124,7 @@ class _NoMetrics:
 class _Puts:
     """So many, shared by all connections."""
 
-    def __init__(self, direct: Direct, count: int) -> None:
+    def __init__(self, direct: FastPath, count: int) -> None:
         self.direct = direct
         self.left = self._unanswered = count
         self.done: Future[None] = asyncio.get_running_loop().create_future()
@@ -141,7 +141,7 @@ class _Client:
     admission: Admission | None = None
     keep_alive = True
     default_headers = ((b"server", b"kvorum"),)
-    unread = UnreadAnswers()
+    unread = UnreadResponses()
 
     def __init__(self, puts: _Puts) -> None:
         self.caller = Caller()
@@ -178,7 +178,7 @@ async def measure(connections: int, puts: int, rounds: int) -> list[float]:
         MemberMetrics(CollectorRegistry()),
     )
     call_soon = asyncio.get_running_loop().call_soon
-    direct = Direct(member.guard, RestOptions(version=""), _NoMetrics(), call_soon)
+    direct = FastPath(member.guard, RestOptions(version=""), _NoMetrics(), call_soon)
     found: list[float] = []
     async with asyncio.TaskGroup() as tasks:
         running = tasks.create_task(member.run())

@@ -16,7 +16,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent.parent
 SOURCE = ROOT / "console"
 PROGRAMS = SOURCE / "node_modules" / ".bin"
-BUILT = ROOT / "service" / "kvorum" / "rest" / "site" / "console_files"
+BUILT = ROOT / "service" / "kvorum" / "rest" / "console_files"
 RUNBOOKS = ROOT / "docs" / "runbooks"
 COPIED = ("index.html", "icon.svg")
 BUNDLED = ("preact", "@preact/signals", "@preact/signals-core")

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 import yaml
 
-from kvorum.rest.openapi.document import openapi_document
+from kvorum.rest.api import openapi_document
 from tests.deploy.chart.helm import CHART
 from tests.released.kept import COMMITS, read, unpack_documents
 from tests.released.surface.names import lost_commands, lost_metrics, lost_names

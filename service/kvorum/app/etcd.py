@@ -20,7 +20,7 @@ from kvorum.etcd.server import services
 from kvorum.http2.calls import Handlers
 from kvorum.http2.server import Handshakes, RejectingProtocol, Server
 from kvorum.node.health import Serving
-from kvorum.rest.http.asgi import ASGIApp, HTTPScope
+from kvorum.rest.asgi import ASGIApp, HTTPScope
 from kvorum.settings import Settings
 from kvorum.storage.layout import Identity
 from kvorum.telemetry.metrics.distribution import Distribution

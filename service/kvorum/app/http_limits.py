@@ -11,8 +11,7 @@ from typing import Final, Protocol, cast
 from httptools import HttpParserInvalidMethodError, HttpParserInvalidURLError
 from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 
-from kvorum.rest.http.asgi import ASGIApp, HTTPScope, Receive, Scope, Send
-from kvorum.rest.http.unread_answers import UnreadAnswers
+from kvorum.rest.asgi import ASGIApp, HTTPScope, Receive, Scope, Send, UnreadResponses
 
 # --- Connection limit -----------------------------------------------------------------------------
 
@@ -49,7 +48,7 @@ class Room:
     def __init__(self, connections_max: int) -> None:
         self.connections_max = connections_max
         self.refused = 0
-        self.unread = UnreadAnswers()
+        self.unread = UnreadResponses()
         self._late_max = min(LATE_MAX, connections_max // 4)
         self._late: dict[Connection, None] = {}
         self._warned_s = -_WARNING_INTERVAL_S

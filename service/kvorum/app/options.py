@@ -11,8 +11,8 @@ from kvorum.addresses import is_wildcard, split_address
 from kvorum.node.log_time import REPEATED_MS
 from kvorum.node.options import INCARNATION_BITS, NodeOptions
 from kvorum.raft.types import NodeId
-from kvorum.rest.http.browser_rules import BrowserRules, rules
-from kvorum.rest.http.options import RestOptions
+from kvorum.rest.browser import BrowserRules, build_rules
+from kvorum.rest.types import RestOptions
 from kvorum.settings import Settings
 from kvorum.storage.layout import Identity
 from kvorum.telemetry.metrics.process import SpanMetrics
@@ -139,7 +139,7 @@ def listener_rules(settings: Settings, address: str) -> BrowserRules:
     """Build the Host and Origin rules for the port that listens on ``address``."""
     own = (split_address(settings.self_address)[0], socket.gethostname())
     listens_on = split_address(address)[0]
-    return rules(listens_on, own, settings.allowed_hosts, settings.allowed_origins)
+    return build_rules(listens_on, own, settings.allowed_hosts, settings.allowed_origins)
 
 
 def rest_options(settings: Settings, version: str, *, has_open_peers: bool) -> RestOptions:

@@ -53,10 +53,9 @@ from kvorum.node.audit import Audit
 from kvorum.node.ports import HostSample, Origin, origin_of
 from kvorum.node.snapshots import load_state
 from kvorum.node.status import Assignment
-from kvorum.rest.app import FrontEnd, create_app
-from kvorum.rest.direct.dispatcher import Direct
-from kvorum.rest.http.options import RestOptions
-from kvorum.rest.traced_app import TracedApp
+from kvorum.rest.app import RestApp, create_app
+from kvorum.rest.fastpath import FastPath
+from kvorum.rest.types import RestOptions
 from kvorum.settings import Settings, split_address
 from kvorum.storage.datadir import DataDirectory, Storage, open_storage
 from kvorum.storage.fs import OsFileSystem
@@ -415,7 +414,7 @@ class _Process:
             options,
             registry=self._registry,
             observer=self._metrics.rest,
-            run=asyncio.to_thread,
+            spans=self._tracing,
         )
         web = self._web(node, rest, options)
         etcd = EtcdServer(
@@ -462,13 +461,13 @@ class _Process:
         _log.info("stopped")
         return code
 
-    def _web(self, node: Node, rest: FrontEnd, options: RestOptions) -> WebServer:
+    def _web(self, node: Node, rest: RestApp, options: RestOptions) -> WebServer:
         tracing, call_soon = self._tracing, asyncio.get_running_loop().call_soon
-        direct = Direct(node.member.guard, options, self._metrics.rest, call_soon, tracing)
+        fast_path = FastPath(node.member.guard, options, self._metrics.rest, call_soon, tracing)
         web = WebServer(
-            rest if tracing is None else TracedApp(rest, tracing),
+            rest,
             connections_max=self._connections_max,
-            direct=direct,
+            fast_path=fast_path,
             is_draining=node.service.drain.is_on,
             requires_certificate=self._settings.tls_client_cert_required,
         )
@@ -537,15 +536,14 @@ def _causes(failures: ExceptionGroup[Exception]) -> Iterator[Exception]:
             yield failure
 
 
-async def _prepare(rest: FrontEnd, node: Node) -> None:
-    """What only rare requests need is imported once nobody waits for this node any more.
+async def _prepare(rest: RestApp, node: Node) -> None:
+    """Load Litestar once the node has caught up and its clients have reconnected.
 
-    One that comes earlier waits for it. Until then the node has its log to catch up with, and
-    clients that come back.
+    A request that needs it earlier loads it on demand.
     """
     await node.has_been_ready.wait()
     await asyncio.sleep(_SETTLED_S)
-    await rest.prepare()
+    await rest.load()
     gc.freeze()
     await asyncio.to_thread(trim_memory)
 

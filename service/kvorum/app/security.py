@@ -34,7 +34,7 @@ from kvorum.mvcc.commands import Access, GrantPermission, Mode, Permission
 from kvorum.mvcc.types import prefix_range
 from kvorum.node.auth.admin import NewUser
 from kvorum.node.authenticator import Guard
-from kvorum.rest.http.asgi import ASGIApp, HTTPScope, Receive, Scope, Send
+from kvorum.rest.asgi import ASGIApp, HTTPScope, Receive, Scope, Send
 from kvorum.security import PASSWORD_CHARACTERS_MIN, check_password, check_user_name
 from kvorum.settings import Settings
 from kvorum.telemetry.metrics.process import CertificateSample, TlsMetrics

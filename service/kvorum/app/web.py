@@ -1,4 +1,4 @@
-"""The HTTP server around the REST app: sockets of our own, uvicorn inside our event loop."""
+"""The HTTP server: uvicorn, running in the node's event loop on sockets that the node has bound."""
 
 import asyncio
 import errno
@@ -14,29 +14,29 @@ import uvicorn
 from kvorum.app.http_limits import Room
 from kvorum.app.http_protocol import HttpProtocol
 from kvorum.errors import StartError
-from kvorum.rest.direct.dispatcher import Direct
-from kvorum.rest.http.asgi import ASGIApp
+from kvorum.rest.asgi import ASGIApp
+from kvorum.rest.fastpath import FastPath
 from kvorum.telemetry.metrics.requests import ClientSample
 from kvorum.tls.connection import Gate
 
 _BACKLOG = 2048
 _CONNECTIONS_MAX = 1 << 20
 _DESCRIPTORS_RESERVED = 128
-"""For the log, the peers and whatever else must not fail because clients are many."""
+"""Kept for the log, the peers and everything else that must work when clients are many."""
 _GRACE_S = 1
-_LAST_WORDS_S = 1
-_LOOK_S = 0.005
+_FLUSH_S = 1
+_POLL_S = 0.005
 _DATE_S = 1
 _IDLE_S = 620
-"""Load balancers keep idle connections, Google Cloud's for 600 s: a request on its way must not
-cross the end of one."""
+"""Longer than load balancers keep idle connections (600 s on Google Cloud), so that the node never
+closes one while a request is on its way."""
 
 
 class WebServer(uvicorn.Server):
-    """Leaves signals to the process that it is a part of.
+    """A uvicorn server that leaves signal handling to the node.
 
-    It waits for :meth:`serve`; setting ``should_exit`` stops it gracefully. With a ``gate`` it
-    speaks TLS.
+    Run it with :meth:`serve`, and set ``should_exit`` to stop it gracefully. Setting ``gate``
+    enables TLS.
     """
 
     gate: Gate | None = None
@@ -46,21 +46,20 @@ class WebServer(uvicorn.Server):
         app: ASGIApp,
         *,
         connections_max: int,
-        direct: Direct | None = None,
+        fast_path: FastPath | None = None,
         is_draining: Callable[[], bool] = bool,
         requires_certificate: bool = False,
         protocol: type[HttpProtocol] = HttpProtocol,
     ) -> None:
-        """Beyond ``connections_max`` new clients are answered 503 and sent away.
+        """Create the server. Clients above ``connections_max`` get 503 and are disconnected.
 
-        ``direct`` has the first look at each request; while ``is_draining`` each answer is the
-        last on its connection.
+        The other arguments are passed to the :class:`HttpProtocol` of each connection.
         """
         self._exit = asyncio.Event()
         self.room = Room(connections_max)
         self._make = partial(
             protocol,
-            direct=direct,
+            fast_path=fast_path,
             is_draining=is_draining,
             room=self.room,
             requires_certificate=requires_certificate,
@@ -68,7 +67,7 @@ class WebServer(uvicorn.Server):
         config = uvicorn.Config(
             app,
             loop="none",
-            http=cast("type[HttpProtocol]", self._accept),  # called, no more
+            http=cast("type[HttpProtocol]", self._accept),  # uvicorn only calls it.
             ws="none",
             lifespan="off",
             interface="asgi3",
@@ -83,7 +82,7 @@ class WebServer(uvicorn.Server):
         super().__init__(config)
 
     def _accept(self, **options: Any) -> asyncio.Protocol:
-        """For a new connection."""
+        """Create the protocol for a new connection."""
         make = partial(self._make, **options)
         return make() if self.gate is None else self.gate.before(make)
 
@@ -99,7 +98,7 @@ class WebServer(uvicorn.Server):
             self._exit.clear()
 
     async def main_loop(self) -> None:
-        """Renews the header ``Date`` until the end; uvicorn's looks ten times a second for that."""
+        """Refresh the Date header until shutdown. uvicorn's version wakes ten times a second."""
         while not await self.on_tick(0):
             with suppress(TimeoutError):
                 await asyncio.wait_for(self._exit.wait(), _DATE_S)
@@ -110,11 +109,11 @@ class WebServer(uvicorn.Server):
         await super().shutdown(sockets)
 
     def free(self) -> int:
-        """How many connections there may still be."""
+        """Return how many more connections can be served."""
         return self.room.connections_max - self.connected()
 
     def connected(self) -> int:
-        """How many there are."""
+        """Return the number of open connections."""
         return len(self.server_state.connections)
 
     def sample(self) -> ClientSample:
@@ -125,14 +124,14 @@ class WebServer(uvicorn.Server):
         yield
 
     def send_away(self) -> None:
-        """Idle connections end now, the others with their answers; new ones are taken."""
+        """Close idle connections now and busy ones after their response. Keep accepting."""
         for connection in tuple(self.server_state.connections):
             connection.shutdown()
 
     def protocol(self, *, is_owners: bool = False) -> HttpProtocol:
-        """For a connection that another server has accepted, and that speaks plain HTTP.
+        """Create the protocol for a plain HTTP connection that another server has accepted.
 
-        ``is_owners``: only the owner of the data can have opened it.
+        ``is_owners`` marks the admin socket, which only the owner of the data directory can open.
         """
         if not self.config.loaded:
             self.config.load()
@@ -144,16 +143,16 @@ class WebServer(uvicorn.Server):
         )
 
     async def cut_off(self) -> None:
-        """All connections end now, and with them what is done for them.
+        """Close all connections and wait for their requests to end.
 
-        Those who do not take what was written for them have a moment for it.
+        Clients get a moment to read what has been written to them.
         """
         for connection in tuple(self.server_state.connections):
             connection.transport.close()
         with suppress(TimeoutError):
-            async with asyncio.timeout(_LAST_WORDS_S):
+            async with asyncio.timeout(_FLUSH_S):
                 while self.server_state.connections:  # noqa: ASYNC110 - uvicorn offers no event
-                    await asyncio.sleep(_LOOK_S)
+                    await asyncio.sleep(_POLL_S)
         for connection in tuple(self.server_state.connections):
             connection.transport.abort()
         if self.server_state.tasks:
@@ -161,19 +160,19 @@ class WebServer(uvicorn.Server):
 
 
 def allow_descriptors() -> int:
-    """Raise the soft limit on open files to the hard one; how many clients that leaves."""
+    """Raise the open file limit to its maximum, and return how many clients it allows."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    if hard == resource.RLIM_INFINITY:  # no number to raise it to
+    if hard == resource.RLIM_INFINITY:  # There is no number to raise it to.
         return _CONNECTIONS_MAX if soft == hard else max(1, soft - _DESCRIPTORS_RESERVED)
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
     return max(1, hard - _DESCRIPTORS_RESERVED)
 
 
 def bind(host: str, port: int, variable: str = "REST_ADDRESS") -> list[socket.socket]:
-    """Bound sockets on every address that ``host`` has; the server lets them listen later.
+    """Bind a socket to every address of ``host``, without listening yet.
 
-    So a port in use is noticed at once, and nobody is connected to a node that is still
-    reading its log. ``variable`` has the address. Raises ``StartError``.
+    A port conflict is thus detected at once, but no client connects while the log is recovered.
+    ``variable`` names the setting in errors. Raises ``StartError``.
     """
     address = f"{variable} {host}:{port}"
     try:
@@ -196,7 +195,7 @@ def bind(host: str, port: int, variable: str = "REST_ADDRESS") -> list[socket.so
 
 
 def _listen(family: int, target: tuple[Any, ...]) -> socket.socket | None:
-    """None if the machine does not have this address family (often: no IPv6)."""
+    """Return a bound socket, or None if this machine lacks the address or its family (IPv6)."""
     try:
         listening = socket.socket(family, socket.SOCK_STREAM)
     except OSError as error:

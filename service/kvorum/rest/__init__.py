@@ -1,7 +1,11 @@
-"""The HTTP front end: JSON over REST, problems (RFC 9457), OpenAPI and its page.
+"""The REST API: JSON over HTTP, with RFC 9457 problem documents and an OpenAPI document.
 
-``app.create_app`` is the only entry. The most frequent routes take the hot path
-(``asgi_routes``), bare ASGI callables, as do streams; all others are on Litestar
-(``framework_app``), which is imported once a node is up. Both call the same functions, so the
-framework decides nothing about an answer.
+A request enters in one of two ways:
+
+- ``fastpath`` serves the most frequent key requests from the bytes on the socket.
+- Everything else passes through ``middleware`` into the Litestar application (``api``), whose
+  routes are declared in ``controllers``. ``app.create_app`` assembles this stack.
+
+Both ways share ``keys``, ``ranges`` and ``txn``, so they return the same responses. Only ``api``,
+``framework``, ``openapi`` and ``controllers`` import Litestar, which a node loads after start-up.
 """

@@ -1,145 +1,127 @@
-"""Puts the front end together."""
+"""The ASGI entry point: the middleware around the Litestar application, which is loaded lazily.
+
+Importing Litestar and building its routes takes about as long as the rest of a node's start-up.
+That is therefore done in a thread, by :meth:`RestApp.load` or for the first request that needs it.
+The fast path and the probes work without it.
+"""
 
 import asyncio
 from asyncio import Future
-from collections.abc import Awaitable, Callable, Mapping
-from time import perf_counter
+from collections.abc import Callable
+from typing import cast
 
 from prometheus_client import CollectorRegistry
 
 from kvorum.node.authenticator import Guard
-from kvorum.rest.asgi_routes import HotPaths, streaming_routes
-from kvorum.rest.http.answer import send_answer
-from kvorum.rest.http.asgi import ASGIApp, HTTPScope, Message, Receive, Scope, Send, is_http
-from kvorum.rest.http.browser_gate import at_browser_gate
-from kvorum.rest.http.browser_rules import BrowserRules
-from kvorum.rest.http.canonical_paths import in_one_form
-from kvorum.rest.http.door import at_door
-from kvorum.rest.http.options import RestOptions
-from kvorum.rest.http.request_handler import RequestHandler
-from kvorum.rest.http.route_labels import IgnoringObserver, RestObserver, method_label
-from kvorum.rest.http.route_rules import at_route, route_label
-from kvorum.rest.http.streaming import StreamingRoute
-from kvorum.rest.probes import probe_routes
+from kvorum.node.watches.feed import Resuming
+from kvorum.rest.asgi import ASGIApp, BodyReader, HTTPScope, Receive, Scope, Send
+from kvorum.rest.headers import combine_repeated
+from kvorum.rest.middleware import (
+    CONTEXT,
+    AuthMiddleware,
+    Backend,
+    BrowserMiddleware,
+    HttpApp,
+    MetricsMiddleware,
+    RequestContext,
+    RestObserver,
+    TracingMiddleware,
+    context_of,
+    error_response,
+)
+from kvorum.rest.probes import OK, PROBE_PATHS, START_WAIT_MS_MAX, Probes
+from kvorum.rest.types import RestOptions
+from kvorum.rest.urls import Query, canonical_path, routing_path
+from kvorum.telemetry.spans import RequestSpans
 
-Run = Callable[[Callable[[], ASGIApp]], Awaitable[ASGIApp]]
-
-
-async def at_once(make: Callable[[], ASGIApp]) -> ASGIApp:
-    return make()
-
-
-class LateApp:
-    """An ASGI app that is made when it is first needed, or before by :meth:`prepare`."""
-
-    def __init__(self, make: Callable[[], ASGIApp], run: Run) -> None:
-        self._make = make
-        self._run = run
-        self._making: Future[ASGIApp] | None = None
-        self._app: ASGIApp | None = None
-
-    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        app = self._app or await self.prepare()
-        await app(scope, receive, send)
-
-    async def prepare(self) -> ASGIApp:
-        """All who need it meanwhile wait for the same one."""
-        if self._making is None:
-            self._making = asyncio.ensure_future(self._run(self._make))
-        self._app = await asyncio.shield(self._making)
-        return self._app
+_Loaded = tuple[ASGIApp, Callable[[str], str]]
+"""The Litestar application, and a function that returns the route of a path."""
 
 
 def create_app(
-    guard: Guard,
+    auth: Guard,
     options: RestOptions,
     *,
     registry: CollectorRegistry,
     observer: RestObserver | None = None,
-    run: Run = at_once,
-) -> "FrontEnd":
-    """The whole REST front end as one ASGI app; it needs no lifespan events.
+    spans: RequestSpans | None = None,
+) -> "RestApp":
+    """Create the REST API of one node. It needs neither lifespan events nor WebSockets.
 
-    ``guard`` has a service for each caller; ``registry`` is what ``/metrics`` shows; ``observer``
-    hears of every request. A server may let :class:`~kvorum.rest.direct.dispatcher.Direct` have a
-    first look at what comes. ``run`` does what takes long, such as importing the framework.
+    ``registry`` is exported at ``/metrics``. ``observer`` records requests, and ``spans`` traces
+    them.
     """
-
-    def make() -> ASGIApp:
-        from kvorum.rest.framework_app import framework_app
-
-        return framework_app(guard, requests, registry)
-
-    observer = observer or IgnoringObserver()
-    requests = RequestHandler(guard, options)
-    return FrontEnd(
-        guard,
-        options.browsers,
-        hot=HotPaths(requests, observer, probe_routes(guard, registry)),
-        streams=streaming_routes(guard, options, observer),
-        framework=LateApp(make, run),
-        observer=observer,
-    )
+    bodies = BodyReader(options.unfinished_bytes_max)
+    backend = Backend(auth, options, Probes(auth, registry), bodies, Resuming(auth.own), {})
+    return RestApp(backend, observer, spans)
 
 
-class FrontEnd:
-    """ASGI app: keys take hot paths, streams their own, all else the framework, observed."""
+class RestApp:
+    """An ASGI application that normalizes each request and passes it through the middleware."""
+
+    _loaded: _Loaded | None = None
+    """Shared by all nodes of a process, because handlers get their node from the request."""
 
     def __init__(
-        self,
-        guard: Guard,
-        browsers: BrowserRules,
-        *,
-        hot: HotPaths,
-        streams: Mapping[str, StreamingRoute],
-        framework: LateApp,
-        observer: RestObserver,
+        self, backend: Backend, observer: RestObserver | None, spans: RequestSpans | None
     ) -> None:
-        self._guard = guard
-        self._browsers = browsers
-        self._hot = hot
-        self._streams = streams
-        self._framework = framework
-        self._observer = observer
+        self._backend = backend
+        self._loading: Future[_Loaded] | None = None
+        stack: HttpApp = BrowserMiddleware(AuthMiddleware(self._handle))
+        if observer is not None:
+            stack = MetricsMiddleware(stack, observer)
+        self._stack = stack if spans is None else TracingMiddleware(stack, spans)
 
-    async def prepare(self) -> None:
-        """Make what the rarer routes need, before anybody asks for them."""
-        await self._framework.prepare()
+    async def load(self) -> None:
+        """Load the Litestar application in a thread, unless that has been done."""
+        if RestApp._loaded is None:
+            self._loading = self._loading or asyncio.ensure_future(asyncio.to_thread(_load))
+            RestApp._loaded = await asyncio.shield(self._loading)
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        if not is_http(scope):
-            await self._framework(scope, receive, send)
-            return
-        scope = in_one_form(scope)
-        scope.setdefault("state", {})  # which servers may leave out
-        answer, send = at_browser_gate(scope, send, self._browsers, self._guard)
-        if answer is None:
-            answer = await at_door(scope, self._guard) or at_route(scope, self._guard)
-        if answer is not None:
-            route, method = route_label(scope["path"]), method_label(scope["method"])
-            await send_answer(answer, send)
-            self._observer.request(route, method, answer.status, 0.0)
-        elif (hot := self._hot.find(scope)) is not None:
-            await hot(scope, receive, send)
-        elif (stream := self._streams.get(route_label(scope["path"]))) is not None:
-            await stream(scope, receive, send)
-        else:
-            await self._observed(scope, receive, send)
+        scope = cast("HTTPScope", scope).copy()  # The server still needs the original method.
+        method, headers = scope["method"], list(scope["headers"])
+        scope["raw_path"] = canonical_path(scope["raw_path"])
+        scope["path"] = route = routing_path(scope["raw_path"])
+        if len(dict(headers)) < len(headers):
+            scope["headers"] = combine_repeated(headers)
+        if method == "HEAD":  # The server omits the body.
+            scope["method"] = "GET"
+        if self._loaded is None and not (route in PROBE_PATHS and scope["method"] == "GET"):
+            await self.load()
+        if self._loaded is not None:
+            route = self._loaded[1](route)
+        backend = self._backend
+        context = RequestContext(backend, method, route, backend.auth.open)
+        scope.setdefault("state", {})[CONTEXT] = context
+        await self._stack(scope, receive, send)
 
-    async def _observed(self, scope: HTTPScope, receive: Receive, send: Send) -> None:
-        route, method = route_label(scope["path"]), method_label(scope["method"])
-        status = 500  # unless an answer begins
-        start_s = perf_counter()
+    async def _handle(self, scope: HTTPScope, receive: Receive, send: Send) -> None:
+        app = _serve_probe if self._loaded is None else self._loaded[0]
+        await app(scope, receive, send)
 
-        async def watched_send(message: Message) -> None:
-            nonlocal status
-            if message["type"] == "http.response.start":
-                status = message["status"]
-            await send(message)
 
-        if scope["method"] == "HEAD":  # the server leaves the body out
-            scope = {**scope, "method": "GET"}
-        try:
-            await self._framework(scope, receive, watched_send)
-        finally:
-            self._observer.request(route, method, status, perf_counter() - start_s)
+def _load() -> _Loaded:
+    from kvorum.rest.api import create_api, route_finder
+
+    api = create_api()
+    return api, route_finder(api)
+
+
+async def _serve_probe(scope: HTTPScope, receive: Receive, send: Send) -> None:
+    """Serve a probe as ``HealthController`` would, while Litestar is not loaded."""
+    context, response = context_of(scope), OK
+    probes, query = context.backend.probes, scope["query_string"]
+    try:
+        if context.route == "/metrics":
+            response = probes.metrics(dict(scope["headers"]).get(b"accept", b""))
+        elif context.route == "/readyz":
+            parameters = Query.only(query, (b"verbose", b"startWaitMs"))
+            response = await probes.readyz(
+                context.kv,
+                verbose=b"verbose" in parameters.unread,
+                start_wait_ms=parameters.integer("startWaitMs", 0, START_WAIT_MS_MAX) or 0,
+            )
+    except Exception as error:  # noqa: BLE001 - every error becomes a problem document
+        response = error_response(scope, error)
+    await response(scope, receive, send)

@@ -23,10 +23,10 @@ from kvorum.etcd.gateway import ROUTES as GATEWAY
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed, Status
 from kvorum.http2.client import Client, connect
-from kvorum.rest.http.route_rules import ROUTES
 from kvorum.transport.pb import kvorum_pb2, raft_pb2
 from tests.deploy.pods.sandbox import ROOT
 from tests.integration.etcd.test_rights import ROWS, is_refusal
+from tests.unit.rest.routes import ROUTES
 
 Asked = tuple[str, str]
 """A method of HTTP and a path."""

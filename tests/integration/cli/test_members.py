@@ -75,8 +75,8 @@ def test_leadership_is_transferred(endpoint: str, line: str, leader: str) -> Non
         ("member add localhost:8001", "kvorum: localhost:8001 is the address of member"),
         ("member add localhost", "kvorum: address: 'localhost' must end in a port"),
         ("member promote Node-1", "kvorum: localhost:8001 is a voter already"),
-        ("member remove Node-9", "kvorum: 'Node-9' is no id, address or name of a member"),
-        ("transfer Node-9", "kvorum: 'Node-9' is no id, address or name of a member"),
+        ("member remove Node-9", "kvorum: no member has the id, address or name 'Node-9'"),
+        ("transfer Node-9", "kvorum: no member has the id, address or name 'Node-9'"),
     ],
 )
 def test_what_the_cluster_refuses_is_said_in_its_words(

@@ -217,8 +217,8 @@ def test_refusals_say_what_is_wrong(node: NodeProcess, tmp_path: Path) -> None:
     run("auth", "enable", "--open-peers", stdin=ROOT.encode())
     run = command_line(node, KVORUM_USER="root", KVORUM_PASSWORD_FILE=secret(tmp_path, "r", ROOT))
     for words in (("delete", "root"), ("revoke", "root", "root")):
-        assert "the user root has to stay" in run("user", *words, code=4).err
-    assert "begin with kvorum: come with it" in run("role", "delete", "kvorum:backup", code=4).err
+        assert "the user root must exist" in run("user", *words, code=4).err
+    assert "are built in" in run("role", "delete", "kvorum:backup", code=4).err
     for command in ("token create x --for", "user get", "user delete"):
         assert run(*command.split(), "nobody", code=3).err == "kvorum: user name not found\n"
     assert run("role", "get", "none", code=3).err == "kvorum: role name not found\n"

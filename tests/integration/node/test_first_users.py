@@ -24,7 +24,7 @@ from kvorum.node.auth.admin import NewUser
 from kvorum.node.auth.login import Caller, Passwords
 from kvorum.node.housekeeping import PATIENCE_S
 from kvorum.rest.app import create_app
-from kvorum.rest.http.options import RestOptions
+from kvorum.rest.types import RestOptions
 from tests.integration.etcd.closed_node import ClosedNode
 from tests.integration.node.clients import write
 from tests.support.node_cluster import NodeCluster, cluster_of

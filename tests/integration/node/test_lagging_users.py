@@ -36,7 +36,7 @@ from kvorum.raft.membership import AddLearner
 from kvorum.raft.messages import AppendEntries, InstallSnapshot, Message
 from kvorum.raft.types import NodeId
 from kvorum.rest.app import create_app
-from kvorum.rest.http.options import RestOptions
+from kvorum.rest.types import RestOptions
 from tests.integration.node.users_bench import ANN, JOBS, ROOT, bench_of
 from tests.support.virtual_time import in_virtual_time
 from tests.unit.rest.asgi import call

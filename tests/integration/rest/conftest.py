@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from kvorum.rest.http.options import RestOptions
+from kvorum.rest.types import RestOptions
 from tests.integration.rest.server import serving
 from tests.unit.rest.fake_service import FakeService
 

@@ -11,7 +11,7 @@ import uvloop
 from prometheus_client import CollectorRegistry
 
 from kvorum.rest.app import create_app
-from kvorum.rest.http.options import RestOptions
+from kvorum.rest.types import RestOptions
 from tests.unit.rest.fake_guard import guarding
 from tests.unit.rest.fake_service import FakeService
 

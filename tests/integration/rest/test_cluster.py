@@ -9,7 +9,7 @@ from prometheus_client import CollectorRegistry
 
 from kvorum.raft.types import NodeId
 from kvorum.rest.app import create_app
-from kvorum.rest.http.options import RestOptions
+from kvorum.rest.types import RestOptions
 from tests.support.node_cluster import NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
 from tests.unit.rest.asgi import JSON, call

@@ -6,7 +6,7 @@ import pytest
 from prometheus_client import CollectorRegistry
 
 from kvorum.rest.app import create_app
-from kvorum.rest.http.options import RestOptions
+from kvorum.rest.types import RestOptions
 from tests.integration.node.users_bench import ANN, ROOT, bench_of
 from tests.support.virtual_time import in_virtual_time
 from tests.unit.rest.asgi import call

@@ -35,7 +35,7 @@ from schemathesis.specs.openapi.checks import (
     status_code_conformance,
 )
 
-from kvorum.rest.openapi.document import openapi_document
+from kvorum.rest.api import openapi_document
 from tests.support.nodes import NodeProcess
 
 EXAMPLES = 15

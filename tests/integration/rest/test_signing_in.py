@@ -20,8 +20,8 @@ from kvorum.node.auth import admin
 from kvorum.node.auth import login as failed_logins
 from kvorum.node.auth.login import Caller
 from kvorum.rest.app import create_app
-from kvorum.rest.http.options import RestOptions
-from kvorum.rest.users import user_api
+from kvorum.rest.controllers import auth
+from kvorum.rest.types import RestOptions
 from tests.support.node_cluster import NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
 from tests.unit.rest.asgi import JSON, Reply, call
@@ -451,7 +451,7 @@ async def test_long_lists_of_roles_and_users_leave_turns_to_others(
         monkeypatch.setattr(module, name, noted)
 
     note(admin, f"{kind}_view")
-    note(user_api, f"_{kind}_item")
+    note(auth, f"_{kind}_item")
     async with cluster_of(1) as cluster:
         ask = await client_of(cluster)
         table = cluster[await cluster.leader()].machine.users

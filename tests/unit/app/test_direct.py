@@ -15,8 +15,7 @@ from kvorum.app.web import WebServer, bind
 from kvorum.errors import Rejected
 from kvorum.mvcc.commands import Compact, Put
 from kvorum.rest.app import create_app
-from kvorum.rest.direct.dispatcher import Direct
-from kvorum.rest.direct.pending_request import Connection
+from kvorum.rest.fastpath import Connection, FastPath
 from tests.support.wait import soon
 from tests.unit.app.wire import connected
 from tests.unit.rest.conftest import OPTIONS
@@ -48,7 +47,7 @@ def posted(path: bytes, body: bytes) -> bytes:
 PUT_LEASED = b'{"operations":[{"put":{"key":"a","value":1,"lease":"none"}}]}'
 
 
-class Counting(Direct):
+class Counting(FastPath):
     """Counts what it takes."""
 
     taken = 0
@@ -106,7 +105,7 @@ async def served(
     app = create_app(guarding(service), OPTIONS, registry=CollectorRegistry(), observer=observer)
     direct = Counting(guarding(service), OPTIONS, observer, asyncio.get_running_loop().call_soon)
     server = WebServer(
-        app, connections_max=100, direct=direct if is_direct else None, protocol=protocol
+        app, connections_max=100, fast_path=direct if is_direct else None, protocol=protocol
     )
     sockets = bind("127.0.0.1", 0)
     async with asyncio.timeout(20), asyncio.TaskGroup() as tasks:
@@ -231,6 +230,68 @@ async def test_each_kind_of_plain_request_is_taken(
         assert node.direct.taken == 2
 
 
+@pytest.mark.parametrize(
+    ("line", "header", "body"),
+    [
+        (b"PUT /key/colour", b"", b'{"value":2}'),
+        (b"PUT /key/a%2Fb?previous=true", b"", b'{"value":2,"ttlSeconds":5}'),
+        (b"PUT /key/colour?ttlSeconds=5", b'If-Match: "1"\r\n', b'{"valueBase64":"AA=="}'),
+        (b"PUT /key/colour", b"If-None-Match: *\r\n", b'{"value":2}'),
+        (b"PUT /key/colour", b"", b'{"value":2,"lease":"none"}'),
+        (b"PATCH /key/colour?previous", b"", SWAP),
+        (b"DELETE /key/colour", b'If-Match: "1"\r\n', b""),
+        (b"DELETE /key/no", b"", b""),
+        (b"GET /key/colour", b'If-None-Match: "1"\r\n', b""),
+        (b"POST /txn", b"", b'{"then":[{"put":{"key":"a","value":1}},{"get":{"key":"colour"}}]}'),
+        (b"POST /batch", b"", PUT_LEASED),
+    ],
+)
+async def test_retries_with_a_separate_body_are_served_as_litestar_would(
+    line: bytes, header: bytes, body: bytes
+) -> None:
+    head = b'%s HTTP/1.1\r\nHost: k\r\nIdempotency-Key: a"b\r\n%sContent-Length: %d\r\n\r\n'
+    pieces = [head % (line, header, len(body)), body]
+    written = []
+    for is_fast in (True, False):
+        service = FakeService()
+        service.append(Put("before", b"colour", b"1"))
+        fast = Counting(
+            guarding(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon
+        )
+        protocol, transport = connected(general(service), fast if is_fast else None)
+        for _ in range(2):
+            for piece in filter(None, pieces):
+                protocol.data_received(piece)
+            await soon(lambda: protocol.cycle.response_complete)  # noqa: B023
+        assert (fast.taken, protocol._deadline) == (2 * is_fast, None)
+        protocol.connection_lost(None)
+        written.append(transport.written)
+    assert written[0] == written[1]
+
+
+async def test_a_body_that_never_arrives_gets_408() -> None:
+    service = FakeService()
+    fast = Counting(guarding(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon)
+    protocol, transport = connected(general(service), fast)
+    protocol.REQUEST_TIMEOUT_S = 0.001
+    protocol.data_received(put(b"1")[:-3])
+    await soon(transport.is_closing)
+    assert transport.written.startswith(b"HTTP/1.1 408 ")
+    protocol.connection_lost(None)
+
+
+async def test_a_stopping_server_serves_a_request_whose_head_has_arrived() -> None:
+    service = FakeService()
+    fast = Counting(guarding(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon)
+    protocol, transport = connected(general(service), fast)
+    protocol.data_received(put(b"1")[:-3])
+    protocol.shutdown()
+    protocol.data_received(put(b"1")[-3:])
+    await soon(transport.is_closing)
+    assert transport.written.startswith(b"HTTP/1.1 200 ")
+    protocol.connection_lost(None)
+
+
 async def test_what_comes_in_pieces_is_put_together() -> None:
     async with served() as node, node.client() as (reader, writer):
         for piece in (put(b"12")[:9], put(b"12")[9:-3], put(b"12")[-3:]):
@@ -340,7 +401,7 @@ async def test_an_unexpected_error_is_a_500_and_the_others_get_their_answers(
         node.service.raised = None
         writer.write(put(b"1"))
         assert (await answer(reader)).startswith(b"HTTP/1.1 200 ")
-    assert "unexpected error while answering GET" in caplog.text
+    assert "unexpected error in GET /key/{key}" in caplog.text
 
 
 async def test_an_error_while_one_answer_is_made_leaves_the_others_theirs(
@@ -364,7 +425,7 @@ async def test_an_error_while_one_answer_is_made_leaves_the_others_theirs(
 async def test_what_cannot_be_read_here_is_left_to_the_general_way(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr("kvorum.rest.direct.keys.parse_put", lambda *_: 1 / 0)
+    monkeypatch.setattr("kvorum.rest.fastpath.parse_put", lambda *_: 1 / 0)
     async with served() as node, node.client() as (reader, writer):
         writer.write(put(b"1"))
         assert (await answer(reader)).startswith(b"HTTP/1.1 200 ")

@@ -5,6 +5,7 @@ import asyncio
 import pytest
 
 from kvorum.app.http_protocol import HttpProtocol
+from kvorum.mvcc.commands import Delete
 from tests.support.wait import soon
 from tests.unit.app.test_direct import GET, Counting, Requests, general
 from tests.unit.app.wire import MemoryTransport, connected
@@ -32,9 +33,9 @@ def client_of(service: FakeService) -> tuple[HttpProtocol, MemoryTransport]:
     return connected(general(service), direct)
 
 
-async def stored(*parts: bytes) -> bytes:
-    """What a write in those parts puts."""
-    service = FakeService()
+async def stored(service: FakeService, *parts: bytes) -> bytes:
+    """Send a write in these parts, and return the value that it stored."""
+    service.append(Delete(service.new_request_id(), b"colour"))
     protocol, transport = client_of(service)
     for part in parts:
         protocol.data_received(part)
@@ -49,16 +50,15 @@ async def stored(*parts: bytes) -> bytes:
 @pytest.mark.parametrize("offer", [*OFFERS, b"", b"X-Asked: \r\n"])
 @pytest.mark.parametrize("more", [b"", LONG, OFFERS[0]])
 async def test_the_body_is_stored_wherever_the_request_is_cut(offer: bytes, more: bytes) -> None:
-    sent = write(offer, more)
+    service, sent = FakeService(), write(offer, more)
     for cut in range(1, len(sent)):
-        assert await stored(sent[:cut], sent[cut:]) == BODY, cut
-    assert await stored(*(sent[at : at + 1] for at in range(len(sent)))) == BODY
+        assert await stored(service, sent[:cut], sent[cut:]) == BODY, cut
+    assert await stored(service, *(sent[at : at + 1] for at in range(len(sent)))) == BODY
 
 
 async def test_two_requests_at_once_are_answered_wherever_they_are_cut() -> None:
-    sent = GET + write(b"", LONG)
+    service, sent = FakeService(), GET + write(b"", LONG)
     for cut in range(1, len(sent)):
-        service = FakeService()
         protocol, transport = client_of(service)
         protocol.data_received(sent[:cut])
         protocol.data_received(sent[cut:])

@@ -75,7 +75,7 @@ async def test_a_request_behind_others_is_not_blamed_for_being_late(
     """What it was told would be taken for the answer to the first of them."""
     service = FakeService()
     protocol, transport = client_of(service)
-    protocol.PATIENCE_S = 0.001
+    protocol.REQUEST_TIMEOUT_S = 0.001
     service.held = []
     late = put(b"1")
     if before == 1:  # a direct one
@@ -85,7 +85,7 @@ async def test_a_request_behind_others_is_not_blamed_for_being_late(
         protocol.data_received(put(b"2") * before + late[:arrived])
     first = protocol._deadline
     await soon(lambda: protocol._deadline is not first)
-    protocol.PATIENCE_S = 30  # from the next time on
+    protocol.REQUEST_TIMEOUT_S = 30  # from the next time on
     second = protocol._deadline
     await soon(lambda: protocol._deadline is not second)
     assert not transport.written
@@ -100,7 +100,7 @@ async def test_a_connection_that_was_refused_has_no_deadline_to_miss() -> None:
     failures: list[dict[str, Any]] = []
     asyncio.get_running_loop().set_exception_handler(lambda _, failure: failures.append(failure))
     protocol, transport = client_of(FakeService())
-    protocol.PATIENCE_S = 0.001
+    protocol.REQUEST_TIMEOUT_S = 0.001
     protocol.data_received(b"GET htt")
     protocol.data_received(b"p://a:b:c/ HTTP/1.1\r\n\r\n")
     refused = bytes(transport.written)

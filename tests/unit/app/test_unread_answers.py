@@ -9,8 +9,8 @@ from kvorum.app.http_limits import Room
 from kvorum.app.http_protocol import HttpProtocol
 from kvorum.errors import Overloaded
 from kvorum.mvcc.commands import Put
-from kvorum.rest.direct.dispatcher import Direct
-from kvorum.rest.http.unread_answers import LONG_BYTES, SLOW_S, UnreadAnswers
+from kvorum.rest.asgi import LARGE_BYTES, STALLED_S, UnreadResponses
+from kvorum.rest.fastpath import FastPath
 from tests.support.virtual_time import in_virtual_time
 from tests.support.wait import soon
 from tests.unit.app.test_direct import GET, Requests, general
@@ -35,7 +35,7 @@ class Unread:
 
 
 def test_above_the_limit_the_last_one_is_cut_off(caplog: pytest.LogCaptureFixture) -> None:
-    unread = UnreadAnswers(100)
+    unread = UnreadResponses(100)
     connections = [Unread(40) for _ in range(4)]
     for each in connections:
         unread.fell_behind(each)
@@ -51,31 +51,31 @@ def test_above_the_limit_the_last_one_is_cut_off(caplog: pytest.LogCaptureFixtur
 
 def test_a_read_cuts_off_none_but_those_who_take_nothing_for_long() -> None:
     now_s = 0.0
-    unread = UnreadAnswers(100, lambda: now_s)
+    unread = UnreadResponses(100, lambda: now_s)
     idle, reading, other = Unread(30), Unread(30), Unread(15)
     unread.fell_behind(idle)
     unread.fell_behind(reading)
-    now_s = SLOW_S - 1
+    now_s = STALLED_S - 1
     unread.fell_behind(other)
     reading.size -= 1
     with pytest.raises(Overloaded):
         unread.make_room(10)
-    now_s = SLOW_S
+    now_s = STALLED_S
     unread.make_room(30)
     assert (idle.is_aborted, reading.is_aborted, other.is_aborted) == (True, False, False)
     with pytest.raises(Overloaded):
         unread.make_room(32)
-    now_s = 2 * SLOW_S
+    now_s = 2 * STALLED_S
     unread.make_room(60)
     assert (reading.is_aborted, other.is_aborted) == (True, True)
 
 
 @in_virtual_time
 async def test_a_stream_waits_until_those_who_take_nothing_are_cut_off() -> None:
-    unread = UnreadAnswers(100, asyncio.get_running_loop().time)
+    unread = UnreadResponses(100, asyncio.get_running_loop().time)
     idle = Unread(60)
     unread.fell_behind(idle)
-    was_cut_off = [idle.is_aborted async for _ in unread.turn(0.4 * SLOW_S)]
+    was_cut_off = [idle.is_aborted async for _ in unread.wait_for_room(0.4 * STALLED_S)]
     assert was_cut_off == [False, False]
     assert idle.is_aborted
 
@@ -87,7 +87,7 @@ class Behind(MemoryTransport):
 
     def write(self, data: Any) -> None:
         super().write(data)
-        if len(self.written) > LONG_BYTES:
+        if len(self.written) > LARGE_BYTES:
             self.protocol.pause_writing()
 
     def get_write_buffer_size(self) -> int:
@@ -104,10 +104,10 @@ class Behind(MemoryTransport):
 @pytest.mark.parametrize("is_direct", [True, False])
 async def test_a_long_answer_is_refused_while_too_much_waits(*, is_direct: bool) -> None:
     service, room = FakeService(), Room(100)
-    unread = room.unread = UnreadAnswers(3 * LONG_BYTES)
-    service.append(Put("p", b"colour", b'"%b"' % bytes(2 * LONG_BYTES).replace(b"\0", b"x")))
+    unread = room.unread = UnreadResponses(3 * LARGE_BYTES)
+    service.append(Put("p", b"colour", b'"%b"' % bytes(2 * LARGE_BYTES).replace(b"\0", b"x")))
     call_soon = asyncio.get_running_loop().call_soon
-    direct = Direct(guarding(service), OPTIONS, Requests(), call_soon) if is_direct else None
+    direct = FastPath(guarding(service), OPTIONS, Requests(), call_soon) if is_direct else None
 
     async def answer(request: bytes) -> tuple[bytes, HttpProtocol]:
         transport = Behind()
@@ -132,14 +132,14 @@ async def test_a_long_answer_is_refused_while_too_much_waits(*, is_direct: bool)
 @in_virtual_time
 async def test_a_watch_that_waits_for_its_turn_gets_signs_of_life() -> None:
     service, room, transport = FakeService(), Room(100), Behind()
-    unread = room.unread = UnreadAnswers(100, lambda: 0.0)
+    unread = room.unread = UnreadResponses(100, lambda: 0.0)
     protocol, _ = connected(general(service), None, room=room, transport=transport)
     transport.protocol = protocol
     protocol.data_received(b"GET /watch?prefix=&heartbeatSeconds=1 HTTP/1.1\r\nhost: k\r\n\r\n")
     await soon(lambda: b"event: opened" in transport.written)
     reading = Unread(60)
     unread.fell_behind(reading)
-    service.append(Put("p", b"colour", b'"%b"' % (b"x" * 2 * LONG_BYTES)))
+    service.append(Put("p", b"colour", b'"%b"' % (b"x" * 2 * LARGE_BYTES)))
     await asyncio.sleep(2.5)
     assert transport.read().endswith(b": heartbeat\n\n\r\n")
     unread.caught_up(reading)
@@ -150,7 +150,7 @@ async def test_a_watch_that_waits_for_its_turn_gets_signs_of_life() -> None:
 @in_virtual_time
 async def test_a_watch_keeps_its_place_from_heartbeat_to_heartbeat() -> None:
     service, room = FakeService(), Room(100)
-    unread = room.unread = UnreadAnswers(100, lambda: 0.0)
+    unread = room.unread = UnreadResponses(100, lambda: 0.0)
     reading = Unread(60)
     unread.fell_behind(reading)
     clients = [Behind() for _ in range(4)]
@@ -159,7 +159,7 @@ async def test_a_watch_keeps_its_place_from_heartbeat_to_heartbeat() -> None:
         target = b"/watch?prefix=&heartbeatSeconds=%d" % heartbeat_s
         each.protocol.data_received(b"GET %b HTTP/1.1\r\nhost: k\r\n\r\n" % target)
     await soon(lambda: all(b"event: opened" in each.written for each in clients))
-    service.append(Put("p", b"colour", b'"%b"' % (b"x" * 2 * LONG_BYTES)))
+    service.append(Put("p", b"colour", b'"%b"' % (b"x" * 2 * LARGE_BYTES)))
     await asyncio.sleep(2.5)
     first, leaving, second, third = clients
     leaving.protocol.connection_lost(None)
@@ -172,9 +172,9 @@ async def test_a_watch_keeps_its_place_from_heartbeat_to_heartbeat() -> None:
 
 
 async def test_a_long_change_reaches_all_who_watch_it_in_turn() -> None:
-    bytes_max = 8 * LONG_BYTES
+    bytes_max = 8 * LARGE_BYTES
     service, room = FakeService(), Room(100)
-    unread = room.unread = UnreadAnswers(bytes_max)
+    unread = room.unread = UnreadResponses(bytes_max)
     clients = [Behind() for _ in range(20)]
     for each in clients:
         each.protocol, _ = connected(general(service), None, room=room, transport=each)
@@ -182,7 +182,7 @@ async def test_a_long_change_reaches_all_who_watch_it_in_turn() -> None:
     await soon(lambda: all(b"event: opened" in each.written for each in clients))
     for each in clients:
         each.read()
-    value = b'"%b"' % (b"x" * 2 * LONG_BYTES)
+    value = b'"%b"' % (b"x" * 2 * LARGE_BYTES)
     for number in range(2):
         service.append(Put(f"p{number}", b"colour", value))
     received = dict.fromkeys(clients, b"")

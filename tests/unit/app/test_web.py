@@ -80,7 +80,7 @@ async def _impatient(
     idle_s: int = 75,
 ) -> AsyncIterator[int]:
     """A server that waits so long for a request, and for a client to read; its port."""
-    patience = {"PATIENCE_S": patience_s, "UNREAD_S": unread_s}
+    patience = {"REQUEST_TIMEOUT_S": patience_s, "UNREAD_S": unread_s}
     impatient = type("Impatient", (HttpProtocol,), patience)
     server = WebServer(app, connections_max=connections_max, protocol=impatient)
     server.config.timeout_keep_alive = idle_s

@@ -8,7 +8,7 @@ from uvicorn.server import ServerState
 
 from kvorum.app.http_limits import Room
 from kvorum.app.http_protocol import HttpProtocol
-from kvorum.rest.direct.dispatcher import Direct
+from kvorum.rest.fastpath import FastPath
 
 
 class MemoryTransport(asyncio.Transport):
@@ -41,7 +41,7 @@ class MemoryTransport(asyncio.Transport):
 
 def connected(
     app: Any,
-    direct: Direct | None,
+    direct: FastPath | None,
     *,
     room: Room | None = None,
     transport: MemoryTransport | None = None,
@@ -54,7 +54,7 @@ def connected(
         server_state=ServerState(),
         app_state={},
         _loop=asyncio.get_running_loop(),
-        direct=direct,
+        fast_path=direct,
         room=room or Room(100),
     )
     transport = transport or MemoryTransport()

@@ -5,8 +5,10 @@ from typing import Any, cast
 from urllib.parse import unquote
 
 import msgspec
-from litestar.types import ASGIApp, HTTPScope, Message, ReceiveMessage
+from litestar.types import ASGIApp, HTTPScope, Message, ReceiveMessage, Scope
 from msgspec import Struct
+
+from kvorum.rest.middleware import CONTEXT, RequestContext
 
 JSON = (b"content-type", b"application/json")
 
@@ -42,6 +44,14 @@ def http_scope(
         "state": {},
     }
     return cast("HTTPScope", scope)
+
+
+def scope_with_context(scope: Scope | None = None, route: str = "/watch") -> HTTPScope:
+    """Add a request context without a node, for parts that only read its method and route."""
+    http = http_scope("GET", route.encode()) if scope is None else cast("HTTPScope", scope)
+    no_node: Any = None
+    http["state"][CONTEXT] = RequestContext(no_node, http["method"], route, no_node)
+    return http
 
 
 async def call(

@@ -47,6 +47,7 @@ _WRITES = (_put(), _put("colour", {"a": [1]}), {"get": {"key": "colour"}})
 _ELSE = {"compare": [{**_EXISTS, "value": False}], "then": [_put()], "else": list(_WRITES)}
 
 PLAIN = (
+    _txn(200, {"then": [_put()]}, _ID),
     _txn(200, {"compare": [_EXISTS], "then": list(_WRITES)}),
     _txn(200, _ELSE),
     _txn(200, {"then": [{"delete": {"key": "colour"}}, {"delete": {"key": "none"}}]}),
@@ -83,7 +84,6 @@ PLAIN = (
 SPECIAL = (
     _txn(200, {"then": [{"get": {"prefix": "c"}}]}),
     _txn(200, {"else": [], "then": [{"delete": {"start": "a", "end": "d"}}]}),
-    _txn(200, {"then": [_put()]}, _ID),
     _txn(400, {"then": [_put()]}, (b"idempotency-key", b"a b")),
     _txn(400, {}),
     _txn(400, b""),

@@ -1,7 +1,7 @@
 """All routes but ``/key/…``."""
 
 import asyncio
-from collections.abc import Callable
+import threading
 
 import pytest
 from litestar.types import ASGIApp
@@ -10,7 +10,8 @@ from prometheus_client import CollectorRegistry, Counter
 from kvorum.errors import NoLeader
 from kvorum.mvcc.commands import CompareAndSet, Delete, Introduce, Put
 from kvorum.raft.membership import AddLearner, Promote
-from kvorum.rest.app import create_app
+from kvorum.rest.app import RestApp, create_app
+from tests.support.wait import soon
 from tests.unit.rest.asgi import call
 from tests.unit.rest.conftest import OPTIONS
 from tests.unit.rest.fake_guard import guarding
@@ -82,15 +83,15 @@ async def test_a_request_id_must_be_possible(app: ASGIApp, target: bytes) -> Non
 @pytest.mark.parametrize(
     ("method", "target", "known"),
     [
-        ("GET", b"/command/Node-1-1?consistency=stale&", "there is consistency"),
-        ("GET", b"/cluster/info?", "there are none"),
-        ("GET", b"/cluster/log?from=1&limit=5&", "there are from and limit"),
-        ("GET", b"/cluster/members?", "there are none"),
-        ("POST", b"/cluster/members?", "there are none"),
-        ("POST", b"/cluster/members/Node-1/promote?", "there are none"),
-        ("POST", b"/cluster/members/Node-1/drain?", "there are none"),
-        ("DELETE", b"/cluster/members/Node-1?", "there are none"),
-        ("POST", b"/cluster/transfer?", "there are none"),
+        ("GET", b"/command/Node-1-1?consistency=stale&", "consistency"),
+        ("GET", b"/cluster/info?", "none"),
+        ("GET", b"/cluster/log?from=1&limit=5&", "from, limit"),
+        ("GET", b"/cluster/members?", "none"),
+        ("POST", b"/cluster/members?", "none"),
+        ("POST", b"/cluster/members/Node-1/promote?", "none"),
+        ("POST", b"/cluster/members/Node-1/drain?", "none"),
+        ("DELETE", b"/cluster/members/Node-1?", "none"),
+        ("POST", b"/cluster/transfer?", "none"),
     ],
 )
 async def test_a_parameter_that_nobody_reads_is_a_mistake(
@@ -99,7 +100,7 @@ async def test_a_parameter_that_nobody_reads_is_a_mistake(
     before = (await call(app, "GET", b"/cluster/members")).json
     reply = await call(app, method, target + b"form=1")
     assert (reply.status, reply.json["type"]) == (400, "urn:kvorum:problem:invalid-request")
-    assert reply.json["detail"] == f"'form' is no parameter of this request; {known}"
+    assert reply.json["detail"] == f"unknown query parameter 'form'; this request accepts {known}"
     assert (await call(app, "GET", b"/cluster/members")).json == before
 
 
@@ -239,28 +240,34 @@ async def test_liveness_and_readiness(app: ASGIApp, service: FakeService) -> Non
     assert reply.headers[b"retry-after"] == b"1"
 
 
-async def test_routes_are_made_once_and_elsewhere_if_need_be(service: FakeService) -> None:
-    """A request that comes meanwhile waits for them, and the event loop goes on."""
-    go_on, made = asyncio.Event(), 0
+async def test_probes_are_served_while_litestar_is_loaded_once(
+    app: RestApp, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    probes = [b"/livez", b"/readyz", b"/readyz?verbose&x=%", b"/readyz?startWaitMs=x", b"/metrics"]
+    await app.load()
+    expected = [await call(app, "GET", probe) for probe in probes]
+    loaded, proceed, loads = RestApp._loaded, threading.Event(), list[None]()
 
-    async def run(make: Callable[[], ASGIApp]) -> ASGIApp:
-        nonlocal made
-        made += 1
-        await go_on.wait()
-        return make()
+    def load() -> object:
+        loads.append(None)
+        assert proceed.wait(60)
+        return loaded
 
-    app = create_app(guarding(service), OPTIONS, registry=CollectorRegistry(), run=run)
-    assert (await call(app, "GET", b"/livez")).status == 200
-    assert made == 0
-    preparing = asyncio.create_task(app.prepare())
-    asking = [asyncio.create_task(call(app, "GET", b"/cluster/info")) for _ in range(2)]
-    asking[0].cancel()
-    await asyncio.sleep(0.01)
-    assert not asking[1].done()
-    go_on.set()
+    monkeypatch.setattr(RestApp, "_loaded", None)
+    monkeypatch.setattr("kvorum.rest.app._load", load)
+    monkeypatch.setattr(app, "_loading", None)
+    try:
+        assert (await call(app, "GET", b"/livez")).status == 200
+        assert not loads
+        asking = [asyncio.create_task(call(app, "GET", b"/cluster/info")) for _ in range(2)]
+        await soon(lambda: loads)
+        asking[0].cancel()
+        assert [await call(app, "GET", probe) for probe in probes] == expected
+        assert not asking[1].done()
+    finally:
+        proceed.set()
     assert (await asking[1]).status == 200
-    await preparing
-    assert made == 1
+    assert len(loads) == 1
 
 
 async def test_a_probe_may_wait_for_the_end_of_the_start(

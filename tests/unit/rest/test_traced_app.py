@@ -1,11 +1,12 @@
 """A sampled request's span: its name, what it tells, what it must not tell, and its end."""
 
 import pytest
-from litestar.types import Receive, Scope, Send
+from litestar.types import ASGIApp, Receive, Scope, Send
 
-from kvorum.rest.traced_app import TracedApp
+from kvorum.rest.middleware import TracingMiddleware
 from tests.support.recorded_spans import Recorded, RecordedSpans
-from tests.unit.rest.asgi import call
+from tests.unit.rest.asgi import call, scope_with_context
+from tests.unit.rest.routes import find_route
 
 
 class App:
@@ -30,10 +31,18 @@ class App:
         await send({"type": "http.response.body", "body": b"", "more_body": False})
 
 
+def traced(app: ASGIApp, spans: RecordedSpans) -> ASGIApp:
+    async def serve(scope: Scope, receive: Receive, send: Send) -> None:
+        with_context = scope_with_context(scope, find_route(scope["raw_path"].decode()))
+        await TracingMiddleware(app, spans)(with_context, receive, send)
+
+    return serve
+
+
 async def span_of(method: str, target: bytes, status: int = 200) -> Recorded:
     spans = RecordedSpans()
     spans.time_ns = 5
-    await call(TracedApp(App(spans, status), spans), method, target)
+    await call(traced(App(spans, status), spans), method, target)
     [span] = spans.made
     return span
 
@@ -88,7 +97,7 @@ async def test_only_failures_of_the_node_are_errors(status: int, error: str) -> 
 async def test_probes_and_pages_are_not_traced(path: bytes) -> None:
     spans = RecordedSpans()
     app = App(spans)
-    await call(TracedApp(app, spans), "GET", path)
+    await call(traced(app, spans), "GET", path)
     assert app.calls == 1
     assert not spans.made
 
@@ -97,14 +106,14 @@ async def test_what_is_not_sampled_is_passed_on() -> None:
     spans = RecordedSpans()
     spans.admits = False
     app = App(spans)
-    reply = await call(TracedApp(app, spans), "GET", b"/key/a")
+    reply = await call(traced(app, spans), "GET", b"/key/a")
     assert (reply.status, app.calls, spans.made) == (200, 1, [])
 
 
 async def test_it_is_current_while_the_request_is_handled() -> None:
     spans = RecordedSpans()
     app = App(spans)
-    await call(TracedApp(app, spans), "GET", b"/key/a")
+    await call(traced(app, spans), "GET", b"/key/a")
     assert app.current is spans.made[0]
     assert app.open_after_start
     assert spans.request is None
@@ -113,7 +122,7 @@ async def test_it_is_current_while_the_request_is_handled() -> None:
 async def test_a_stream_is_over_once_it_is_open() -> None:
     spans = RecordedSpans()
     app = App(spans, is_stream=True)
-    await call(TracedApp(app, spans), "GET", b"/watch")
+    await call(traced(app, spans), "GET", b"/watch")
     assert not app.open_after_start
     assert spans.made[0].end_ns == 0
 
@@ -124,7 +133,7 @@ async def test_an_exception_ends_it_too() -> None:
 
     spans = RecordedSpans()
     with pytest.raises(LookupError):
-        await call(TracedApp(broken, spans), "GET", b"/key/a")
+        await call(traced(broken, spans), "GET", b"/key/a")
     [span] = spans.made
     assert (span.error, span.end_ns) == ("LookupError", 0)
     assert "secret" not in repr(span.attributes)
@@ -144,7 +153,7 @@ async def test_the_server_is_told_as_the_client_named_it(
     host: bytes, address: str, port: int | None
 ) -> None:
     spans = RecordedSpans()
-    app = TracedApp(App(spans), spans)
+    app = traced(App(spans), spans)
 
     async def rehosted(scope: Scope, receive: Receive, send: Send) -> None:
         scope["headers"] = [(b"host", host)]

@@ -5,11 +5,11 @@ from typing import Any, cast
 from kvorum.errors import OutcomeUnknown
 from kvorum.mvcc.types import Status
 from kvorum.node.service import KvService
-from kvorum.rest.direct.keys import DirectKeyRequest
-from kvorum.rest.direct.pending_request import Connection, DirectRequest
-from kvorum.rest.direct.plain_request import PlainRequest
-from kvorum.rest.http.route_labels import KEY_ROUTE
+from kvorum.rest.fastpath import Connection, FastRequest, prepare_request
+from kvorum.rest.types import ParsedRequest
+from kvorum.rest.urls import KEY_ROUTE
 from tests.unit.node.fakes import STAMP, Bench, batch, entry, outcome, put_command
+from tests.unit.rest.conftest import OPTIONS
 
 
 class SilentService:
@@ -18,24 +18,25 @@ class SilentService:
     def new_request_id(self) -> str:
         return "r"
 
-    def put_for(self, *_: object) -> None:
+    def put_for(self, *_: object, **__: object) -> None:
         pass
 
 
-def waiting_at(answers: list[DirectRequest[Any]]) -> DirectRequest[Any]:
-    request = DirectKeyRequest(PlainRequest("PUT", KEY_ROUTE, b"", b"k"), b"1")
+def waiting_at(answers: list[FastRequest]) -> FastRequest:
+    request = prepare_request(ParsedRequest("PUT", KEY_ROUTE, b'{"value":1}', b"k"), OPTIONS)
+    assert request is not None
     connection = cast("Connection", cast("Any", None))
-    request.begin(cast("KvService", SilentService()), connection, answers.append)
+    request.start(cast("KvService", SilentService()), connection, answers.append)
     return request
 
 
-def queue(bench: Bench, waiting: DirectRequest[Any]) -> None:
+def queue(bench: Bench, waiting: FastRequest) -> None:
     bench.proposals.submit("r", put_command("r"), waiting)
     bench.proposals.take_batches(STAMP)
 
 
 async def test_an_answered_write_gets_no_second_answer_when_its_time_is_over() -> None:
-    bench, answers = Bench(), list[DirectRequest[Any]]()
+    bench, answers = Bench(), list[FastRequest]()
     waiting = waiting_at(answers)
     queue(bench, waiting)
     bench.proposals.on_applied(entry(1, 2, batch("r")), [outcome("r")])
@@ -47,7 +48,7 @@ async def test_an_answered_write_gets_no_second_answer_when_its_time_is_over() -
 
 
 async def test_a_write_nobody_decides_is_told_so_once() -> None:
-    bench, answers = Bench(), list[DirectRequest[Any]]()
+    bench, answers = Bench(), list[FastRequest]()
     waiting = waiting_at(answers)
     queue(bench, waiting)
     for _ in range(2):
@@ -59,7 +60,7 @@ async def test_a_write_nobody_decides_is_told_so_once() -> None:
 
 
 async def test_a_refusal_is_a_result() -> None:
-    answers: list[DirectRequest[Any]] = []
+    answers: list[FastRequest] = []
     waiting = waiting_at(answers)
     assert not waiting.done()
     refused = outcome("r")
@@ -71,7 +72,7 @@ async def test_a_refusal_is_a_result() -> None:
 
 async def test_an_id_that_a_client_had_guessed_is_answered_to_both() -> None:
     """As if both had chosen it; neither waits in vain, and nothing is counted for ever."""
-    bench, answers = Bench(), list[DirectRequest[Any]]()
+    bench, answers = Bench(), list[FastRequest]()
     guessed = bench.submit("r", put_command("r"))
     waiting = waiting_at(answers)
     queue(bench, waiting)

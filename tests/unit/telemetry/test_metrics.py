@@ -15,7 +15,7 @@ from prometheus_client.exposition import choose_encoder
 from kvorum.node.watches.watch import EndReason
 from kvorum.raft.ready import Event, EventKind
 from kvorum.raft.types import NodeId, Term
-from kvorum.rest.http.route_labels import OTHER, RestObserver, method_label
+from kvorum.rest.middleware import OTHER, RestObserver, method_label
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
 from kvorum.telemetry.metrics.process import GcPauses, LoopLag, ProcessMetrics
 from kvorum.telemetry.metrics.raft import (

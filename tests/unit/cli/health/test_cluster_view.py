@@ -1,5 +1,6 @@
 """Sampling `GET /cluster/status` from one or several endpoints."""
 
+from pathlib import Path
 from typing import Any
 
 import msgspec
@@ -11,14 +12,15 @@ from kvorum.cli.status import Overview, plain
 from kvorum.client.request import Response
 from kvorum.client.retry import error_for
 from kvorum.health_issues import Health, Kind
-from kvorum.rest.openapi.document import openapi_document
+from kvorum.rest.controllers.cluster import ClusterStatusResponse
 from tests.unit.cli.health.samples import dead
 
 
 def documented() -> dict[str, Any]:
-    """The document's example: Node-1 leads and answers, Node-3 is silent."""
-    answer = openapi_document()["paths"]["/cluster/status"]["get"]["responses"]["200"]
-    example: dict[str, Any] = answer["content"]["application/json"]["example"]
+    """Return a valid status response in which Node-1 leads and Node-3 does not respond."""
+    text = Path(__file__).with_name("cluster_status.json").read_bytes()
+    msgspec.json.decode(text, type=ClusterStatusResponse)
+    example: dict[str, Any] = msgspec.json.decode(text)
     return example
 
 

@@ -428,7 +428,7 @@ async def test_who_hears_nothing_of_a_claim_is_not_sent_to_the_outcome_of_its_wr
     service.failure = OutcomeUnknown("no answer within 5000 ms", request_id="id-1")
     reply = await post(app, b"/locks/n", b"{%b}" % lease)
     assert reply.status == 504
-    assert "Send the same request again with the header" in reply.json["detail"]
+    assert "Retry with the header" in reply.json["detail"]
     assert "/command/" not in reply.json["detail"]
     assert b"location" not in reply.headers
 

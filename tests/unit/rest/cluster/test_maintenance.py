@@ -3,6 +3,7 @@
 from typing import cast
 
 import pytest
+from litestar.exceptions import LitestarException
 from litestar.types import ASGIApp
 
 from kvorum.errors import NoLeader
@@ -154,8 +155,9 @@ async def test_a_backup_that_breaks_off_is_no_complete_answer(
     backup = FakeBackup(b"x" * 1000, missing=1)
     give(service, backup, monkeypatch)
     client = StreamClient(app, "GET", b"/snapshot")
-    with pytest.raises(OSError, match="ends at byte 999 of 1000"):
+    with pytest.raises(LitestarException) as caught:
         await client.done()
+    assert "ends at byte 999 of 1000" in str(caught.value.__cause__)
     assert not client.is_complete
     assert backup.is_closed
 

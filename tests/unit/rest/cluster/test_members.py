@@ -8,11 +8,12 @@ from kvorum.errors import Conflict, NoLeader, OutcomeUnknown, Rejected
 from kvorum.node.status import Leadership, MembersView, MemberView
 from kvorum.raft.membership import Change, Membership
 from kvorum.raft.types import NodeId
-from kvorum.rest.cluster.find_member import find_member
-from kvorum.rest.http.request_errors import UnknownMember
-from kvorum.rest.openapi.document import openapi_document
+from kvorum.rest.api import openapi_document
+from kvorum.rest.controllers.cluster import find_member
+from kvorum.rest.errors import RequestFailed
 from tests.unit.rest.asgi import JSON, Reply, call
 from tests.unit.rest.fake_service import FakeService
+from tests.unit.rest.routes import resolved
 
 ADD = b'{"address":"localhost:8006"}'
 
@@ -111,7 +112,7 @@ async def test_an_unknown_member_is_answered_with_those_there_are(
     reply = await call(app, "DELETE", b"/cluster/members/" + path)
     assert reply.status == 404
     assert reply.json["type"] == "urn:kvorum:problem:unknown-member"
-    assert "there are localhost:8001 (Node-1), localhost:8002 (Node-2)" in reply.json["error"]
+    assert "are localhost:8001 (Node-1), localhost:8002 (Node-2)" in reply.json["error"]
     assert len(reply.json["error"]) < 300
 
 
@@ -131,8 +132,8 @@ async def test_a_voter_is_not_promoted_twice(app: ASGIApp) -> None:
 @pytest.mark.parametrize(
     ("body", "words"),
     [
-        (b"", "expected"),
-        (b"[]", "expected"),
+        (b"", "not valid JSON"),
+        (b"[]", "JSON object"),
         (b"{}", "missing 'address'"),
         (b'{"address":"a:1","x":1}', "unknown 'x'"),
         (b'{"address":8006}', "address must be a string"),
@@ -198,7 +199,7 @@ async def test_only_the_node_itself_can_be_drained(app: ASGIApp, service: FakeSe
 @pytest.mark.parametrize(
     ("body", "words"),
     [
-        (b"", "expected"),
+        (b"", "not valid JSON"),
         (b'{"seconds":"30"}', "seconds must be a number, not a string"),
         (b'{"seconds":-1}', "seconds must be 0 to 3600, not -1"),
         (b'{"seconds":1e9}', "seconds must be 0 to 3600, not 1e+09"),
@@ -292,9 +293,9 @@ async def test_every_answer_is_documented(
     path = target.decode().replace("Node-1", "{id}").replace("Node-3", "{id}")
     path = path.replace("none", "{id}")
     operation = openapi_document()["paths"][path][method.lower()]
-    content = operation["responses"][str(reply.status)]["content"]
-    example = content[reply.headers[b"content-type"].decode()]["example"]
-    assert set(reply.json) == set(example)
+    content = resolved(operation["responses"][str(reply.status)])["content"]
+    schema = resolved(content[reply.headers[b"content-type"].decode()]["schema"])
+    assert set(schema["required"]) <= set(reply.json) <= set(schema["properties"])
 
 
 class TestNaming:
@@ -314,5 +315,5 @@ class TestNaming:
 
     def test_a_member_without_a_name_is_not_named_by_nothing(self) -> None:
         silent = replace(self.NEW, name="")
-        with pytest.raises(UnknownMember, match=r"there are a:1#7$"):
+        with pytest.raises(RequestFailed, match=r"are a:1#7$"):
             find_member(MembersView("test", 7, False, (silent,)), "")

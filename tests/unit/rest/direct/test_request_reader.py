@@ -6,9 +6,10 @@ import httptools
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from msgspec.structs import replace
 
-from kvorum.rest.direct.plain_request import PlainRequest
-from kvorum.rest.direct.request_reader import HEAD_BYTES_MAX, HEADS_MAX, PlainRequests
+from kvorum.rest.fastpath import HEAD_BYTES_MAX, HEADS_MAX, RequestParser
+from kvorum.rest.types import ParsedRequest
 
 HOST = b"Host: k\r\n"
 CURL = b"Host: localhost:8081\r\nUser-Agent: curl/8.5.0\r\nAccept: */*\r\n"
@@ -23,8 +24,8 @@ def request(
     return b"%s %s HTTP/1.1\r\n%s\r\n%s" % (method, target, head, body)
 
 
-def of_key(method: str, key: bytes, body: bytes = b"", query: bytes = b"") -> PlainRequest:
-    return PlainRequest(method, "/key/{key}", body, key, query)
+def of_key(method: str, key: bytes, body: bytes = b"", query: bytes = b"") -> ParsedRequest:
+    return ParsedRequest(method, "/key/{key}", body, key, query)
 
 
 @pytest.mark.parametrize(
@@ -39,6 +40,18 @@ def of_key(method: str, key: bytes, body: bytes = b"", query: bytes = b"") -> Pl
             of_key("POST", b"colour", BODY),
         ),
         (request(HOST, method=b"GET", target=b"/key/a//b/"), of_key("GET", b"a//b/")),
+        (
+            request(HOST, method=b"GET", target=b"/key/a%2F?x=1"),
+            of_key("GET", b"a%2F", query=b"x=1"),
+        ),
+        (
+            request(b"Idempotency-Key: a\r\n" + HOST + b'if-match:"1"\r\n' + LENGTH, body=BODY),
+            replace(of_key("PUT", b"colour", BODY), idempotency_key=b"a", if_match=b'"1"'),
+        ),
+        (
+            request(HOST + b"Authorization: Bearer t\r\nIf-None-Match: *\r\n", method=b"GET"),
+            replace(of_key("GET", b"colour"), authorization=b"Bearer t", if_none_match=b"*"),
+        ),
         (request(HOST, method=b"DELETE"), of_key("DELETE", b"colour")),
         (request(HOST + LENGTH, body=BODY, method=b"PATCH"), of_key("PATCH", b"colour", BODY)),
         (
@@ -47,35 +60,32 @@ def of_key(method: str, key: bytes, body: bytes = b"", query: bytes = b"") -> Pl
         ),
         (
             request(HOST + LENGTH, body=BODY, method=b"POST", target=b"/txn"),
-            PlainRequest("POST", "/txn", BODY),
+            ParsedRequest("POST", "/txn", BODY),
         ),
         (
             request(CURL + JSON + LENGTH, body=BODY, method=b"POST", target=b"/batch"),
-            PlainRequest("POST", "/batch", BODY),
+            ParsedRequest("POST", "/batch", BODY),
         ),
-        (request(HOST, method=b"GET", target=b"/keys"), PlainRequest("GET", "/keys", b"")),
-        (request(HOST, method=b"GET", target=b"/keys?"), PlainRequest("GET", "/keys", b"")),
+        (request(HOST, method=b"GET", target=b"/keys"), ParsedRequest("GET", "/keys", b"")),
+        (request(HOST, method=b"GET", target=b"/keys?"), ParsedRequest("GET", "/keys", b"")),
         (
             request(HOST, method=b"GET", target=b"/keys?prefix=a%2Fb/c&limit=3&reverse"),
-            PlainRequest("GET", "/keys", b"", query=b"prefix=a%2Fb/c&limit=3&reverse"),
+            ParsedRequest("GET", "/keys", b"", query=b"prefix=a%2Fb/c&limit=3&reverse"),
         ),
     ],
 )
 def test_plain_requests_are_read_also_when_their_head_is_known(
-    data: bytes, expected: PlainRequest
+    data: bytes, expected: ParsedRequest
 ) -> None:
-    requests = PlainRequests()
-    assert requests.read(data) == expected
-    assert requests.read(data) == expected
+    requests = RequestParser()
+    assert requests.parse(data) == expected
+    assert requests.parse(data) == expected
 
 
 @pytest.mark.parametrize(
     "data",
     [
         pytest.param(request(HOST, method=b"HEAD"), id="another method"),
-        pytest.param(request(HOST, target=b"/key/a?consistency=stale"), id="a stale write"),
-        pytest.param(request(HOST, method=b"GET", target=b"/key/a?x=1"), id="a query"),
-        pytest.param(request(HOST, method=b"GET", target=b"/key/a%2F"), id="an escape"),
         pytest.param(request(HOST, method=b"GET", target=b"/leases"), id="another route"),
         pytest.param(request(HOST, method=b"GET", target=b"/keys/"), id="a slash at the end"),
         pytest.param(request(HOST, method=b"GET", target=b"/keys?a#b"), id="a fragment"),
@@ -96,8 +106,10 @@ def test_plain_requests_are_read_also_when_their_head_is_known(
         pytest.param(request(HOST + b"Expect: 100-continue\r\n" + LENGTH, body=BODY), id="expects"),
         pytest.param(request(HOST + b"Connection: close\r\n", method=b"GET"), id="the last"),
         pytest.param(request(HOST + b"Upgrade: h2c\r\n", method=b"GET"), id="an upgrade"),
-        pytest.param(request(HOST + b'If-Match: "1"\r\n', method=b"GET"), id="a condition"),
-        pytest.param(request(HOST + b"Idempotency-Key: a\r\n" + LENGTH, body=BODY), id="an id"),
+        pytest.param(request(HOST + b"Idempotency-Key: a\r\n" * 2), id="two ids"),
+        pytest.param(request(HOST + b"Idempotency-Key: a \r\n"), id="a padded id"),
+        pytest.param(request(HOST + b"Idempotency-Key:\r\n"), id="an empty id"),
+        pytest.param(request(b"Host: k\nIf-Match: *\r\n"), id="a condition after a bare line feed"),
         pytest.param(request(HOST + b"Prefer: respond-async\r\n", method=b"GET"), id="a wish"),
         pytest.param(request(HOST + b"Accept: image/png\r\n", method=b"GET"), id="another type"),
         pytest.param(request(HOST + b"Traceparent: 00\r\n", method=b"GET"), id="a trace"),
@@ -115,17 +127,17 @@ def test_plain_requests_are_read_also_when_their_head_is_known(
     ],
 )
 def test_whatever_is_special_is_left_to_others(data: bytes) -> None:
-    requests = PlainRequests()
-    assert requests.read(data) is None
-    assert requests.read(data) is None
+    requests = RequestParser()
+    assert requests.parse(data) is None
+    assert requests.parse(data) is None
 
 
 def test_more_heads_than_are_remembered_do_no_harm() -> None:
-    requests = PlainRequests()
+    requests = RequestParser()
     for number in range(2 * HEADS_MAX + 1):
         head = HOST + b"User-Agent: %d\r\n" % number
-        assert requests.read(request(head, method=b"GET")) is not None
-    assert len(requests._lengths) <= HEADS_MAX
+        assert requests.parse(request(head, method=b"GET")) is not None
+    assert len(requests._heads) <= HEADS_MAX
 
 
 class _Seen:
@@ -161,6 +173,7 @@ _LINES = st.sampled_from(
         ),
         *(b"Accept:*/*, */*", b"Connection: keep-alive", b"Connection: close", b"Pragma:  no"),
         *(b"Transfer-Encoding: chunked", b"Cache-Control: a b"),
+        *(b"Idempotency-Key: a", b"idempotency-key:b c", b"If-Match: *", b"If-Match: * "),
         *(b"Content-Type: application/json", b"Content-Type: text/plain", b"User-Agent: a:b: c"),
     ]
 )
@@ -183,7 +196,7 @@ def test_a_parser_agrees(
     start: bytes, end: bytes, lines: list[bytes], line_break: bytes, body: bytes
 ) -> None:
     data = line_break.join((start + end, *lines, b"", body))
-    plain = PlainRequests().read(data)
+    plain = RequestParser().parse(data)
     if plain is None:
         return
     seen = _Seen()
@@ -196,9 +209,13 @@ def test_a_parser_agrees(
     url: Any = httptools.parse_url(seen.url)
     assert (parser.get_method().decode(), url.path, seen.body) == (plain.method, path, plain.body)
     assert (url.query or b"", url.fragment) == (plain.query, None)
+    variable = {b"idempotency-key": plain.idempotency_key, b"if-match": plain.if_match}
     allowed = {b"host", b"content-length", b"accept", b"connection", b"pragma", b"cache-control"}
-    assert seen.headers.keys() <= allowed | {b"user-agent", b"content-type"}
+    assert seen.headers.keys() <= allowed | {b"user-agent", b"content-type", *variable}
+    assert {name: seen.headers.get(name, b"") for name in variable} == variable
 
 
 def test_the_property_above_meets_plain_requests() -> None:
-    assert PlainRequests().read(b"PUT /key/a/b HTTP/1.1\r\nHost: k\r\nContent-Length: 3\r\n\r\nabc")
+    assert RequestParser().parse(
+        b"PUT /key/a/b HTTP/1.1\r\nHost: k\r\nContent-Length: 3\r\n\r\nabc"
+    )

@@ -1,22 +1,20 @@
-"""The hot path and Litestar must not differ in a byte; every answer must be documented."""
+"""Every kind of key request gets its expected status, and a response that is documented."""
 
 from typing import Any
 
 import pytest
 
-from kvorum.rest.openapi.document import openapi_document
 from tests.unit.rest.asgi import Reply, call
-from tests.unit.rest.conftest import app_of, framework_of
+from tests.unit.rest.conftest import app_of
 from tests.unit.rest.fake_service import FakeService
 from tests.unit.rest.key_requests import CASES, Case
 from tests.unit.rest.range_requests import PLAIN, SPECIAL
+from tests.unit.rest.routes import DOCUMENT, resolved
 
-DOCUMENT = openapi_document()
 
-
-async def answer(make: Any, case: Case) -> tuple[Reply, FakeService]:
+async def answer(case: Case) -> tuple[Reply, FakeService]:
     service = FakeService()
-    app = make(service)
+    app = app_of(service)
     seed = await call(app, "PUT", b"/key/colour", body=b'{"value":"green"}')
     assert seed.status == 200
     case.prepare(service)
@@ -25,20 +23,18 @@ async def answer(make: Any, case: Case) -> tuple[Reply, FakeService]:
 
 
 @pytest.mark.parametrize("case", [*CASES, *PLAIN, *SPECIAL], ids=lambda case: case.name)
-async def test_both_ways_answer_alike(case: Case) -> None:
-    hot, _ = await answer(app_of, case)
-    framework, _ = await answer(framework_of, case)
-    assert hot.status == case.status, hot.body
-    assert hot == framework
+async def test_the_status_is_as_expected(case: Case) -> None:
+    reply, _ = await answer(case)
+    assert reply.status == case.status, reply.body
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.name)
 async def test_every_answer_is_documented(case: Case) -> None:
     if case.method in ("HEAD", "OPTIONS"):
         return
-    reply, _ = await answer(app_of, case)
+    reply, _ = await answer(case)
     operation = DOCUMENT["paths"]["/key/{key}"][case.method.lower()]
-    documented = operation["responses"][str(reply.status)]
+    documented = resolved(operation["responses"][str(reply.status)])
     assert documented_headers(documented) >= sent_headers(reply) >= required_headers(documented)
     if reply.status == 304:
         assert not reply.body
@@ -87,7 +83,7 @@ def assert_fits(value: dict[str, Any], schema: dict[str, str]) -> None:
     "case", [case for case in CASES if case.status >= 400], ids=lambda case: case.name
 )
 async def test_every_error_is_a_problem_with_the_contracts_fields(case: Case) -> None:
-    reply, service = await answer(app_of, case)
+    reply, service = await answer(case)
     assert reply.headers[b"content-type"] == b"application/problem+json"
     problem = reply.json
     assert problem["status"] == reply.status

@@ -7,10 +7,9 @@ from typing import Any
 import pytest
 
 from kvorum.errors import InvalidRequest, Overloaded, TooLarge
-from kvorum.rest.http.body_reader import BodyReader
-from kvorum.rest.http.options import RestOptions
+from kvorum.rest.asgi import BodyReader
 
-LIMITS = RestOptions(version="0", unfinished_bytes_max=100)
+TOTAL_BYTES_MAX = 100
 
 
 class Client:
@@ -32,7 +31,7 @@ class Client:
 
 
 async def test_parts_become_one_body() -> None:
-    reader = BodyReader(LIMITS)
+    reader = BodyReader(TOTAL_BYTES_MAX)
     assert await reader.read(Client([b"ab", b"c", b"de"], "end").receive, None, 5) == b"abcde"
 
 
@@ -49,14 +48,14 @@ async def test_what_never_becomes_a_body(
     client: Client, declared: int | None, error: type[Exception]
 ) -> None:
     with pytest.raises(error):
-        await BodyReader(LIMITS).read(client.receive, declared, 5)
+        await BodyReader(TOTAL_BYTES_MAX).read(client.receive, declared, 5)
 
 
 async def test_unfinished_bodies_are_bounded_together_and_free_their_share() -> None:
-    reader = BodyReader(LIMITS)
+    reader = BodyReader(TOTAL_BYTES_MAX)
     slow = asyncio.create_task(reader.read(Client([b"x" * 90], "silence").receive, None, 1000))
     await asyncio.sleep(0)  # it has sent its first part
-    with pytest.raises(Overloaded, match="unfinished requests hold 110 bytes"):
+    with pytest.raises(Overloaded, match="110 bytes"):
         await reader.read(Client([b"x" * 20], "silence").receive, None, 1000)
     slow.cancel()
     with pytest.raises(asyncio.CancelledError):

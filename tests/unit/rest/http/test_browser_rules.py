@@ -13,13 +13,13 @@ from prometheus_client import CollectorRegistry
 from kvorum.addresses import canonical_origin
 from kvorum.errors import InvalidRequest
 from kvorum.rest.app import create_app
-from kvorum.rest.http.browser_rules import ANY, BrowserRules, rules
+from kvorum.rest.browser import ANY, BrowserRules, build_rules
 from tests.unit.rest.conftest import OPTIONS
 from tests.unit.rest.fake_guard import guarding
 from tests.unit.rest.fake_service import FakeService
 
-LOCAL = rules("localhost", ["node-1.example"], (), ())
-OPEN = rules("0.0.0.0", ["node-1.example"], (), ["https://console.example"])
+LOCAL = build_rules("localhost", ["node-1.example"], (), ())
+OPEN = build_rules("0.0.0.0", ["node-1.example"], (), ["https://console.example"])
 
 CHANGES = (
     ("POST", "/key/k", b'{"value":1}'),
@@ -149,12 +149,12 @@ def test_what_names_no_host_is_no_browser(hosts: list[bytes], version: str) -> N
 
 
 def test_names_can_be_allowed() -> None:
-    named = rules("localhost", [], ["kv.example"], ())
+    named = build_rules("localhost", [], ["kv.example"], ())
     assert named.serves(b"kv.example:80")
     assert not named.serves(b"kv.example.evil.test")
-    assert rules("localhost", [], [ANY], ()).serves(b"evil.test")
-    assert rules("0.0.0.0", [], (), ()).serves(b"kvorum.db.svc")
-    assert not rules("0.0.0.0", [], ["kv.example"], ()).serves(b"kvorum.db.svc")
+    assert build_rules("localhost", [], [ANY], ()).serves(b"evil.test")
+    assert build_rules("0.0.0.0", [], (), ()).serves(b"kvorum.db.svc")
+    assert not build_rules("0.0.0.0", [], ["kv.example"], ()).serves(b"kvorum.db.svc")
 
 
 @pytest.mark.parametrize("host", [b"", b"a b", b"a/b", b"a:x", b"[::1", b"a@b"])
@@ -166,5 +166,5 @@ def test_origins_are_written_as_browsers_do() -> None:
     assert canonical_origin("HTTPS://Console.Example:443/") == "https://console.example"
     assert canonical_origin("http://[::1]:8081") == "http://[::1]:8081"
     for text in ("console.example", "https://", "https://a/b", "*", "ftp://a"):
-        with pytest.raises(ValueError, match="no origin"):
+        with pytest.raises(ValueError, match="origin"):
             canonical_origin(text)

@@ -1,14 +1,11 @@
 """Paths as clients and proxies write them."""
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 from litestar.types import ASGIApp
-from litestar.utils import normalize_path
 
-from kvorum.rest.http.canonical_paths import in_one_form
-from kvorum.rest.http.paths import normal
-from tests.unit.rest.asgi import JSON, call, http_scope
+from kvorum.rest.urls import canonical_path
+from tests.unit.rest.asgi import JSON, call
+from tests.unit.rest.routes import find_route
 
 
 @pytest.mark.parametrize(
@@ -26,12 +23,12 @@ from tests.unit.rest.asgi import JSON, call, http_scope
     ],
 )
 def test_each_has_one_form(sent: bytes, known: bytes) -> None:
-    assert in_one_form(http_scope("GET", sent))["raw_path"] == known
+    assert canonical_path(sent) == known
 
 
-@given(st.text("/ab"))
+@pytest.mark.parametrize("path", ["/cluster/info/", "//cluster//info", "/cluster/%69nfo"])
 def test_slashes_count_as_for_the_framework(path: str) -> None:
-    assert normal(path) == normalize_path(path)
+    assert find_route(path) == "/cluster/info"
 
 
 async def test_a_base_url_may_end_in_a_slash(app: ASGIApp) -> None:

@@ -7,17 +7,21 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kvorum.errors import InvalidRequest
-from kvorum.rest.http.headers import (
-    RequestHead,
-    check_json_body,
-    declared_length,
+from kvorum.rest.errors import RequestFailed
+from kvorum.rest.headers import (
+    check_encoding,
+    check_json_type,
+    combine_repeated,
+    parse_content_length,
     parse_idempotency_key,
     parse_media_type,
     prefers_async,
     prefers_raw,
-    read_head,
 )
-from kvorum.rest.http.request_errors import UnsupportedMediaType
+
+
+def combined(name: bytes, lines: list[bytes]) -> bytes:
+    return dict(combine_repeated((name, line) for line in lines)).get(name, b"")
 
 
 @pytest.mark.parametrize(
@@ -35,7 +39,7 @@ from kvorum.rest.http.request_errors import UnsupportedMediaType
     ],
 )
 def test_respond_async_is_found(fields: list[bytes]) -> None:
-    assert prefers_async(fields)
+    assert prefers_async(combined(b"prefer", fields))
 
 
 @pytest.mark.parametrize(
@@ -53,18 +57,18 @@ def test_respond_async_is_found(fields: list[bytes]) -> None:
     ],
 )
 def test_other_preferences_are_not_taken_for_it(fields: list[bytes]) -> None:
-    assert not prefers_async(fields)
+    assert not prefers_async(combined(b"prefer", fields))
 
 
 @given(st.binary(max_size=200))
 def test_no_preference_is_an_error(field: bytes) -> None:
-    assert prefers_async([field]) in (True, False)
+    assert prefers_async(field) in (True, False)
 
 
 @pytest.mark.parametrize("piece", [b"\t ", b'"', b'\\"', b",", b'"\\', b";=", b'" "'])
 def test_a_hostile_preference_takes_linear_time(piece: bytes) -> None:
     start_s = time.thread_time()
-    prefers_async([piece * 50_000])
+    prefers_async(piece * 50_000)
     assert time.thread_time() - start_s < 1
 
 
@@ -80,7 +84,7 @@ def test_a_hostile_preference_takes_linear_time(piece: bytes) -> None:
     ],
 )
 def test_an_idempotency_key_is_quoted_or_bare(field: bytes, request_id: str) -> None:
-    assert parse_idempotency_key((field,)) == request_id
+    assert parse_idempotency_key(field) == request_id
 
 
 @pytest.mark.parametrize(
@@ -89,13 +93,14 @@ def test_an_idempotency_key_is_quoted_or_bare(field: bytes, request_id: str) -> 
 )
 def test_other_idempotency_keys_are_refused(field: bytes) -> None:
     with pytest.raises(InvalidRequest, match="Idempotency-Key"):
-        parse_idempotency_key((field,))
+        parse_idempotency_key(field)
 
 
 def test_two_idempotency_keys_must_agree() -> None:
-    assert parse_idempotency_key((b"a", b"a")) == "a"
-    with pytest.raises(InvalidRequest, match="twice"):
-        parse_idempotency_key((b"a", b"b"))
+    assert parse_idempotency_key(combined(b"idempotency-key", [b"a", b"a"])) == "a"
+    for other in (b"b", b""):
+        with pytest.raises(InvalidRequest, match="one value"):
+            parse_idempotency_key(combined(b"idempotency-key", [b"a", other]))
 
 
 @pytest.mark.parametrize(
@@ -109,35 +114,34 @@ def test_two_idempotency_keys_must_agree() -> None:
     ],
 )
 def test_json_is_understood(content_type: bytes) -> None:
-    check_json_body(RequestHead(content_type=content_type))
+    check_json_type(content_type)
 
 
 @pytest.mark.parametrize("content_type", [b"text/plain", b"application/jsonp", b"json", b";"])
 def test_anything_else_is_not(content_type: bytes) -> None:
-    with pytest.raises(UnsupportedMediaType, match="application/json"):
-        check_json_body(RequestHead(content_type=content_type))
+    with pytest.raises(RequestFailed, match="application/json"):
+        check_json_type(content_type)
 
 
 def test_encoded_bodies_are_not_understood() -> None:
-    check_json_body(RequestHead(content_encoding=b"identity"))
-    with pytest.raises(UnsupportedMediaType, match="gzip"):
-        check_json_body(RequestHead(content_encoding=b"gzip"))
+    check_encoding(b"", b"identity")
+    with pytest.raises(RequestFailed, match="gzip"):
+        check_encoding(b"", b"gzip")
 
 
 def test_a_length_is_a_number() -> None:
-    assert declared_length(RequestHead()) is None
-    assert declared_length(RequestHead(content_length=b"12")) == 12
+    assert parse_content_length(b"") is None
+    assert parse_content_length(b"12") == 12
     for wrong in (b"-1", b"1e3", b"many"):
         with pytest.raises(InvalidRequest, match="Content-Length"):
-            declared_length(RequestHead(content_length=wrong))
+            parse_content_length(wrong)
 
 
 def test_the_head_collects_repeated_fields() -> None:
-    head = read_head(
+    head = combine_repeated(
         [(b"prefer", b"a"), (b"x", b"y"), (b"prefer", b"b"), (b"content-length", b"1")]
     )
-    assert head.preferences == (b"a", b"b")
-    assert head.content_length == b"1"
+    assert dict(head) == {b"prefer": b"a , b", b"x": b"y", b"content-length": b"1"}
 
 
 @given(st.binary(max_size=100))

@@ -8,12 +8,17 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kvorum.errors import InvalidRequest, TooLarge
-from kvorum.rest.http.request_errors import MalformedJson
-from kvorum.rest.keys.new_value import parse_put
-from kvorum.rest.keys.requests import parse_swap
+from kvorum.rest.errors import MalformedJson
+from kvorum.rest.json_body import decode_body
+from kvorum.rest.keys import parse_put, swap_values
+from kvorum.rest.schemas import SwapBody
 
 LIMIT = 100_000
 Parse = Callable[[bytes, int], object]
+
+
+def parse_swap(body: bytes, value_bytes_max: int) -> object:
+    return swap_values(decode_body(body, SwapBody), value_bytes_max)
 
 
 @pytest.mark.parametrize(
@@ -76,7 +81,7 @@ def test_lines_and_columns_count_characters() -> None:
 
 @pytest.mark.parametrize("body", [b"", b"{", b'{"value"', b'{"value":"abc', b'{"value":[1'])
 def test_a_body_that_ends_too_early_says_so(body: bytes) -> None:
-    with pytest.raises(MalformedJson, match="ends too early") as caught:
+    with pytest.raises(MalformedJson, match="end of input") as caught:
         parse_put(body, LIMIT)
     assert caught.value.position.byte == len(body)
 
@@ -102,7 +107,7 @@ def test_many_unknown_fields_are_not_all_repeated() -> None:
 
 @pytest.mark.parametrize("body", [b"[]", b"1", b"null", b'"value"'])
 def test_a_body_must_be_an_object(body: bytes) -> None:
-    with pytest.raises(InvalidRequest, match="not an object"):
+    with pytest.raises(InvalidRequest, match="JSON object"):
         parse_put(body, LIMIT)
 
 
@@ -164,7 +169,7 @@ def test_any_bytes_are_either_refused_or_json(body: bytes) -> None:
     for text in (body, b'{"value":%b}' % body):
         try:
             value = parse_put(text, LIMIT).value
-        except InvalidRequest:
+        except (InvalidRequest, MalformedJson):
             continue
         json.loads(value, parse_constant=_refuse)
 

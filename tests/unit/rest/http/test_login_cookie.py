@@ -2,7 +2,7 @@
 
 import pytest
 
-from kvorum.rest.http.login_cookie import new_cookie
+from kvorum.rest.browser import login_cookie
 from tests.unit.rest.asgi import http_scope
 
 ID = "5f0c2a9e3b7d1846"
@@ -12,7 +12,7 @@ def test_a_new_login_replaces_one_by_https_that_comes_over_http() -> None:
     """Browsers send it to ``localhost``, and keep a new one from there."""
     old = b"kvorum-login-https-5f0c2a9e3b7d1846=kvt_old"
     headers = [(b"origin", b"http://localhost:8081"), (b"cookie", old)]
-    cookie = new_cookie(http_scope("POST", b"/auth/login", headers), ID, "kvt_new")
+    cookie = login_cookie(http_scope("POST", b"/auth/login", headers), ID, "kvt_new")
     assert cookie.startswith(b"kvorum-login-https-5f0c2a9e3b7d1846=kvt_new; ")
     assert cookie.endswith(b"; Secure")
 
@@ -31,6 +31,6 @@ def test_the_browsers_scheme_counts_and_not_the_proxys(
 ) -> None:
     scope = http_scope("POST", b"/auth/login", [(b"origin", origin)])
     scope["scheme"] = scheme
-    cookie = new_cookie(scope, ID, "kvt_new")
+    cookie = login_cookie(scope, ID, "kvt_new")
     name = b"kvorum-login-https-" if is_secure else b"kvorum-login-http-"
     assert (cookie.startswith(name), cookie.endswith(b"; Secure")) == (True, is_secure)

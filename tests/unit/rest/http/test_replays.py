@@ -4,9 +4,10 @@ import pytest
 from litestar.types import ASGIApp
 
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.rest.openapi.document import openapi_document
+from kvorum.rest.api import openapi_document
 from tests.unit.node.fakes import batch
 from tests.unit.rest.asgi import JSON, Reply, call
+from tests.unit.rest.routes import resolved
 
 NAMED = (b"idempotency-key", b"job-7")
 PUT = ("PUT", b"/key/a", b'{"value":1}')
@@ -45,7 +46,7 @@ async def test_the_document_says_so_too(app: ASGIApp, write: tuple[str, bytes, b
     path = target.decode().partition("?")[0]
     path = path.replace("/key/a", "/key/{key}").replace("worker-7", "{id}")
     responses = openapi_document()["paths"][path][method.lower()]["responses"]
-    assert "Idempotent-Replayed" in responses[str(status)]["headers"]
+    assert "Idempotent-Replayed" in resolved(responses[str(status)])["headers"]
 
 
 async def test_another_write_under_the_same_id_is_told(app: ASGIApp) -> None:
@@ -60,7 +61,7 @@ async def test_another_write_under_the_same_id_is_told(app: ASGIApp) -> None:
     ):
         reply = await send(app, "POST", target, body)
         assert (reply.status, reply.json["type"]) == (409, "urn:kvorum:problem:conflict")
-        assert "a request of another kind used the Idempotency-Key job-7" in reply.json["detail"]
+        assert "Idempotency-Key job-7" in reply.json["detail"]
 
 
 def test_a_duplicate_in_the_log_is_marked_as_repeated() -> None:

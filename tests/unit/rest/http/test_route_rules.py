@@ -7,11 +7,10 @@ import pytest
 from litestar.types import ASGIApp
 
 from kvorum.errors import NoLeader
-from kvorum.rest.http.route_rules import ROUTES
 from tests.unit.rest.asgi import JSON, Reply, call
 from tests.unit.rest.fake_service import FakeService
 from tests.unit.rest.openapi.test_document import operations
-from tests.unit.rest.openapi.test_documented_defaults import DOCUMENT, resolved
+from tests.unit.rest.routes import DOCUMENT, ROUTES
 
 LENIENT = {"/", "/livez", "/readyz", "/metrics"}
 """Probes, scrapers and browsers add parameters of their own."""
@@ -30,13 +29,13 @@ async def ask(app: ASGIApp, path: str, method: str, query: str = "", *headers: A
 
 
 @pytest.mark.parametrize(("path", "method", "operation"), OPERATIONS)
-def test_the_document_has_every_parameter(
-    path: str, method: str, operation: dict[str, Any]
+async def test_the_document_has_every_parameter(
+    app: ASGIApp, path: str, method: str, operation: dict[str, Any]
 ) -> None:
-    parameters = map(resolved, operation.get("parameters", []))
-    known = ROUTES[path][method.upper()]
-    if known is not None:
-        assert set(known) == {each["name"] for each in parameters if each["in"] == "query"}
+    names = [each["name"] for each in operation.get("parameters", []) if each["in"] == "query"]
+    if path not in LENIENT:
+        detail = (await ask(app, path, method, "?surely=1")).json["detail"]
+        assert detail.endswith(f"accepts {', '.join(names) or 'none'}")
 
 
 @pytest.mark.parametrize(("path", "method"), [found[:2] for found in OPERATIONS])
@@ -49,7 +48,7 @@ async def test_an_unknown_parameter_is_refused(
         assert reply.status == 200
         return
     assert reply.status == 400
-    assert reply.json["detail"].startswith("'surely' is no parameter of this request; there ")
+    assert reply.json["detail"].startswith("unknown query parameter 'surely'")
     assert len(service.log) == before
 
 
@@ -64,7 +63,7 @@ async def test_a_condition_that_nobody_looks_at_is_refused(
     before = len(service.log)
     reply = await ask(app, path, method, "", (header, b'"1"'))
     assert reply.status == 400
-    assert "If-Match and If-None-Match have no use here" in reply.json["detail"]
+    assert "not supported by this request" in reply.json["detail"]
     assert len(service.log) == before
 
 

@@ -7,14 +7,15 @@ import httpx
 import pytest
 from httpx_sse import EventSource
 from litestar.types import Message, ReceiveMessage
+from msgspec import Raw
 
 from kvorum.mvcc.types import Event, Record
 from kvorum.node.watches.feed import Change, Frames
-from kvorum.rest.http import event_stream as sse
-from kvorum.rest.http.client_presence import while_connected
-from kvorum.rest.http.route_rules import route_label
-from kvorum.rest.http.streaming import _pass_on
-from kvorum.rest.watches.frames import Form, change_frame
+from kvorum.rest.asgi import cancel_on_disconnect
+from kvorum.rest.controllers.watch import RETRY, EventFormat, sse_event, sse_heartbeat
+from kvorum.rest.framework import Stream
+from tests.unit.rest.asgi import scope_with_context
+from tests.unit.rest.routes import find_route
 
 
 def change(revision: int, *keys: bytes) -> Change:
@@ -34,11 +35,12 @@ def read(stream: bytes) -> list[tuple[str, str, str]]:
 
 def test_a_client_library_reads_the_frames() -> None:
     stream = (
-        sse.opening(b"opened", b"{}", last_id=3)
-        + sse.heartbeat()
-        + sse.frame(b"change", b'{"a":1}', last_id=4)
-        + sse.heartbeat(last_id=7)
-        + sse.frame(b"cancelled", b"[]")
+        RETRY
+        + sse_event(b"opened", Raw(b"{}"), 3)
+        + sse_heartbeat()
+        + sse_event(b"change", Raw(b'{"a":1}'), 4)
+        + sse_heartbeat(7)
+        + sse_event(b"cancelled", Raw(b"[]"))
     )
     assert read(stream) == [
         ("opened", "{}", "3"),
@@ -50,7 +52,7 @@ def test_a_client_library_reads_the_frames() -> None:
 @pytest.mark.parametrize("line_break", ["\n", "\r", "\r\n"])
 def test_a_line_break_within_json_ends_no_field(line_break: str) -> None:
     data = f'{{"a":{line_break}1,{line_break}"b":"x\\ny"}}'.encode()
-    [(_, told, _)] = read(sse.frame(b"change", data))
+    [(_, told, _)] = read(sse_event(b"change", Raw(data)))
     assert told.replace(" ", "") == '{"a":1,"b":"x\\ny"}'
 
 
@@ -81,7 +83,7 @@ def test_those_who_watch_otherwise_do_not() -> None:
     for events in (both.events, both.events[:1], both.events[1:]):
         frames.of(Change(1, events))
     assert len(maker.made) == 3
-    assert change_frame(Form(), both) != change_frame(Form(), Change(1, both.events[:1]))
+    assert EventFormat().encode(both) != EventFormat().encode(Change(1, both.events[:1]))
 
 
 def test_frames_are_bounded_in_number() -> None:
@@ -179,7 +181,7 @@ class Client:
 
 async def test_whoever_stays_changes_nothing() -> None:
     client = Client()
-    async with while_connected(client.receive):
+    async with cancel_on_disconnect(client.receive):
         await asyncio.sleep(0)
         reached = True
     assert reached
@@ -188,7 +190,7 @@ async def test_whoever_stays_changes_nothing() -> None:
 async def test_the_body_ends_where_it_waits_when_the_client_leaves() -> None:
     client = Client()
     reached = []
-    async with while_connected(client.receive):
+    async with cancel_on_disconnect(client.receive):
         reached.append("body")
         client.left.set()
         await asyncio.Event().wait()
@@ -200,7 +202,7 @@ async def test_the_body_ends_where_it_waits_when_the_client_leaves() -> None:
 async def test_what_the_body_raises_is_raised() -> None:
     client = Client()
     with pytest.raises(TimeoutError, match="mine"):
-        async with while_connected(client.receive):
+        async with cancel_on_disconnect(client.receive):
             raise TimeoutError("mine")
 
 
@@ -209,7 +211,7 @@ async def test_what_receiving_raises_is_raised() -> None:
     client.error = RuntimeError("broken")
     client.left.set()
     with pytest.raises(RuntimeError, match="broken"):
-        async with while_connected(client.receive):
+        async with cancel_on_disconnect(client.receive):
             await asyncio.Event().wait()
 
 
@@ -217,7 +219,7 @@ async def test_a_cancelled_request_is_cancelled() -> None:
     client = Client()
 
     async def request() -> None:
-        async with while_connected(client.receive):
+        async with cancel_on_disconnect(client.receive):
             await asyncio.Event().wait()
 
     task = asyncio.create_task(request())
@@ -230,7 +232,7 @@ async def test_a_cancelled_request_is_cancelled() -> None:
 async def test_nobody_listens_any_more_afterwards() -> None:
     client = Client()
     before = asyncio.all_tasks()
-    async with while_connected(client.receive):
+    async with cancel_on_disconnect(client.receive):
         assert len(asyncio.all_tasks() - before) == 1
     await asyncio.sleep(0)
     assert asyncio.all_tasks() == before
@@ -257,7 +259,7 @@ async def test_what_was_sent_is_not_kept_until_more_comes() -> None:
     async def send(_message: Message) -> None:
         pass
 
-    await _pass_on(parts(), client.receive, send)
+    await Stream(parts(), lambda: None, ())._send(scope_with_context(), client.receive, send)
 
 
 # Labels --------------------------------------------------------------------------------------
@@ -282,4 +284,4 @@ async def test_what_was_sent_is_not_kept_until_more_comes() -> None:
     ],
 )
 def test_labels_are_templates(path: str, label: str) -> None:
-    assert route_label(path) == label
+    assert find_route(path) == label

@@ -10,8 +10,7 @@ from litestar.types import ASGIApp
 
 from kvorum.errors import InvalidRequest
 from kvorum.mvcc.commands import Compact, Compare, Field, LeaseGrant, Relation
-from kvorum.rest.http.headers import RequestHead
-from kvorum.rest.keys.preconditions import entity_tag, is_known, preconditions
+from kvorum.rest.headers import entity_tag, matches_tag, preconditions
 from tests.unit.rest.asgi import JSON, Reply, call
 from tests.unit.rest.fake_service import FakeService
 
@@ -186,7 +185,7 @@ async def test_several_header_lines_are_one_list(app: ASGIApp) -> None:
 
 @pytest.mark.parametrize("field", [b"42", b' "42" ', b'"42"'])
 def test_a_bare_number_is_taken_for_a_tag(field: bytes) -> None:
-    assert preconditions(RequestHead(if_match=field), b"k") == (
+    assert preconditions(b"k", field, b"") == (
         Compare(b"k", Field.MOD_REVISION, Relation.EQUAL, 42),
     )
 
@@ -196,19 +195,19 @@ def test_a_bare_number_is_taken_for_a_tag(field: bytes) -> None:
     [b'"x"', b'""', b'"1', b"x", b'"0"', b'"1";"2"', b"-1", b'"9999999999999999999"', b"**", b","],
 )
 def test_what_is_no_tag_of_ours_is_refused_for_writes(field: bytes) -> None:
-    for head in (RequestHead(if_match=field), RequestHead(if_none_match=field)):
+    for head in ((field, b""), (b"", field)):
         with pytest.raises(InvalidRequest, match="modRevision"):
-            preconditions(head, b"k")
+            preconditions(b"k", *head)
 
 
 def test_a_proxy_that_compresses_may_weaken_a_tag() -> None:
-    weak, strong = (preconditions(RequestHead(if_match=tag), b"k") for tag in (b'W/"1"', b'"1"'))
+    weak, strong = (preconditions(b"k", tag, b"") for tag in (b'W/"1"', b'"1"'))
     assert weak == strong
 
 
 def test_a_list_cannot_be_required() -> None:
     with pytest.raises(InvalidRequest, match="give one"):
-        preconditions(RequestHead(if_match=b'"1", "2"'), b"k")
+        preconditions(b"k", b'"1", "2"', b"")
 
 
 async def test_patch_needs_the_key_and_says_so(app: ASGIApp) -> None:
@@ -225,15 +224,15 @@ def joined(revisions: list[int]) -> Iterator[bytes]:
 @given(st.lists(st.integers(1, 99), min_size=1, max_size=5), st.integers(1, 99))
 def test_a_list_knows_what_it_names(revisions: list[int], mod_revision: int) -> None:
     for field in joined(revisions):
-        assert is_known(field, entity_tag(mod_revision)) == (mod_revision in revisions)
+        assert matches_tag(field, entity_tag(mod_revision)) == (mod_revision in revisions)
 
 
 @given(st.binary(max_size=40))
 def test_any_bytes_are_conditions_or_refused(field: bytes) -> None:
-    is_known(field, entity_tag(1))
-    for head in (RequestHead(if_match=field), RequestHead(if_none_match=field)):
+    matches_tag(field, entity_tag(1))
+    for head in ((field, b""), (b"", field)):
         try:
-            found = preconditions(head, b"k")
+            found = preconditions(b"k", *head)
         except InvalidRequest:
             continue
         assert bool(found) == bool(field.strip())
@@ -245,11 +244,11 @@ def test_any_bytes_are_conditions_or_refused(field: bytes) -> None:
 def test_a_hostile_condition_takes_linear_time(piece: bytes) -> None:
     field = piece * 20_000
     start_s = time.thread_time()
-    is_known(field, entity_tag(1))
+    matches_tag(field, entity_tag(1))
     for head in (
-        RequestHead(if_none_match=field + b"x"),
-        RequestHead(if_match=b'"1"' + field + b"x"),
+        (b"", field + b"x"),
+        (b'"1"' + field + b"x", b""),
     ):
         with pytest.raises(InvalidRequest):
-            preconditions(head, b"k")
+            preconditions(b"k", *head)
     assert time.thread_time() - start_s < 1

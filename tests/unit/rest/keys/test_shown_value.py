@@ -11,7 +11,7 @@ from kvorum.mvcc.commands import Compact, LeaseGrant
 from kvorum.mvcc.store import KEY_BYTES
 from kvorum.mvcc.types import FULL_MESSAGE, Outcome, Status
 from kvorum.node.status import StoreInfo
-from kvorum.rest.http.quota_details import full_detail
+from kvorum.rest.errors import quota_detail
 from tests.unit.rest.asgi import JSON, Reply, call
 from tests.unit.rest.fake_service import FakeService
 
@@ -149,20 +149,20 @@ async def test_bytes_in_base64_are_bytes(app: ASGIApp) -> None:
     [
         (b'{"valueBase64":"iVB"}', "valueBase64"),
         (b'{"valueBase64":"iV B"}', "valueBase64"),
-        (b'{"valueBase64":1}', "valueBase64 must be a string, not a whole number"),
+        (b'{"valueBase64":1}', "valueBase64 must be a string, not an integer"),
         (b'{"valueBase64":"","contentType":"x"}', "contentType"),
         (b'{"valueBase64":"","contentType":"application/json"}', "contentType"),
-        (b'{"value":1,"contentType":"image/png"}', "contentType goes with valueBase64"),
-        (b'{"value":1,"valueBase64":""}', "exclude each other"),
-        (b'{"contentType":"image/png"}', "contentType goes with valueBase64"),
+        (b'{"value":1,"contentType":"image/png"}', "contentType requires valueBase64"),
+        (b'{"value":1,"valueBase64":""}', "mutually exclusive"),
+        (b'{"contentType":"image/png"}', "contentType requires valueBase64"),
         (b"{}", "missing 'value'"),
-        (b'{"value":1,"lease":7}', "lease must be a string, not a whole number"),
+        (b'{"value":1,"lease":7}', "lease must be a string, not an integer"),
         (b'{"value":1,"lease":""}', "lease"),
         (b'{"value":1,"ttlSeconds":"7"}', "ttlSeconds must be a number, not a string"),
         (b'{"value":1,"ttlSeconds":true}', "ttlSeconds must be a number"),
         (b'{"value":1,"ttlSeconds":31536001}', "ttlSeconds must be 1 to 31536000"),
         (b'{"value":1,"ttlSeconds":1e999}', "ttlSeconds"),
-        (b'{"value":1,"ttlSeconds":5,"lease":"a"}', "exclude each other"),
+        (b'{"value":1,"ttlSeconds":5,"lease":"a"}', "mutually exclusive"),
         (b'{"value":1,"ttl":5}', "unknown 'ttl'"),
     ],
 )
@@ -264,12 +264,12 @@ async def test_what_is_no_revision_is_refused(app: ASGIApp, value: bytes) -> Non
 @pytest.mark.parametrize(
     ("method", "query", "advice"),
     [
-        ("GET", b"previous=true", "write"),
-        ("GET", b"lease=a", "write"),
+        ("GET", b"previous=true", "consistency, revision"),
+        ("GET", b"lease=a", "consistency, revision"),
         ("PUT", b"revision=1", "If-Match"),
         ("DELETE", b"revision=1", "If-Match"),
-        ("DELETE", b"lease=a", "PUT"),
-        ("PATCH", b"ttlSeconds=1", "PUT"),
+        ("DELETE", b"lease=a", "accepts previous"),
+        ("PATCH", b"ttlSeconds=1", "accepts previous"),
     ],
 )
 async def test_a_parameter_of_another_method_is_not_ignored(
@@ -287,17 +287,17 @@ async def test_a_parameter_of_another_method_is_not_ignored(
         (
             "GET",
             b"consistensy=stale",
-            "'consistensy' is no parameter of this request; there are con",
+            "unknown query parameter 'consistensy'",
         ),
         ("HEAD", b"prefix=true", ""),
         (
             "PUT",
             b"ttlSecond=1",
-            "'ttlSecond' is no parameter of this request; there are previous, l",
+            "unknown query parameter 'ttlSecond'",
         ),
-        ("POST", b"previous&x", "'x' is no parameter of this request; there are previous, lease"),
-        ("PATCH", b"prevoius", "'prevoius' is no parameter of this request; there is previous"),
-        ("DELETE", b"prefix=true", "'prefix' is no parameter of this request; there is previous"),
+        ("POST", b"previous&x", "unknown query parameter 'x'"),
+        ("PATCH", b"prevoius", "unknown query parameter 'prevoius'"),
+        ("DELETE", b"prefix=true", "unknown query parameter 'prefix'"),
     ],
 )
 async def test_a_parameter_that_nobody_knows_is_refused(
@@ -307,7 +307,7 @@ async def test_a_parameter_that_nobody_knows_is_refused(
     body = b'{"oldValue":1,"newValue":2}' if method == "PATCH" else b'{"value":2}'
     reply = await call(app, method, b"/key/k?" + query, headers=[JSON], body=body)
     assert reply.status == 400
-    assert method == "HEAD" or reply.json["detail"].startswith(told)
+    assert method == "HEAD" or told in reply.json["detail"]
     assert (await call(app, "GET", b"/key/k")).json["value"] == 1
 
 
@@ -361,7 +361,7 @@ async def test_a_value_that_does_not_fit_is_told_how_much_is_used(
     assert reply.status == 507
     assert reply.json["detail"] == (
         f"a value of 400 bytes does not fit: {used:,} of 1,500 bytes are used (QUOTA_BYTES); "
-        "write less, delete keys, or raise the store's quota"
+        "write less, delete keys, or raise the quota"
     )
     assert (await put(app, b'{"value":"%b"}' % (b"x" * 608))).status == 200
 
@@ -372,7 +372,7 @@ async def test_a_full_store_says_how_much_must_go(app: ASGIApp, service: FakeSer
     reply = await call(app, "PUT", b"/key/l", headers=[JSON], body=b'{"value":1}')
     assert reply.json["detail"] == (
         "the store is full: 749 of 756 bytes are used (QUOTA_BYTES); "
-        "delete keys until at most 90 % are, or raise its quota"
+        "delete keys until at most 90 % are used, or raise the quota"
     )
     assert reply.json["message"] == "the store is full: delete keys, or raise its quota"
 
@@ -391,7 +391,7 @@ async def test_the_numbers_are_in_the_quotas_unit(
 ) -> None:
     store = replace(service.store_info(), size_bytes=size_bytes, quota_bytes=quota_bytes)
     outcome = Outcome("id", Status.FULL, FULL_MESSAGE, 1, 1, 0)
-    detail = full_detail(outcome, store)
+    detail = quota_detail(outcome.message, store)
     assert detail.startswith(f"the write does not fit: {told} are used (QUOTA_BYTES)")
 
 
@@ -401,7 +401,7 @@ async def test_a_smaller_quota_of_the_leader_is_told(
 ) -> None:
     store = replace(service.store_info(), size_bytes=1 << 20, quota_bytes=95 << 20, is_full=is_full)
     outcome = Outcome("id", Status.FULL, FULL_MESSAGE, 1, 1, 0)
-    assert full_detail(outcome, store, value_bytes) == (
+    assert quota_detail(outcome.message, store, value_bytes) == (
         "1 of 95 MiB are used by this node's quota, but the leader's QUOTA_BYTES counts and is "
         "smaller than this node's: give all nodes the same value"
     )
@@ -411,7 +411,7 @@ async def test_an_alarm_that_was_raised_by_hand_is_told(service: FakeService) ->
     info = service.store_info()
     store = replace(info, size_bytes=1, quota_bytes=95 << 20, is_full=True, alarms=(1,))
     outcome = Outcome("id", Status.FULL, FULL_MESSAGE, 1, 1, 0)
-    assert "raised the alarm NOSPACE" in full_detail(outcome, store)
+    assert "raised the alarm NOSPACE" in quota_detail(outcome.message, store)
 
 
 async def test_without_a_quota_of_its_own_a_node_tells_no_numbers(

@@ -6,18 +6,16 @@ from typing import Any
 from urllib.parse import urljoin
 
 import pytest
-from litestar import Litestar
 from litestar.types import ASGIApp
 
-from kvorum.rest.http.problems import ALL_KINDS
-from kvorum.rest.http.route_labels import OBSERVE_ROUTE, SNAPSHOT_ROUTE, WATCH_ROUTE
-from kvorum.rest.openapi.document import openapi_document
+from kvorum.rest.api import openapi_document
+from kvorum.rest.errors import PROBLEM_TYPES
 from tests.unit.rest.asgi import call
+from tests.unit.rest.routes import ROUTES, resolved
 from tools.generate_openapi import render
 from tools.generated_files import outdated
 
-UNDOCUMENTED = {  # pages for people, empty names
-    *("/key", "/command"),
+UNDOCUMENTED = {  # pages for browsers
     *("/console", "/console/{asset}", "/swagger", "/swagger/{asset}"),
 }
 
@@ -37,13 +35,8 @@ def test_the_document_is_the_same_every_time() -> None:
     assert openapi_document() == openapi_document()
 
 
-def test_the_document_names_exactly_the_apps_routes(framework: ASGIApp) -> None:
-    assert isinstance(framework, Litestar)
-    served = {
-        (re.sub(r"request_id(:path)?", "id", re.sub(r":\w+", "", route.path)), method.lower())
-        for route in framework.routes
-        for method in route.methods
-    } | {(path, "get") for path in (WATCH_ROUTE, OBSERVE_ROUTE, SNAPSHOT_ROUTE)}
+def test_the_document_names_exactly_the_apps_routes() -> None:
+    served = {(path, method.lower()) for path, methods in ROUTES.items() for method in methods}
     documented = {(path, method) for path, method, _ in operations()}
     assert documented == {
         (path, method)
@@ -95,7 +88,9 @@ def test_every_operation_is_described_with_examples(
     assert operation["description"]
     assert operation["operationId"]
     assert "500" in operation["responses"]
-    for status, response in operation["responses"].items():
+    for status, reference in operation["responses"].items():
+        response = resolved(reference)
+        assert ("$ref" in reference) == (status not in ("200", "201"))
         assert response["description"], (path, method, status)
         assert "content" in response or status == "304"
         for content in response.get("content", {}).values():
@@ -110,10 +105,12 @@ def test_operation_ids_are_unique() -> None:
 
 
 def test_every_parameter_and_header_is_described() -> None:
-    components = openapi_document()["components"]
-    for part in (*components["parameters"].values(), *components["headers"].values()):
-        assert part["description"]
-        assert part["schema"]
+    for _, _, operation in operations():
+        responses = map(resolved, operation["responses"].values())
+        headers = [header for each in responses for header in each.get("headers", {}).values()]
+        for part in (*operation.get("parameters", ()), *headers):
+            assert part["description"]
+            assert part["schema"]
 
 
 @pytest.mark.parametrize(("path", "method", "operation"), list(operations()))
@@ -121,7 +118,7 @@ def test_who_is_not_signed_in_is_told_how_to(
     path: str, method: str, operation: dict[str, Any]
 ) -> None:
     refusal = operation["responses"].get("401")
-    assert refusal is None or "WWW-Authenticate" in refusal["headers"]
+    assert refusal is None or "WWW-Authenticate" in resolved(refusal)["headers"]
 
 
 @pytest.mark.parametrize("path", ["/auth/login", "/auth/logout"])
@@ -132,8 +129,8 @@ def test_the_cookie_of_a_login_is_documented(path: str) -> None:
 
 def test_every_kind_of_problem_is_listed() -> None:
     description = openapi_document()["info"]["description"]
-    for kind in ALL_KINDS:
-        assert kind.type_uri in description
+    for kind in PROBLEM_TYPES:
+        assert kind.uri in description
 
 
 async def test_the_app_serves_the_document(app: ASGIApp) -> None:

@@ -7,25 +7,15 @@ import msgspec
 import pytest
 from litestar.types import ASGIApp
 
-from kvorum.rest.openapi.document import openapi_document
 from tests.unit.rest.asgi import JSON, Reply, call
 from tests.unit.rest.conftest import app_of
 from tests.unit.rest.fake_service import FakeService
 from tests.unit.rest.openapi.test_document import operations
+from tests.unit.rest.routes import DOCUMENT, resolved
 
-DOCUMENT = openapi_document()
 STREAMS = {"/watch", "/elections/{name}/observe", "/snapshot"}
 OPERATIONS = [found for found in operations() if found[0] not in STREAMS]
 DEFAULT_TYPE = "application/octet-stream"
-
-
-def resolved(part: dict[str, Any]) -> dict[str, Any]:
-    while "$ref" in part:
-        found: Any = DOCUMENT
-        for step in part["$ref"].removeprefix("#/").split("/"):
-            found = found[step]
-        part = found
-    return part
 
 
 def with_defaults(schema: dict[str, Any], value: Any) -> Any:

@@ -14,19 +14,12 @@ from litestar.types import ASGIApp
 from kvorum.errors import InvalidRequest, NoLeader, OutcomeUnknown, Rejected
 from kvorum.mvcc.commands import Compact, DeleteOp, LeaseGrant, Put
 from kvorum.mvcc.types import KeyRange
-from kvorum.rest.openapi.document import openapi_document
-from kvorum.rest.ranges.cursor import (
-    Cursor,
-    LevelCursor,
-    new_cursor,
-    new_level_cursor,
-    parse_cursor,
-)
+from kvorum.rest.ranges import new_cursor, new_level_cursor, parse_cursor
+from kvorum.rest.types import Cursor, LevelCursor
 from tests.support.wait import soon
 from tests.unit.rest.asgi import JSON, Reply, call
 from tests.unit.rest.fake_service import FakeService
-
-DOCUMENT = openapi_document()
+from tests.unit.rest.routes import DOCUMENT, resolved
 
 
 def parsed(text: bytes) -> Cursor:
@@ -215,7 +208,7 @@ async def test_a_stale_listing_says_how_old_it_may_be(app: ASGIApp, service: Fak
         (b"limit=10001", "limit"),
         (b"limit=x", "limit"),
         (b"limit=1&limit=2", "limit is given twice"),
-        (b"prefx=a", "'prefx' is no parameter"),
+        (b"prefx=a", "parameter 'prefx'"),
         (b"key=", "key is empty"),
         (b"key=a&prefix=a", "in several ways"),
         (b"prefix=a&start=a", "in several ways"),
@@ -391,7 +384,7 @@ async def test_every_answer_is_documented(
     reply = await call(app, method, b"/keys" + query)
     assert reply.status == status
     documented = DOCUMENT["paths"]["/keys"][method.lower()]["responses"][str(status)]
-    schema = documented["content"][reply.headers[b"content-type"].decode()]["schema"]
+    schema = resolved(documented)["content"][reply.headers[b"content-type"].decode()]["schema"]
     possible = [part["$ref"].rpartition("/")[2] for part in schema.get("anyOf", [schema])]
     described = [DOCUMENT["components"]["schemas"][name] for name in possible]
     assert any(

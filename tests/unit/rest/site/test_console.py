@@ -6,16 +6,10 @@ from pathlib import Path
 from urllib.parse import urljoin
 
 import pytest
-from litestar import Litestar
 from litestar.types import ASGIApp
 
-from kvorum.rest.http.framework import error_handler, handlers
-from kvorum.rest.http.request_handler import RequestHandler
-from kvorum.rest.site.console import FILES, Console
+from kvorum.rest.controllers.site import CONSOLE_FILES
 from tests.unit.rest.asgi import Reply, call
-from tests.unit.rest.conftest import OPTIONS
-from tests.unit.rest.fake_guard import guarding
-from tests.unit.rest.fake_service import FakeService
 
 GZIP = (b"accept-encoding", b"br, gzip")
 
@@ -31,14 +25,9 @@ def folder(tmp_path: Path) -> Path:
 
 
 @pytest.fixture
-def site(folder: Path, service: FakeService) -> ASGIApp:
-    routes = handlers(RequestHandler(guarding(service), OPTIONS), Console(folder).routes())
-    return Litestar(
-        route_handlers=[*routes],
-        exception_handlers={Exception: error_handler(guarding(service))},
-        openapi_config=None,
-        logging_config=None,
-    )
+def site(folder: Path, app: ASGIApp, monkeypatch: pytest.MonkeyPatch) -> ASGIApp:
+    monkeypatch.setattr("kvorum.rest.controllers.site.CONSOLE_FILES", folder)
+    return app
 
 
 async def get(site: ASGIApp, path: bytes, *headers: tuple[bytes, bytes]) -> Reply:
@@ -97,7 +86,7 @@ async def test_nothing_else_is_served(site: ASGIApp, name: bytes) -> None:
 async def test_the_built_page_is_there(app: ASGIApp) -> None:
     page = await get(app, b"/console/")
     assert (page.status, b"<title>kvorum</title>" in page.body) == (200, True)
-    for file in FILES.iterdir():
+    for file in CONSOLE_FILES.iterdir():
         reply = await get(app, b"/console/" + file.name.encode())
         assert reply.body == file.read_bytes()
         assert reply.headers[b"content-type"] != b"application/octet-stream"

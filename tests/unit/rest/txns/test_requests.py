@@ -6,9 +6,20 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kvorum.errors import InvalidRequest, TooLarge
-from kvorum.mvcc.commands import Compare, Field, Relation
-from kvorum.rest.txns.requests import parse_batch, parse_txn
+from kvorum.mvcc.commands import Compare, Field, Relation, WriteOp
+from kvorum.rest import txn
+from kvorum.rest.json_body import decode_body
+from kvorum.rest.schemas import BatchBody, TxnBody
+from kvorum.rest.types import RestOptions, TxnRequest
 from tests.unit.rest.conftest import OPTIONS
+
+
+def parse_txn(body: bytes, options: RestOptions) -> TxnRequest:
+    return txn.parse_txn(decode_body(body, TxnBody), options)
+
+
+def parse_batch(body: bytes, options: RestOptions) -> tuple[WriteOp, ...]:
+    return txn.parse_batch(decode_body(body, BatchBody), options)
 
 
 def test_an_existing_range_is_a_version_of_all_its_keys() -> None:
@@ -69,7 +80,7 @@ def test_no_key_is_written_twice(spans: list[tuple[str, str | None]]) -> None:
     ]
     body = msgspec.json.encode({"operations": operations})
     if max(writers) > 1:
-        with pytest.raises(InvalidRequest, match="writes already"):
+        with pytest.raises(InvalidRequest, match="also writes"):
             parse_batch(body, OPTIONS)
     else:
         assert len(parse_batch(body, OPTIONS)) == len(operations)

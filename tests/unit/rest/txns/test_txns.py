@@ -9,11 +9,9 @@ from litestar.types import ASGIApp
 from kvorum.errors import NoLeader, OutcomeUnknown
 from kvorum.mvcc.commands import Compact, LeaseGrant
 from kvorum.mvcc.store import KEY_BYTES
-from kvorum.rest.openapi.document import openapi_document
 from tests.unit.rest.asgi import JSON, Reply, call
 from tests.unit.rest.fake_service import FakeService
-
-DOCUMENT = openapi_document()
+from tests.unit.rest.routes import DOCUMENT, resolved
 
 
 async def post(app: ASGIApp, path: bytes, body: Any, *headers: tuple[bytes, bytes]) -> Reply:
@@ -294,66 +292,72 @@ DELETE_A = {"delete": {"key": "a"}}
 
 WRONG: list[tuple[Any, str]] = [
     ({}, "the transaction is empty"),
-    ([], "not an object"),
+    ([], "JSON object"),
     ({"than": []}, "unknown 'than'"),
-    ({"then": 5}, "then must be an array, not a whole number"),
-    ({"then": [5]}, "then[0] must be an object, not a whole number"),
-    ({"then": [{}]}, "then[0] must hold exactly one of put, delete and get"),
-    ({"then": [put("a"), {"put": {}, "get": {}}]}, "then[1].put: the field 'key' is missing"),
-    ({"else": [{**put("a"), **DELETE_A}]}, "else[0] must hold exactly one"),
-    ({"then": [{"get": {"key": "a"}}, {"Put": {}}]}, "then[1]: there is no field 'Put' here"),
-    ({"then": [put("a", color=1)]}, "then[0].put: there is no field 'color' here"),
+    ({"then": 5}, "then must be an array, not an integer"),
+    ({"then": [5]}, "then[0] must be an object, not an integer"),
+    ({"then": [{}]}, "then[0] must have exactly one of put, delete and get"),
+    ({"then": [put("a"), {"put": {}, "get": {}}]}, "then[1].put: missing field 'key'"),
+    ({"else": [{**put("a"), **DELETE_A}]}, "else[0] must have exactly one"),
+    ({"then": [{"get": {"key": "a"}}, {"Put": {}}]}, "then[1]: unknown field 'Put'"),
+    ({"then": [put("a", color=1)]}, "then[0].put: unknown field 'color'"),
     ({"then": [put("")]}, "then[0].put.key is empty"),
-    ({"then": [{"put": {"key": "a"}}]}, "then[0].put has neither value nor valueBase64"),
+    ({"then": [{"put": {"key": "a"}}]}, "then[0].put is missing 'value'"),
     ({"then": [put("a", valueBase64="")]}, "then[0].put.value and then[0].put.valueBase64"),
     ({"then": [put("a"), put("b", ttlSeconds="x")]}, "then[1].put.ttlSeconds must be a number"),
     ({"then": [put("a", ttlSeconds=0.5)]}, "then[0].put.ttlSeconds must be 1 to 31536000"),
     ({"then": [put("a", lease="a b")]}, "then[0].put.lease"),
     ({"then": [put("a", lease="a", ttlSeconds=5)]}, "then[0].put.lease and then[0].put.ttl"),
     ({"then": [{"put": {"key": "a", "valueBase64": "?"}}]}, "then[0].put.valueBase64"),
-    ({"then": [{"delete": {}}]}, "then[0].delete does not say which keys"),
+    ({"then": [{"delete": {}}]}, "then[0].delete selects no keys"),
     ({"then": [{"delete": {"key": ""}}]}, "then[0].delete.key is empty"),
-    ({"then": [{"delete": {"key": "a", "prefix": "a"}}]}, "then[0].delete names its keys in sev"),
+    ({"then": [{"delete": {"key": "a", "prefix": "a"}}]}, "then[0].delete selects keys in several"),
     ({"then": [{"delete": {"prefix": "a", "limit": 0}}]}, "then[0].delete.limit must be 1 to"),
     ({"then": [{"get": {"start": "b", "end": "a"}}]}, "then[0].get.start is not before"),
     ({"then": [{"get": {"key": "a", "limit": 10_001}}]}, "then[0].get.limit must be 1 to 10000"),
-    ({"then": [{"get": {"key": "a", "limit": 1.5}}]}, "then[0].get.limit must be a whole number"),
+    ({"then": [{"get": {"key": "a", "limit": 1.5}}]}, "then[0].get.limit must be an integer"),
     ({"then": [{"get": {"prefix": "a", "limit": 6000}}] * 2}, "then reads up to 12000 keys"),
-    ({"then": [put("a"), put("b"), put("a")]}, "then[2] writes a key that then[0] writes"),
+    ({"then": [put("a"), put("b"), put("a")]}, "then[2] writes a key that then[0] also writes"),
     ({"then": [{"delete": {"prefix": "a"}}, put("ab")]}, "then[1] writes a key that then[0]"),
     ({"then": [put("ab"), {"delete": {"prefix": "a"}}]}, "then[1] writes a key that then[0]"),
     ({"else": [{"delete": {"start": "b"}}, put("z")]}, "else[1] writes a key that else[0]"),
     ({"then": [{"delete": {"prefix": ""}}, put("")]}, "then[1].put.key is empty"),
     ({"then": [put(str(number)) for number in range(513)]}, "then has 513 items; at most 512"),
-    ({"compare": [{}]}, "compare[0]: the field 'target' is missing"),
-    ({"compare": [{"target": "exists"}]}, "compare[0] does not say which keys"),
+    ({"compare": [{}]}, "compare[0]: missing field 'target'"),
+    ({"compare": [{"target": "exists"}]}, "compare[0] selects no keys"),
     ({"compare": [{"key": "a", "target": "size", "value": 1}]}, "compare[0].target must be one"),
-    ({"compare": [{"key": "a", "target": "value"}]}, "compare[0] has neither value nor value"),
+    ({"compare": [{"key": "a", "target": "value"}]}, "compare[0] is missing 'value'"),
     ({"compare": [{"key": "a", "target": "value", "op": "=="}]}, "compare[0].op must be one of"),
-    ({"compare": [{"key": "a", "target": "version"}]}, "compare[0].value must be a whole number"),
+    ({"compare": [{"key": "a", "target": "version"}]}, "compare[0].value must be an integer"),
     (
         {"compare": [{"key": "a", "target": "version", "value": -1}]},
-        "compare[0].value must be a whole number",
+        "compare[0].value must be an integer",
     ),
     (
         {"compare": [{"key": "a", "target": "modRevision", "value": "1"}]},
-        "compare[0].value must be a whole number",
+        "compare[0].value must be an integer",
     ),
     (
         {"compare": [{"key": "a", "target": "version", "valueBase64": "AA=="}]},
-        "compare[0].value must be a whole number",
+        "compare[0].value must be an integer",
     ),
-    ({"compare": [{"key": "a", "target": "lease", "value": 1}]}, "compare[0].value must be the id"),
-    ({"compare": [{"key": "a", "target": "lease", "value": "?"}]}, "compare[0].value '?' is no id"),
+    (
+        {"compare": [{"key": "a", "target": "lease", "value": 1}]},
+        "compare[0].value must be a lease id",
+    ),
+    (
+        {"compare": [{"key": "a", "target": "lease", "value": "?"}]},
+        "compare[0].value '?' is not a valid lease id",
+    ),
     (
         {"compare": [{"key": "a", "target": "lease", "op": "<", "value": ""}]},
-        "compare[0].op of target lease",
+        "compare[0].op must be = or !=",
     ),
     ({"compare": [{"key": "a", "target": "exists", "value": 1}]}, "compare[0].value must be true"),
-    ({"compare": [{"key": "a", "target": "exists", "op": "<"}]}, "compare[0].op of target exists"),
-    ({"compare": [{"prefix": "a", "target": "exists"}]}, "of a range it can only be asked"),
+    ({"compare": [{"key": "a", "target": "exists", "op": "<"}]}, "compare[0].op must be = or !="),
+    ({"compare": [{"prefix": "a", "target": "exists"}]}, "required to be empty"),
     ({"compare": [{"key": "a", "target": "exists"}] * 513}, "compare has 513 items; at most 512"),
-    (b'{"then":[', "ends too early"),
+    (b'{"then":[', "end of input"),
     (b'{"then":[{"put":{"key":"\xff","value":1}}]}', "not UTF-8"),
     (b'{"then":[{"put":{"key":"a","value":%b}}]}' % (b"[" * 5000), "nested deeper than 100"),
     (b'{"then":[{"put":{"key":"a","value":%b}}]}' % (b"[" * 101 + b"]" * 101), "nested deeper"),
@@ -376,7 +380,7 @@ async def test_a_wrong_field_is_named_by_its_place(
     [
         ({}, "missing 'operations'"),
         ({"operations": []}, "operations is empty"),
-        ({"operations": [{"get": {"key": "a"}}]}, "operations[0].get: a batch only writes"),
+        ({"operations": [{"get": {"key": "a"}}]}, "operations[0]: unknown field 'get'"),
         ({"operations": [put("a"), DELETE_A]}, "operations[1] writes a key that operations[0]"),
         ({"operations": [put("a", ttlSeconds=[])]}, "operations[0].put.ttlSeconds must be"),
         ({"operations": [put("a")], "then": []}, "unknown 'then'"),
@@ -446,7 +450,7 @@ async def test_every_answer_is_documented(
     reply = await post(app, path, body)
     assert reply.status == status
     documented = DOCUMENT["paths"][path.decode()]["post"]["responses"][str(status)]
-    schema = documented["content"][reply.headers[b"content-type"].decode()]["schema"]
+    schema = resolved(documented)["content"][reply.headers[b"content-type"].decode()]["schema"]
     described = DOCUMENT["components"]["schemas"][schema["$ref"].rpartition("/")[2]]
     assert set(described["required"]) <= set(reply.json) <= set(described["properties"])
 

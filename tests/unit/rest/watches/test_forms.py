@@ -8,12 +8,9 @@ import pytest
 
 from kvorum.errors import WatchEnded
 from kvorum.mvcc.types import Event, Record
-from kvorum.node.watches.feed import Change, Changes
+from kvorum.node.watches.feed import Change, Changes, Frames, Resuming
 from kvorum.node.watches.watch import Watch
-from kvorum.rest.watches.frames import Form, FramesOfForms, change_frame, long_parts
-from kvorum.rest.watches.watch_api import WatchApi, parse_watch
-from tests.unit.rest.conftest import OPTIONS
-from tests.unit.rest.fake_guard import guarding
+from kvorum.rest.controllers.watch import EventFormat, WatchStream
 from tests.unit.rest.fake_service import FakeService
 
 OLD = Record(b'"%b"' % (b"x" * 10_000), 1, 2, 2)
@@ -31,27 +28,32 @@ FOLDER = Change(
 
 
 def test_watchers_of_one_form_share_their_frames() -> None:
-    frames = FramesOfForms()
-    for form in (Form(), Form(previous=True), Form(preview=5)):
-        assert frames.of(form) is frames.of(form)
-    assert frames.of(Form(preview=5)) is not frames.of(Form(preview=6))
+    frames: dict[tuple[bool, int], Frames] = {}
+    for form in (EventFormat(), EventFormat(previous=True), EventFormat(preview=5)):
+        assert form.cache(frames) is form.cache(frames)
+    assert EventFormat(preview=5).cache(frames) is not EventFormat(preview=6).cache(frames)
 
 
 def test_forms_that_nobody_uses_are_forgotten() -> None:
-    frames = FramesOfForms()
-    usual, seldom, used = (frames.of(form) for form in (Form(), Form(preview=1), Form(preview=2)))
+    frames: dict[tuple[bool, int], Frames] = {}
+    usual, seldom, used = (
+        form.cache(frames)
+        for form in (EventFormat(), EventFormat(preview=1), EventFormat(preview=2))
+    )
     for characters in range(3, 100):
-        frames.of(Form(preview=characters))
-        assert frames.of(Form(preview=2)) is used
-    assert frames.of(Form()) is usual
-    assert frames.of(Form(preview=1)) is not seldom
+        EventFormat(preview=characters).cache(frames)
+        assert EventFormat(preview=2).cache(frames) is used
+    assert EventFormat().cache(frames) is usual
+    assert EventFormat(preview=1).cache(frames) is not seldom
 
 
-@pytest.mark.parametrize("form", [Form(), Form(previous=True), Form(previous=True, preview=9)])
-def test_a_change_is_the_same_event_whole_or_in_parts(form: Form) -> None:
-    parts = list(long_parts(FramesOfForms().of(form), (FOLDER,), form))
-    assert b"".join(parts) == change_frame(form, FOLDER)
-    if form == Form(previous=True):
+@pytest.mark.parametrize(
+    "form", [EventFormat(), EventFormat(previous=True), EventFormat(previous=True, preview=9)]
+)
+def test_a_change_is_the_same_event_whole_or_in_parts(form: EventFormat) -> None:
+    parts = list(form.encode_large(form.cache({}), FOLDER))
+    assert b"".join(parts) == form.encode(FOLDER)
+    if form == EventFormat(previous=True):
         assert max(map(len, parts)) < 100_000
 
 
@@ -79,8 +81,8 @@ async def test_others_have_their_turns_while_a_long_change_is_sent() -> None:
             await asyncio.sleep(0)
 
     running = asyncio.create_task(others())
-    api = WatchApi(OPTIONS, guarding(FakeService()).own)
-    request = parse_watch(b"prefix=&previous=true", (), 64)
-    sent = [part async for part in api._parts(cast("Watch", OneChange()), request, None)]
+    watch, form = cast("Watch", OneChange()), EventFormat(previous=True)
+    stream = WatchStream(watch, form, last_id=2, heartbeat_s=15, bookmarks=False)
+    sent = [part async for part in stream.chunks({}, Resuming(FakeService()), None)]
     running.cancel()
     assert next(turns) >= len(sent) - 3 > 100

@@ -8,8 +8,9 @@ from prometheus_client import CollectorRegistry
 
 from kvorum.errors import NoLeader
 from kvorum.mvcc.commands import Compact, Delete, DeleteOp, LeaseGrant, Put, PutOp, Txn
+from kvorum.node.watches.feed import Resuming
 from kvorum.rest.app import create_app
-from kvorum.rest.watches.watch_api import WatchApi, parse_watch
+from kvorum.rest.controllers.watch import EventFormat, WatchStream
 from tests.support.quiet_watch import QuietWatch, Value
 from tests.support.virtual_time import in_virtual_time
 from tests.unit.rest.asgi import call
@@ -466,11 +467,12 @@ async def test_a_quiet_watch_is_told_a_new_id_before_its_own_is_forgotten() -> N
 
 async def test_a_replaced_value_is_not_kept_until_the_next_change() -> None:
     watch = QuietWatch(9 << 20)  # more than the frames for others may hold
-    api = WatchApi(OPTIONS, guarding(FakeService()).own)
-    request = parse_watch(b"key=k", (), 64)
+    stream = WatchStream(
+        watch.as_watch(), EventFormat(), last_id=0, heartbeat_s=15, bookmarks=False
+    )
 
     async def read() -> None:
-        async for _ in api._parts(watch.as_watch(), request, None):
+        async for _ in stream.chunks({}, Resuming(FakeService()), None):
             pass
 
     reading = asyncio.create_task(read())

@@ -1,0 +1,177 @@
+"""The Litestar application: its controllers, dependencies, hooks and exception handlers.
+
+Permissions are not checked here. The ``kv`` dependency is a service that enforces those of the
+caller, so they apply to the fast path and to the etcd API in the same way.
+"""
+
+from collections.abc import Callable
+from functools import cache
+from typing import Any
+
+from litestar import Litestar
+from litestar.di import Provide
+from litestar.exceptions import (
+    ClientException,
+    MethodNotAllowedException,
+    NotFoundException,
+)
+from litestar.routes import HTTPRoute
+from msgspec.structs import replace
+
+from kvorum.errors import InvalidRequest
+from kvorum.rest.asgi import CLOSE, EncodedResponse
+from kvorum.rest.controllers.auth import (
+    RoleController,
+    SessionController,
+    TokenController,
+    UserController,
+)
+from kvorum.rest.controllers.cluster import ClusterController, MemberController
+from kvorum.rest.controllers.keys import (
+    CommandController,
+    KeyController,
+    RangeController,
+    TxnController,
+)
+from kvorum.rest.controllers.leases import LeaseController
+from kvorum.rest.controllers.locks import ElectionController, LockController
+from kvorum.rest.controllers.maintenance import MaintenanceController
+from kvorum.rest.controllers.site import HealthController, SiteController
+from kvorum.rest.controllers.watch import WatchController
+from kvorum.rest.errors import METHOD_NOT_ALLOWED, UNKNOWN_ROUTE, RequestFailed
+from kvorum.rest.framework import (
+    Request,
+    Response,
+    provide_kv,
+    provide_request_id,
+    validate_request,
+)
+from kvorum.rest.middleware import OTHER, error_response
+from kvorum.rest.openapi import (
+    MsgspecSchemaPlugin,
+    build_document,
+    openapi_config,
+)
+from kvorum.rest.urls import KEY_ROUTE
+
+_METHOD_ORDER = ("GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS")
+_DISCARDED_BYTES_MAX = 16 << 20
+"""After a 413, the server reads and discards a body of up to this size to keep the connection."""
+
+
+@cache
+def create_api() -> Litestar:
+    """Build the application. It holds no node state, so one serves every node of a process."""
+    # Litestar's types do not know that hooks receive the ``request_class``.
+    before_request: Any = _before_request
+    exception_handlers: Any = {
+        NotFoundException: _not_found,
+        MethodNotAllowedException: _method_not_allowed,
+        ClientException: _bad_request,
+        Exception: _problem,
+    }
+    return Litestar(
+        route_handlers=[
+            KeyController,
+            RangeController,
+            TxnController,
+            WatchController,
+            LeaseController,
+            LockController,
+            ElectionController,
+            SessionController,
+            UserController,
+            RoleController,
+            TokenController,
+            CommandController,
+            ClusterController,
+            MemberController,
+            MaintenanceController,
+            HealthController,
+            SiteController,
+        ],
+        dependencies={"kv": Provide(provide_kv), "request_id": Provide(provide_request_id)},
+        before_request=before_request,
+        exception_handlers=exception_handlers,
+        request_class=Request,
+        response_class=Response,
+        openapi_config=openapi_config(),
+        plugins=[MsgspecSchemaPlugin()],
+        logging_config=None,
+        debug=False,
+    )
+
+
+def openapi_document() -> dict[str, Any]:
+    return build_document(create_api())
+
+
+def route_finder(app: Litestar) -> Callable[[str], str]:
+    """Return a function that maps a path to its route template, for metrics and spans."""
+
+    def find(path: str) -> str:
+        try:
+            normalized = "/" + "/".join(filter(None, path.split("/")))
+            return app.asgi_router.handle_routing(normalized, "OPTIONS")[-1]
+        except NotFoundException:
+            return OTHER
+
+    return find
+
+
+async def _before_request(request: Request) -> Response[None] | None:
+    """Validate the request. This is a hook because Litestar copies the handler for each guard."""
+    if request.method == "OPTIONS":
+        return _options(request, request.context.route)
+    validate_request(request)
+    return None
+
+
+def _allowed_methods(request: Request, template: str) -> str:
+    routes = [route for route in request.app.routes if isinstance(route, HTTPRoute)]
+    methods = {name for route in routes if route.path_format == template for name in route.methods}
+    if "GET" in methods:
+        methods.add("HEAD")
+    return ", ".join(name for name in _METHOD_ORDER if name in methods)
+
+
+def _options(request: Request, template: str) -> Response[None]:
+    allow = _allowed_methods(request, template).encode()
+    return Response(EncodedResponse(204, b"", headers=((b"allow", allow),)))
+
+
+# --- Exception handlers ----------------------------------------------------------------
+
+
+def _problem(request: Request, error: Exception) -> Response[None]:
+    response = error_response(request.scope, error)
+    if response.status == 413:
+        length = request.header(b"content-length")
+        if not length.isdigit() or int(length[:20]) > _DISCARDED_BYTES_MAX:
+            response = replace(response, headers=(*response.headers, CLOSE))
+    return Response(response)
+
+
+def _not_found(request: Request, _: Exception) -> Response[None]:
+    path = request.scope["path"].rstrip("/")
+    if path == "*" and request.method == "OPTIONS":
+        return _options(request, KEY_ROUTE)  # That route supports every method.
+    error: Exception = RequestFailed(UNKNOWN_ROUTE, "no route matches this path; see /swagger")
+    if path == "/key":
+        error = InvalidRequest("the key is empty; add it to the path, as in /key/colour")
+    elif path == "/command":
+        error = InvalidRequest("the request id is empty; add it to the path")
+    return _problem(request, error)
+
+
+def _method_not_allowed(request: Request, _: Exception) -> Response[None]:
+    context = request.context
+    allow = _allowed_methods(request, context.route)
+    detail = f"{context.method} is not allowed here; use {allow}"
+    return _problem(
+        request, RequestFailed(METHOD_NOT_ALLOWED, detail, ((b"allow", allow.encode()),))
+    )
+
+
+def _bad_request(request: Request, error: ClientException) -> Response[None]:
+    return _problem(request, InvalidRequest(error.detail))

@@ -1,1 +1,0 @@
-"""``/cluster/…``, ``/compact``, ``/snapshot``: for those who run it."""

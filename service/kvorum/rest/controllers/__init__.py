@@ -1,0 +1,1 @@
+"""The Litestar controllers, one per resource. Handler docstrings appear in the OpenAPI document."""

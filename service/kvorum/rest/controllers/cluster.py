@@ -1,0 +1,532 @@
+"""Controllers for the status of the cluster, its membership and its leadership.
+
+Any node accepts a change and forwards it to the leader. A node catches up before it resolves the
+member that a request names, so it knows every membership change acknowledged earlier.
+"""
+
+from collections.abc import Awaitable, Sequence
+from typing import Annotated, ClassVar, TypeVar
+
+from litestar import Controller, delete, get, post
+from litestar.params import JSONBody
+from msgspec import UNSET, UnsetType, convert
+
+from kvorum.addresses import canonical_address, peer_address
+from kvorum.errors import Conflict, InvalidRequest, OutcomeUnknown
+from kvorum.node.overview import MemberStatus
+from kvorum.node.service import KvService
+from kvorum.node.status import MembersView, MemberView
+from kvorum.raft.membership import AddLearner, Promote, Remove
+from kvorum.raft.types import NodeId
+from kvorum.rest.errors import (
+    CHANGE_UNCONFIRMED,
+    CONFLICT,
+    NO_LEADER,
+    UNKNOWN_MEMBER,
+    RequestFailed,
+)
+from kvorum.rest.framework import Kv, in_path
+from kvorum.rest.openapi import BODY_ERRORS, errors
+from kvorum.rest.schemas import Model, NodeResponse, RequestBody, Revision, doc, leader_fields
+
+DRAIN_S_MAX = 3600
+_T = TypeVar("_T")
+
+ClusterId = Annotated[str, doc("Id of the cluster.", "5f0c2a9e3b7d1846")]
+OwnName = Annotated[str, doc("SELF_ID of the responding node.", "Node-1")]
+Term = Annotated[int, doc("Raft term.", 3)]
+IsJoint = Annotated[bool, doc("Whether the voters are changing, under joint consensus.", False)]
+MemberId = Annotated[str, doc("Id of the member. Percent-encode it in paths.", "localhost:8006#1f")]
+MemberName = Annotated[str, doc("Its SELF_ID, or empty if it has not joined yet.", "Node-6")]
+PeerAddress = Annotated[str, doc("Address at which the other nodes reach it.", "localhost:8006")]
+MemberRole = Annotated[
+    str,
+    doc(
+        "`voter`, `learner` (replicates the log but does not vote), or `leaving` (a voter until "
+        "the current change completes).",
+        "voter",
+    ),
+]
+KeyCount = Annotated[int, doc("Number of keys.", 1204)]
+StoreBytes = Annotated[int, doc("Size of all keys, as counted against the quota.", 98304)]
+QuotaBytes = Annotated[int, doc("Limit on `sizeBytes`, or 0 for none.", 2147483648)]
+IsFull = Annotated[
+    bool,
+    doc(
+        "Whether the quota was reached. Writes that grow the store are rejected until it shrinks "
+        "to 90 % of the quota.",
+        False,
+    ),
+]
+
+
+# --- Status ----------------------------------------------------------------------------
+
+
+class Peer(Model, frozen=True):
+    """The leader's view of a follower."""
+
+    node: Annotated[str, doc("SELF_ID of the follower.", "Node-2")]
+    next_index: Annotated[int, doc("Next log index to send.", 119)]
+    match_index: Annotated[int, doc("Last log index known to be replicated there.", 118)]
+
+
+class NodeInfo(Model, frozen=True, kw_only=True):
+    """The Raft state of the responding node."""
+
+    node_id: OwnName
+    cluster_id: ClusterId
+    role: Annotated[str, doc("`follower`, `pre-candidate`, `candidate` or `leader`.", "leader")]
+    current_term: Term
+    commit_index: Annotated[int, doc("Last committed log index.", 118)]
+    last_applied: Annotated[int, doc("Last applied log index.", 118)]
+    last_index: Annotated[int, doc("Last log index on this node.", 118)]
+    last_term: Annotated[int, doc("Term of the entry at `lastIndex`, or 0 if there is none.", 3)]
+    revision: Revision
+    next_index: Annotated[list[int], doc("On the leader: next log index for each of `members`.")]
+    match_index: Annotated[list[int], doc("On the leader: last log index of each of `members`.")]
+    members: Annotated[list[str], doc("Peer addresses of all members.", ["localhost:8001"])]
+    peers: Annotated[list[Peer], doc("On the leader: its followers. Empty on other nodes.")]
+
+
+class StoreItem(Model, frozen=True, kw_only=True):
+    """Statistics of the responding node's store."""
+
+    keys: KeyCount
+    size_bytes: StoreBytes
+    quota_bytes: QuotaBytes
+    is_full: IsFull
+    revision: Revision
+    compacted_revision: Annotated[int, doc("Oldest revision that can be read.", 12)]
+    history_revisions: Annotated[int, doc("Number of revisions in the history.", 30)]
+    history_bytes: Annotated[int, doc("Size of the history.", 8192)]
+    leases: Annotated[int, doc("Number of leases.", 3)]
+    watchers: Annotated[int, doc("Number of watches open on this node.", 5)]
+    format_level: Annotated[
+        int,
+        doc(
+            "Format version of the stored data. It is raised when all members support the next "
+            "version. Older releases cannot join after that.",
+            4,
+        ),
+    ]
+    format_level_max: Annotated[int, doc("Newest format version that this node supports.", 4)]
+
+
+class ClusterInfoResponse(NodeResponse, frozen=True, kw_only=True):
+    """The state of the responding node."""
+
+    info: NodeInfo
+    store: StoreItem
+
+
+class RoleChangeItem(Model, frozen=True):
+    """A change of a member's Raft state."""
+
+    state: Annotated[str, doc("The new state.", "leader")]
+    term: Term
+    age_ms: Annotated[int, doc("Milliseconds since the change.", 13000)]
+
+
+class MemberStoreItem(Model, frozen=True):
+    """The size of a member's store."""
+
+    keys: KeyCount
+    size_bytes: StoreBytes
+    quota_bytes: QuotaBytes
+    is_full: IsFull
+
+
+class MemberStatusItem(Model, frozen=True, kw_only=True):
+    """The status of a member. Fields that it has not reported recently are null.
+
+    `recent` and `release` keep their last known values.
+    """
+
+    id: MemberId
+    name: MemberName
+    address: PeerAddress
+    url: Annotated[str | None, doc("Its REST_URL, if set.", "https://node1.kv.example/")]
+    role: MemberRole
+    state: Annotated[
+        str, doc("`leader`, `follower`, `pre-candidate`, `candidate` or `unknown`.", "leader")
+    ]
+    answers: Annotated[bool, doc("Whether it responds to this node or to the leader.")]
+    age_ms: Annotated[
+        int | None, doc("Milliseconds since either heard from it. 0 for this node.", 120)
+    ]
+    refusal: Annotated[str | None, doc("Why it stopped serving, or null if it is serving.", None)]
+    mismatches: Annotated[
+        int | None, doc("Number of state hash mismatches it has found since all voters agreed.")
+    ]
+    is_disk_stalled: Annotated[
+        bool | None, doc("Whether a log write is taking longer than an election timeout.", False)
+    ]
+    term: Annotated[int | None, doc("Raft term.", 3)]
+    commit_index: Annotated[int | None, doc("Last committed log index.", 118)]
+    last_applied: Annotated[int | None, doc("Last applied log index.", 118)]
+    last_index: Annotated[int | None, doc("Last log index on that member.", 118)]
+    lag: Annotated[int | None, doc("Number of log entries that it lacks.", 0)]
+    store: MemberStoreItem | None
+    sync_ms: Annotated[float | None, doc("Recent duration of a log fsync.", 1.7)]
+    memory_bytes: Annotated[int | None, doc("Memory used by the process.", 133000000)]
+    disk_free_bytes: Annotated[int | None, doc("Free space for DATA_DIR.", 9000000000)]
+    release: Annotated[str | None, doc("Its kvorum version, unless too old to report it.", "0.3.0")]
+    up_ms: Annotated[int | None, doc("Milliseconds since it started.", 600000)]
+    recent: Annotated[list[RoleChangeItem], doc("Its last 32 changes of `state`, newest first.")]
+
+
+class FindingItem(Model, frozen=True):
+    """A health issue that needs an operator's attention."""
+
+    kind: Annotated[str, doc("Machine-readable type.", "unreachable")]
+    severity: Annotated[str, doc("`critical` or `warning`.", "warning")]
+    text: Annotated[str, doc("Human-readable description.")]
+    runbook: Annotated[str, doc("Path of the runbook.", "docs/runbooks/member-down.md")]
+
+
+class ClusterStatusResponse(NodeResponse, frozen=True, kw_only=True):
+    """The status of the cluster, as the responding node sees it."""
+
+    node_id: OwnName
+    cluster_id: ClusterId
+    term: Term
+    last_contact_ms: Annotated[
+        int | None,
+        doc(
+            "Milliseconds since this node last heard from a leader. 0 on the leader, and null if "
+            "there has been no contact since the node started.",
+            12,
+        ),
+    ]
+    is_joint: IsJoint
+    store: StoreItem
+    members: list[MemberStatusItem]
+    findings: Annotated[list[FindingItem], doc("Health issues, most severe first.")]
+
+
+class ClusterController(Controller):
+    path = "/cluster"
+    tags = ("cluster",)
+
+    @get("/status", operation_id="clusterStatus", responses=errors())
+    async def status(self, kv: Kv) -> ClusterStatusResponse:
+        """Get the health of the cluster.
+
+        Returns the state of every member, and any health issues. Works without a leader.
+        """
+        overview = await kv.overviews.look()
+        return ClusterStatusResponse(
+            **leader_fields(kv),
+            node_id=kv.node_id,
+            cluster_id=overview.membership.cluster_id,
+            term=kv.term,
+            last_contact_ms=kv.staleness().last_contact_ms,
+            is_joint=overview.membership.is_joint,
+            store=convert(kv.store_info(), StoreItem, from_attributes=True),
+            members=[_member_status(member) for member in overview.members],
+            findings=convert(overview.findings, list[FindingItem], from_attributes=True),
+        )
+
+    @get("/info", operation_id="clusterInfo", responses=errors())
+    async def info(self, kv: Kv) -> ClusterInfoResponse:
+        """Get the state of this node.
+
+        Returns at once, and works without a leader.
+        """
+        leader, info = leader_fields(kv), kv.cluster_info()
+        peers = {peer.address: peer for peer in info.peers}
+        # The leader has no progress record for itself.
+        progress = [peers.get(member) for member in info.members] if leader["is_leader"] else []
+        node = NodeInfo(
+            node_id=info.node_id,
+            cluster_id=info.cluster_id,
+            role=info.role,
+            current_term=info.current_term,
+            commit_index=info.commit_index,
+            last_applied=info.last_applied,
+            last_index=info.last_index,
+            last_term=info.last_term,
+            revision=info.revision,
+            next_index=[peer.next_index if peer else info.last_index + 1 for peer in progress],
+            match_index=[peer.match_index if peer else info.last_index for peer in progress],
+            members=list(info.members),
+            peers=convert(info.peers, list[Peer], from_attributes=True),
+        )
+        store = convert(kv.store_info(), StoreItem, from_attributes=True)
+        return ClusterInfoResponse(**leader, info=node, store=store)
+
+
+def _member_status(member: MemberStatus) -> MemberStatusItem:
+    view, report = member.view, member.report
+    store = None if report is None else report.store
+    return MemberStatusItem(
+        id=view.member,
+        name=view.name,
+        address=view.address,
+        url=member.url or None,
+        role=view.role,
+        state="unknown" if report is None else report.state,
+        answers=member.answers,
+        age_ms=member.age_ms,
+        refusal=None if report is None else report.refusal or None,
+        mismatches=None if report is None else report.mismatches,
+        is_disk_stalled=None if report is None else report.is_disk_stalled,
+        term=None if report is None else report.term,
+        commit_index=None if report is None else report.commit_index,
+        last_applied=None if report is None else report.last_applied,
+        last_index=None if report is None else report.last_index,
+        lag=member.lag,
+        store=None if store is None else convert(store, MemberStoreItem, from_attributes=True),
+        sync_ms=None if report is None else report.sync_ms,
+        memory_bytes=None if report is None else report.memory_bytes,
+        disk_free_bytes=None if report is None else report.disk_free_bytes,
+        release=member.release or None,
+        up_ms=None if report is None else report.up_ms,
+        recent=convert(member.recent, list[RoleChangeItem], from_attributes=True),
+    )
+
+
+# --- Membership ------------------------------------------------------------------------
+
+
+class Member(Model, frozen=True, kw_only=True):
+    """A member. Fields that only the leader knows are null on other nodes."""
+
+    id: MemberId
+    name: MemberName
+    address: PeerAddress
+    role: MemberRole
+    is_leader: Annotated[bool, doc("Whether this node considers it the leader.")]
+    active: Annotated[bool | None, doc("Whether it responded within the last election timeout.")]
+    match_index: Annotated[int | None, doc("Last log index known to be replicated there.", 118)]
+    lag: Annotated[int | None, doc("Number of log entries it lacks, except very recent ones.", 0)]
+
+
+class MembersResponse(NodeResponse, frozen=True, kw_only=True):
+    """The current membership on the responding node."""
+
+    cluster_id: ClusterId
+    index: Annotated[
+        int,
+        doc(
+            "Log index of this membership, or of the snapshot that includes it. 0 for the initial "
+            "members.",
+            31,
+        ),
+    ]
+    is_joint: IsJoint
+    member: Annotated[Member, doc("The member that was added or promoted.")] | UnsetType = UNSET
+    members: list[Member]
+
+
+class LeadershipResponse(NodeResponse, frozen=True):
+    """The new leader."""
+
+
+class MemberBody(RequestBody, frozen=True):
+    """A new member. `address` must be its SELF_ADDRESS."""
+
+    example: ClassVar = {"address": "localhost:8006"}
+
+    address: PeerAddress
+
+
+class TransferBody(RequestBody, frozen=True):
+    """The next leader."""
+
+    example: ClassVar = {"target": "Node-2"}
+
+    target: Annotated[
+        str | None, doc("Id, address or name of a voter. If null, the leader chooses.", "Node-2")
+    ] = None
+
+
+class DrainBody(RequestBody, frozen=True):
+    """The duration of a drain."""
+
+    example: ClassVar = {"seconds": 30}
+
+    seconds: Annotated[float, doc("0 ends the drain.", 30, minimum=0, maximum=DRAIN_S_MAX)]
+
+
+MemberInPath = Annotated[
+    str,
+    in_path(
+        "id",
+        "Id, address or name (SELF_ID) of a member, percent-encoded: `#` is `%23`. An address or "
+        "name that matches several members returns 409.",
+        "Node-3",
+    ),
+]
+_CHANGE_ERRORS = (CONFLICT, NO_LEADER, CHANGE_UNCONFIRMED)
+_ANY_TARGET = TransferBody()
+
+
+class MemberController(Controller):
+    path = "/cluster"
+    tags = ("cluster",)
+
+    @get("/members", operation_id="clusterMembers", responses=errors())
+    async def list_members(self, kv: Kv) -> MembersResponse:
+        """List the members.
+
+        Returns at once, and works without a leader. Only the leader knows which members are active
+        and how far they lag.
+        """
+        return _members(kv, kv.members())
+
+    @post("/members", operation_id="addMember", responses=errors(*BODY_ERRORS, *_CHANGE_ERRORS))
+    async def add(self, kv: Kv, data: JSONBody[MemberBody]) -> MembersResponse:
+        """Add a learner.
+
+        A learner replicates the log but is not part of the quorum. Start its node, and promote it
+        when it has caught up. A node that was removed earlier moves its old data aside
+        automatically. Returns 409 if a member has this address.
+        """
+        try:
+            address = peer_address(data.address)
+        except ValueError as error:
+            raise InvalidRequest(f"address: {error}") from error
+        view = await _confirmed(kv.change_members(AddLearner(address)))
+        return _members(kv, view, next((m for m in view.members if m.address == address), None))
+
+    @delete(
+        "/members/{id:str}",
+        operation_id="removeMember",
+        status_code=200,
+        responses=errors(UNKNOWN_MEMBER, *_CHANGE_ERRORS),
+    )
+    async def remove(self, kv: Kv, member: MemberInPath) -> MembersResponse:
+        """Remove a member.
+
+        Its node stops serving permanently. A removed leader hands over when the change completes.
+        Returns 409 for the last voter.
+        """
+        node = await _resolve(kv, member)
+        return _members(kv, await _confirmed(kv.change_members(Remove(node))))
+
+    @post(
+        "/members/{id:str}/promote",
+        operation_id="promoteMember",
+        status_code=200,
+        responses=errors(UNKNOWN_MEMBER, *_CHANGE_ERRORS),
+    )
+    async def promote(self, kv: Kv, member: MemberInPath) -> MembersResponse:
+        """Promote a learner to a voter.
+
+        Returns after joint consensus has ended, or with 409 if the learner is lagging.
+        """
+        node = await _resolve(kv, member)
+        view = await _confirmed(kv.change_members(Promote(node)))
+        return _members(kv, view, next((m for m in view.members if m.member == node), None))
+
+    @post(
+        "/members/{id:str}/drain",
+        operation_id="drainMember",
+        status_code=200,
+        responses=errors(*BODY_ERRORS, UNKNOWN_MEMBER, *_CHANGE_ERRORS),
+    )
+    async def drain(
+        self, kv: Kv, member: MemberInPath, data: JSONBody[DrainBody]
+    ) -> MembersResponse:
+        """Move clients away from a node before removing it.
+
+        Send this to that node; others return 409. During the drain, `/readyz` returns 503 and each
+        connection is closed after its next response. Requests are still served.
+        """
+        if not 0 <= data.seconds <= DRAIN_S_MAX:
+            raise InvalidRequest(f"seconds must be 0 to {DRAIN_S_MAX}, not {data.seconds:g}")
+        kv.drain_member(await _resolve(kv, member), data.seconds)
+        return _members(kv, kv.members())
+
+    @post(
+        "/transfer",
+        operation_id="transferLeadership",
+        status_code=200,
+        responses=errors(*BODY_ERRORS, UNKNOWN_MEMBER, *_CHANGE_ERRORS),
+    )
+    async def transfer(
+        self, kv: Kv, data: JSONBody[TransferBody] = _ANY_TARGET
+    ) -> LeadershipResponse:
+        """Transfer leadership.
+
+        Returns when another node leads. Writes pause for about the duration of one write.
+        """
+        target = None if data.target is None else await _resolve(kv, data.target)
+        leadership = await _confirmed(kv.transfer_leadership(target))
+        return LeadershipResponse(is_leader=leadership.is_leader, leader_id=leadership.leader_id)
+
+
+def find_member(view: MembersView, name: str) -> MemberView:
+    """Find a member by its id, address or name.
+
+    Only ids are unique: a member and its replacement share their address and name for a while.
+    """
+    try:
+        address = canonical_address(name)
+    except ValueError:
+        address = None
+    found = [member for member in view.members if member.member == name] or [
+        member
+        for member in view.members
+        if (name and member.name == name) or member.address == address
+    ]
+    if len(found) == 1:
+        return found[0]
+    if found:
+        raise Conflict(f"{name} matches several members: {_listed(found)}; give the id of one")
+    raise RequestFailed(
+        UNKNOWN_MEMBER,
+        f"no member has the id, address or name {name[:80]!r}; "
+        f"the members are {_listed(view.members)}",
+    )
+
+
+def _listed(members: Sequence[MemberView]) -> str:
+    return ", ".join(
+        f"{each.member} ({each.name})" if each.name else each.member for each in members
+    )
+
+
+async def _resolve(kv: KvService, name: str) -> NodeId:
+    await kv.catch_up()
+    return NodeId(find_member(kv.members(), name).member)
+
+
+async def _confirmed(change: Awaitable[_T]) -> _T:
+    """Await a change. It has no request id, so a timeout needs different advice than a write's."""
+    try:
+        return await change
+    except OutcomeUnknown as error:
+        raise RequestFailed(
+            CHANGE_UNCONFIRMED,
+            f"{error}. The change may or may not take effect: check GET /cluster/members before "
+            "you retry",
+        ) from error
+
+
+def _members(
+    kv: KvService, view: MembersView, subject: MemberView | None = None
+) -> MembersResponse:
+    return MembersResponse(
+        **leader_fields(kv),
+        cluster_id=view.cluster_id,
+        index=view.index,
+        is_joint=view.is_joint,
+        member=UNSET if subject is None else _member(subject),
+        members=[_member(member) for member in view.members],
+    )
+
+
+def _member(member: MemberView) -> Member:
+    return Member(
+        id=member.member,
+        name=member.name,
+        address=member.address,
+        role=member.role,
+        is_leader=member.is_leader,
+        active=member.active,
+        match_index=member.match_index,
+        lag=member.lag,
+    )

@@ -1,0 +1,832 @@
+"""Controllers for single keys, ranges, history, transactions and request outcomes."""
+
+import asyncio
+import logging
+from asyncio import Future
+from collections.abc import Sequence
+from typing import Annotated, Any
+
+from litestar import Controller, delete, get, patch, post, put
+from litestar.params import JSONBody
+from msgspec import UNSET, Raw, UnsetType
+
+from kvorum.errors import InvalidRequest, PermissionDenied, Rejected
+from kvorum.mvcc.commands import DELETE_KEYS_MAX, Compare, DeleteOp, Field, PutOp, Relation
+from kvorum.mvcc.types import (
+    EVERYTHING,
+    READ_MISSING_MESSAGE,
+    SUCCESS_MESSAGE,
+    KeyRange,
+    Outcome,
+    Record,
+    Status,
+    single_key,
+)
+from kvorum.node.options import RANGE_KEYS_MAX
+from kvorum.node.reads import RANGE_BYTES_MAX
+from kvorum.node.service import KvService
+from kvorum.node.types import KeyRead, ReadResult
+from kvorum.rest import schemas
+from kvorum.rest.errors import (
+    COMPACTED,
+    CONFLICT,
+    FULL,
+    KEY_NOT_FOUND,
+    LEASE_NOT_FOUND,
+    NO_LEADER,
+    PRECONDITION_FAILED,
+    TOO_LARGE,
+    VALUE_MISMATCH,
+    command_error,
+    command_location,
+    replay_headers,
+)
+from kvorum.rest.framework import (
+    Consistency,
+    Kv,
+    Limit,
+    PreviewLength,
+    Previous,
+    Request,
+    RequestId,
+    Response,
+    SelectEnd,
+    SelectKey,
+    SelectPrefix,
+    SelectStart,
+    in_header,
+    in_path,
+    in_query,
+)
+from kvorum.rest.headers import (
+    REVISION_MAX,
+    parse_media_type,
+    parse_request_id,
+    preconditions,
+    prefers_async,
+)
+from kvorum.rest.keys import (
+    NULL,
+    authorize_write,
+    key_text,
+    new_value,
+    preview_fields,
+    read_response,
+    record_fields,
+    staleness_fields,
+    submit_write,
+    swap_values,
+    with_lifetime,
+    write_response,
+)
+from kvorum.rest.openapi import (
+    ACCEPTED,
+    BODY_ERRORS,
+    ETAG,
+    NOT_MODIFIED,
+    READ_ERRORS,
+    REPLAYED,
+    WRITE_ERRORS,
+    errors,
+    header,
+)
+from kvorum.rest.ranges import (
+    SLICE_ITEMS,
+    new_level_cursor,
+    page_items,
+    page_response,
+    plan_listing,
+    read_page,
+)
+from kvorum.rest.schemas import (
+    PAGE_LIMIT,
+    AcceptedResponse,
+    BatchBody,
+    BatchResponse,
+    CountResponse,
+    FolderItem,
+    HistoryItem,
+    HistoryResponse,
+    KeysDeletedResponse,
+    KeysResponse,
+    KeyValue,
+    LevelResponse,
+    PutBody,
+    ReadResponse,
+    SwapBody,
+    TxnBody,
+    TxnResponse,
+    WriteResponse,
+    common_fields,
+    doc,
+    leader_fields,
+)
+from kvorum.rest.txn import batch_response, parse_batch, parse_txn, txn_response
+from kvorum.rest.types import (
+    CHARACTER_BYTES_MAX,
+    KeyWrite,
+    LevelCursor,
+    ListQuery,
+    NewValue,
+    Selection,
+)
+from kvorum.rest.urls import SELECTORS, check_length
+
+_log = logging.getLogger("kvorum.rest")
+
+# --- /key/{key} ------------------------------------------------------------------------
+
+Key = Annotated[
+    str,
+    in_path(
+        "key",
+        "Percent-encoded UTF-8, at most KEY_BYTES_MAX bytes (default 1024) after decoding. It may "
+        "contain `/`, encoded or not, and is never normalized: `a//b` and `a/b` are two keys.",
+        "colour",
+    ),
+]
+AtRevision = Annotated[
+    int | None,
+    in_query(
+        "Read as of this revision. A node that has not reached it yet waits for it.",
+        ge=1,
+        le=REVISION_MAX,
+    ),
+]
+KeyLease = Annotated[
+    str | None,
+    in_query("For raw values: the lease to attach the key to.", pattern=schemas.LEASE_PATTERN),
+]
+KeyTtl = Annotated[
+    float | None,
+    in_query(
+        "For raw values: delete the key after this many seconds, unless it is written again. "
+        "Cannot be combined with `lease`.",
+        "ttlSeconds",
+        minimum=1,
+        maximum=schemas.TTL_S_MAX,
+    ),
+]
+_TAG_PATTERN = '^([*]|"[1-9][0-9]{0,17}")?$'
+IfMatch = Annotated[
+    str | None,
+    in_header(
+        "If-Match",
+        'Write only if the key has this ETag (its `modRevision`, as in `"42"`). `*` requires the '
+        "key to exist.",
+        pattern=_TAG_PATTERN,
+    ),
+]
+IfNoneMatch = Annotated[
+    str | None,
+    in_header(
+        "If-None-Match",
+        "Write only if the key does not have this ETag. `*` requires the key not to exist.",
+        pattern=_TAG_PATTERN,
+    ),
+]
+CachedTag = Annotated[
+    str | None, in_header("If-None-Match", "Return 304 if the key still has this ETag.")
+]
+Prefer = Annotated[
+    str | None,
+    in_header(
+        "Prefer",
+        "`respond-async` (RFC 7240) returns 202 at once. Look up the outcome at "
+        "`/command/{requestId}`.",
+    ),
+]
+_KEY_WRITE_ERRORS = (CONFLICT, PRECONDITION_FAILED, TOO_LARGE, *WRITE_ERRORS)
+_PUT_RESPONSES = ACCEPTED | errors(*_KEY_WRITE_ERRORS, *BODY_ERRORS, LEASE_NOT_FOUND, FULL)
+
+
+class KeyController(Controller):
+    path = "/key/{key:str}"
+    tags = ("keys",)
+    opt = {  # noqa: RUF012 - Litestar declares it as an instance attribute
+        "hints": {
+            "revision": 'to write only if the key is unchanged, send If-Match: "<modRevision>"',
+            **dict.fromkeys(("prefix", "start", "end"), "to read or delete a range, use /keys"),
+        }
+    }
+
+    @get(
+        operation_id="getKey",
+        responses=ACCEPTED
+        | NOT_MODIFIED
+        | errors(KEY_NOT_FOUND, COMPACTED, TOO_LARGE, *READ_ERRORS),
+        response_headers=[
+            ETAG,
+            header("Kvorum-Revision", "Raw values: the revision of the store.", 42),
+            header("Kvorum-Mod-Revision", "Raw values: the revision of the last write.", 42),
+            header("Kvorum-Create-Revision", "Raw values: the revision that created the key.", 7),
+            header("Kvorum-Version", "Raw values: the number of writes since creation.", 3),
+        ],
+        response_description="The value.",
+    )
+    async def get_key(
+        self,
+        request: Request,
+        kv: Kv,
+        request_id: RequestId,
+        key: Key,
+        consistency: Consistency = "linearizable",
+        revision: AtRevision = None,
+        if_none_match: CachedTag = None,
+        prefer: Prefer = None,
+    ) -> Response[ReadResponse | bytes]:
+        """Read a key.
+
+        If `Accept` excludes JSON, for example `application/octet-stream`, the response is the raw
+        value with the media type it was stored with. With `Prefer: respond-async`, fetch the value
+        from `/command/{requestId}` on the same node.
+        """
+        name, stale = _key_bytes(request, key), consistency == "stale"
+        if revision:
+            result = await kv.read_at(request_id, name, revision, stale=stale)
+        elif stale:
+            result = kv.get_stale(request_id, name)
+        elif prefers_async(_raw(prefer)):
+            return _accepted(kv, request_id, kv.get(request_id, name, is_awaited=True))
+        else:
+            result = await kv.get(request_id, name)
+        accept = request.header(b"accept")
+        return Response(read_response(kv, name, result, accept, _raw(if_none_match)))
+
+    @put(operation_id="putKeyAgain", responses=_PUT_RESPONSES, response_headers=[REPLAYED])
+    async def put_key(
+        self,
+        request: Request,
+        kv: Kv,
+        request_id: RequestId,
+        key: Key,
+        data: JSONBody[PutBody | bytes] = b"",
+        lease: KeyLease = None,
+        ttl_seconds: KeyTtl = None,
+        previous: Previous = False,
+        if_match: IfMatch = None,
+        if_none_match: IfNoneMatch = None,
+        prefer: Prefer = None,
+    ) -> Response[WriteResponse]:
+        """Set a key to JSON or to raw bytes.
+
+        A JSON body, including a `+json` type, is handled as in POST. A body of any other type is
+        stored as it is, except that forms are rejected. To store bytes with a `+json` type, use
+        `valueBase64` and `contentType`.
+        """
+        name = _key_bytes(request, key)
+        if isinstance(data, bytes):
+            new = NewValue(data, parse_media_type(request.header(b"content-type"), "Content-Type"))
+        else:
+            new = new_value(data, request.options.value_bytes_max)
+        conditions = preconditions(name, _raw(if_match), _raw(if_none_match))
+        write = KeyWrite(name, with_lifetime(new, lease, ttl_seconds), None, conditions, previous)
+        return await _write(kv, request_id, write, prefer)
+
+    @post(
+        operation_id="putKey",
+        status_code=200,
+        responses=_PUT_RESPONSES,
+        response_headers=[REPLAYED],
+    )
+    async def post_key(
+        self,
+        request: Request,
+        kv: Kv,
+        request_id: RequestId,
+        key: Key,
+        data: JSONBody[PutBody],
+        lease: KeyLease = None,
+        ttl_seconds: KeyTtl = None,
+        previous: Previous = False,
+        if_match: IfMatch = None,
+        if_none_match: IfNoneMatch = None,
+        prefer: Prefer = None,
+    ) -> Response[WriteResponse]:
+        """Set a key.
+
+        Creates the key or replaces its value, and returns after the write is applied.
+        """
+        name, new = _key_bytes(request, key), new_value(data, request.options.value_bytes_max)
+        conditions = preconditions(name, _raw(if_match), _raw(if_none_match))
+        write = KeyWrite(name, with_lifetime(new, lease, ttl_seconds), None, conditions, previous)
+        return await _write(kv, request_id, write, prefer)
+
+    @patch(
+        operation_id="compareAndSetKey",
+        responses=ACCEPTED
+        | errors(*_KEY_WRITE_ERRORS, *BODY_ERRORS, KEY_NOT_FOUND, VALUE_MISMATCH, FULL),
+        response_headers=[REPLAYED],
+    )
+    async def swap_key(
+        self,
+        request: Request,
+        kv: Kv,
+        request_id: RequestId,
+        key: Key,
+        data: JSONBody[SwapBody],
+        previous: Previous = False,
+        if_match: IfMatch = None,
+        prefer: Prefer = None,
+    ) -> Response[WriteResponse]:
+        """Compare and set a key.
+
+        Stores `newValue` if the key's value equals `oldValue`. Values are compared deeply: `1`
+        equals `1.0`, and the order of an object's fields is irrelevant. The key keeps its lease.
+        """
+        name = _key_bytes(request, key)
+        new, expected = swap_values(data, request.options.value_bytes_max)
+        write = KeyWrite(name, new, expected, preconditions(name, _raw(if_match), b""), previous)
+        return await _write(kv, request_id, write, prefer)
+
+    @delete(
+        operation_id="deleteKey",
+        status_code=200,
+        responses=ACCEPTED | errors(*_KEY_WRITE_ERRORS, KEY_NOT_FOUND),
+        response_headers=[REPLAYED],
+    )
+    async def delete_key(
+        self,
+        request: Request,
+        kv: Kv,
+        request_id: RequestId,
+        key: Key,
+        previous: Previous = False,
+        if_match: IfMatch = None,
+        if_none_match: IfNoneMatch = None,
+        prefer: Prefer = None,
+    ) -> Response[WriteResponse]:
+        """Delete a key.
+
+        Returns after the deletion is applied.
+        """
+        name = _key_bytes(request, key)
+        conditions = preconditions(name, _raw(if_match), _raw(if_none_match))
+        return await _write(
+            kv, request_id, KeyWrite(name, None, None, conditions, previous), prefer
+        )
+
+
+def _key_bytes(request: Request, key: str) -> bytes:
+    return check_length(key.encode(), "the key", request.options.key_bytes_max)
+
+
+def _raw(header_value: str | None) -> bytes:
+    return header_value.encode("latin-1") if header_value else b""
+
+
+async def _write(
+    kv: KvService, request_id: str, write: KeyWrite, prefer: str | None
+) -> Response[WriteResponse]:
+    kv = authorize_write(kv, write)
+    if write.expected is not None and any(c.field is Field.MOD_REVISION for c in write.conditions):
+        future = await _submit_conditional_swap(kv, request_id, write)
+    else:
+        future = submit_write(kv, request_id, write)
+    if not write.previous and prefers_async(_raw(prefer)):  # A 202 could not return ``previous``.
+        return _accepted(kv, request_id, future)
+    return Response(write_response(kv, write, await future))
+
+
+async def _submit_conditional_swap(
+    kv: KvService, request_id: str, write: KeyWrite
+) -> "Future[Outcome]":
+    """Submit a swap with If-Match as a transaction.
+
+    A swap keeps the key's lease and never matches a non-JSON value. Both can be read beforehand,
+    because neither can change while If-Match holds.
+    """
+    key, (if_match,) = write.key, write.conditions
+    assert write.new is not None, "a swap has a new value"
+    assert write.expected is not None, "a swap has an expected value"
+    compares = [if_match, Compare(key, Field.VALUE, Relation.EQUAL, write.expected)]
+    read, lease = await kv.range(request_id, single_key(key), limit=1), ""
+    for _, record in read.page.items:
+        if record.mod_revision == if_match.operand:
+            lease = record.lease
+            if record.content_type:
+                compares.append(Compare(key, Field.VERSION, Relation.LESS, 0))  # Never true.
+    return kv.write(request_id, tuple(compares), (PutOp(key, write.new.value, lease),))
+
+
+def _accepted(kv: KvService, request_id: str, future: "Future[Any]") -> Response[Any]:
+    """Return 202 (RFC 7240), unless the request has already failed."""
+    if future.done():
+        future.result()
+    else:
+        future.add_done_callback(_log_failure)
+    headers = (
+        (b"location", command_location(request_id).encode("ascii")),
+        (b"preference-applied", b"respond-async"),
+    )
+    return Response(AcceptedResponse(**common_fields(kv, request_id)), headers, status_code=202)
+
+
+def _log_failure(future: "Future[Any]") -> None:
+    if not future.cancelled() and (error := future.exception()) is not None:
+        _log.debug("a request failed after its 202 response: %s", error)
+
+
+# --- /keys and /history ----------------------------------------------------------------
+
+PageLimit = Annotated[
+    int,
+    in_query(
+        "Maximum number of keys to return. A page of large values ends earlier.",
+        ge=1,
+        le=RANGE_KEYS_MAX,
+    ),
+]
+PageCursor = Annotated[
+    str | None,
+    in_query(
+        "The `cursor` of the previous page. It determines the range, revision and direction, so "
+        "those parameters may be omitted."
+    ),
+]
+Reverse = Annotated[bool, in_query("List the keys in descending order.")]
+KeysOnly = Annotated[bool, in_query("Omit the values.", "keysOnly")]
+CountOnly = Annotated[
+    bool,
+    in_query(
+        "Only count the keys, and with `delimiter` those of each folder. Cannot be combined with "
+        "paging parameters.",
+        "countOnly",
+    ),
+]
+Offset = Annotated[
+    int | None,
+    in_query(
+        "Skip this many keys of the current range, and return the range's `count`. Cannot be "
+        "combined with `cursor` or `revision`.",
+        ge=0,
+        le=REVISION_MAX,
+    ),
+]
+Delimiter = Annotated[
+    str | None,
+    in_query(
+        "One character, such as `/`. List the keys directly below `prefix`, and group deeper keys "
+        "into `folders`. A page scans about 50,000 keys, at the current revision.",
+        max_length=1,
+    ),
+]
+Contains = Annotated[
+    str | None,
+    in_query(
+        "Return only keys that contain this text after `prefix`. A page scans about 10,000 keys, "
+        "so it may be empty and still have a `cursor`. Repeat this parameter with the cursor."
+    ),
+]
+DeleteLimit = Annotated[
+    int | None,
+    in_query(
+        "Delete at most this many keys. Without it, a range of more than 10,000 keys is rejected.",
+        ge=1,
+        le=RANGE_KEYS_MAX,
+    ),
+]
+DeleteAll = Annotated[bool, in_query("Confirm that every key is to be deleted.", "all")]
+HistoryKey = Annotated[str, in_query("The key.", min_length=1, examples=["colour"])]
+Before = Annotated[
+    int | None, in_query("Return only changes before this revision.", ge=1, le=REVISION_MAX)
+]
+
+
+class RangeController(Controller):
+    tags = ("keys",)
+
+    @get(
+        "/keys",
+        operation_id="listKeys",
+        responses=errors(COMPACTED, TOO_LARGE, *READ_ERRORS),
+        response_description="A page of keys, one level with `delimiter`, or a count.",
+    )
+    async def list_keys(
+        self,
+        request: Request,
+        kv: Kv,
+        request_id: RequestId,
+        key: SelectKey = None,
+        prefix: SelectPrefix = None,
+        start: SelectStart = None,
+        end: SelectEnd = None,
+        limit: PageLimit = PAGE_LIMIT,
+        cursor: PageCursor = None,
+        reverse: Reverse = False,
+        keys_only: KeysOnly = False,
+        count_only: CountOnly = False,
+        offset: Offset = None,
+        delimiter: Delimiter = None,
+        contains: Contains = None,
+        preview: PreviewLength = None,
+        revision: AtRevision = None,
+        consistency: Consistency = "linearizable",
+    ) -> KeysResponse | LevelResponse | CountResponse:
+        """List keys in order.
+
+        Select keys with one of `key`, `prefix` and `start`/`end`; the default is all keys. Follow
+        `cursor` to get the next page. All pages of a listing show the same revision, on any node.
+        """
+        query = ListQuery(
+            selection=request.selection(key, prefix, start, end),
+            limit=limit,
+            cursor=(cursor or "").encode(),
+            reverse=reverse,
+            keys_only=keys_only,
+            count_only=count_only,
+            offset=offset,
+            delimiter=(delimiter or "").encode(),
+            contains=(contains or "").encode(),
+            preview=preview or 0,
+            revision=revision or 0,
+            stale=consistency == "stale",
+        )
+        listing = plan_listing(query)
+        if isinstance(listing, LevelCursor):
+            return await _list_level(kv, request_id, query, listing)
+        if count_only:
+            counted = await kv.count(
+                request_id, listing.rest, revision=listing.revision, stale=query.stale
+            )
+            return CountResponse(
+                **common_fields(kv, request_id),
+                count=counted.count,
+                revision=counted.revision,
+                **staleness_fields(counted.staleness),
+            )
+        reading: Future[KeyRead] = asyncio.get_running_loop().create_future()
+        read_page(kv, reading, request_id, query, listing)
+        read = await reading
+        return page_response(kv, read, listing, await _items(read.page.items, query))
+
+    @delete(
+        "/keys",
+        operation_id="deleteKeys",
+        status_code=200,
+        responses=errors(CONFLICT, TOO_LARGE, *WRITE_ERRORS),
+        response_headers=[REPLAYED],
+    )
+    async def delete_keys(
+        self,
+        request: Request,
+        kv: Kv,
+        request_id: RequestId,
+        key: SelectKey = None,
+        prefix: SelectPrefix = None,
+        start: SelectStart = None,
+        end: SelectEnd = None,
+        limit: DeleteLimit = None,
+        everything: DeleteAll = False,
+    ) -> Response[KeysDeletedResponse]:
+        """Delete a range of keys.
+
+        Select keys with one of `key`, `prefix` and `start`/`end`. They are deleted at one
+        revision. Deleting every key requires `all=true`.
+        """
+        selection = request.selection(key, prefix, start, end) or Selection(EVERYTHING)
+        if everything and selection.range != EVERYTHING:
+            raise InvalidRequest("all=true deletes every key; omit it to delete only some")
+        if not everything and selection.range == EVERYTHING:
+            raise InvalidRequest(
+                f"this would delete every key; give {SELECTORS}, or confirm with all=true"
+            )
+        operation = DeleteOp(selection.range.start, selection.end, limit or 0)
+        outcome = await kv.write(request_id, (), (operation,))
+        if outcome.status is Status.TOO_MANY:
+            raise command_error(
+                outcome,
+                detail=f"the range has more than {DELETE_KEYS_MAX} keys, so nothing was deleted; "
+                f"give limit={DELETE_KEYS_MAX} or less, and repeat the request while more is true",
+            )
+        if outcome.status is not Status.SUCCESS:
+            raise command_error(outcome, expected=(Status.EXPIRED,))
+        is_at_limit = limit is not None and outcome.changed >= limit
+        more = is_at_limit and await _has_keys(kv, request_id, selection.range)
+        body = KeysDeletedResponse(
+            **common_fields(kv, request_id),
+            deleted=outcome.changed,
+            more=more,
+            revision=outcome.revision,
+        )
+        return Response(body, replay_headers(outcome))
+
+    @get(
+        "/history", operation_id="keyHistory", responses=errors(COMPACTED, TOO_LARGE, *READ_ERRORS)
+    )
+    async def history(
+        self,
+        request: Request,
+        kv: Kv,
+        request_id: RequestId,
+        key: HistoryKey,
+        before: Before = None,
+        limit: Limit = PAGE_LIMIT,
+        preview: PreviewLength = None,
+        consistency: Consistency = "linearizable",
+    ) -> HistoryResponse:
+        """List the changes of a key.
+
+        Returns writes and deletions, newest first, back to the last compaction. The list is empty
+        if the key never existed.
+        """
+        if not key:
+            raise InvalidRequest("key is empty; name the key whose history you want")
+        read = await kv.history(
+            request_id,
+            _key_bytes(request, key),
+            before=before or 0,
+            limit=limit + 1,
+            stale=consistency == "stale",
+        )
+        value_bytes_max = (preview or 0) * CHARACTER_BYTES_MAX or RANGE_BYTES_MAX
+        items, size = list[HistoryItem](), 0
+        for change in read.changes[:limit]:
+            if size >= RANGE_BYTES_MAX:
+                break
+            age_ms = None if change.time_ms is None else max(0, read.now_ms - change.time_ms)
+            if change.record is None:
+                items.append(HistoryItem(revision=change.revision, deleted=True, age_ms=age_ms))
+                continue
+            fields = preview_fields(change.record, preview or 0)
+            items.append(
+                HistoryItem(revision=change.revision, deleted=False, age_ms=age_ms, **fields)
+            )
+            size += min(len(change.record.value), value_bytes_max)
+        return HistoryResponse(
+            **common_fields(kv, request_id),
+            items=items,
+            more=len(read.changes) > len(items),
+            revision=read.revision,
+            **staleness_fields(read.staleness),
+        )
+
+
+async def _list_level(
+    kv: KvService, request_id: str, query: ListQuery, cursor: LevelCursor
+) -> LevelResponse:
+    read = await kv.level(
+        request_id,
+        cursor.prefix,
+        cursor.delimiter,
+        cursor.start,
+        limit=None if query.count_only else query.limit,
+        value_bytes_max=query.value_bytes_max,
+        stale=query.stale,
+    )
+    level = read.level
+    next_cursor: str | UnsetType = UNSET
+    if level.rest is not None:
+        next_cursor = new_level_cursor(cursor.prefix, cursor.delimiter, level.rest)
+    items = UNSET if query.count_only else await _items(level.items, query)
+    return LevelResponse(
+        **common_fields(kv, request_id),
+        items=items,
+        folders=[
+            FolderItem(prefix=key_text(folder.prefix), keys=folder.keys, offset=folder.offset)
+            for folder in level.folders
+        ],
+        count=level.count,
+        more=level.rest is not None,
+        cursor=next_cursor,
+        revision=level.revision,
+        **staleness_fields(read.staleness),
+    )
+
+
+async def _items(found: Sequence[tuple[bytes, Record]], query: ListQuery) -> list[KeyValue]:
+    """Convert a page in slices, so that a long one does not block the event loop."""
+    items: list[KeyValue] = []
+    for first in range(0, len(found), SLICE_ITEMS):
+        if first:
+            await asyncio.sleep(0)
+        items += page_items(found[first : first + SLICE_ITEMS], query)
+    return items
+
+
+async def _has_keys(kv: KvService, request_id: str, keys: KeyRange) -> bool:
+    """Return whether keys remain after a deletion, or True if that cannot be read.
+
+    The deletion has succeeded, so a stopping node or a missing read permission must not fail it.
+    """
+    try:
+        left = await kv.range(request_id, keys, limit=1, stale=True)
+    except (Rejected, PermissionDenied):
+        return True
+    return bool(left.page.items)
+
+
+# --- /txn and /batch -------------------------------------------------------------------
+
+_TXN_ERRORS = errors(*BODY_ERRORS, LEASE_NOT_FOUND, CONFLICT, *WRITE_ERRORS, FULL)
+
+
+class TxnController(Controller):
+    tags = ("keys",)
+    response_headers = (REPLAYED,)
+
+    @post("/txn", operation_id="txn", status_code=200, responses=_TXN_ERRORS)
+    async def txn(
+        self, request: Request, kv: Kv, request_id: RequestId, data: JSONBody[TxnBody]
+    ) -> Response[TxnResponse]:
+        """Run a transaction.
+
+        Runs `then` if all comparisons are true, and otherwise `else`, atomically and at one
+        revision. Reads see the store as it was before the writes. Both branches return 200; check
+        `succeeded`.
+        """
+        txn = parse_txn(data, request.options)
+        result = await kv.txn(request_id, txn.compares, txn.then, txn.orelse)
+        return Response(txn_response(kv, result.outcome, result.results))
+
+    @post("/batch", operation_id="batch", status_code=200, responses=_TXN_ERRORS)
+    async def batch(
+        self, request: Request, kv: Kv, request_id: RequestId, data: JSONBody[BatchBody]
+    ) -> Response[BatchResponse]:
+        """Write several keys atomically.
+
+        Applies all operations at one revision, or none of them.
+        """
+        outcome = await kv.write(request_id, (), parse_batch(data, request.options))
+        return Response(batch_response(kv, outcome))
+
+
+# --- /command/{id} ---------------------------------------------------------------------
+
+CommandId = Annotated[
+    str,
+    in_path(
+        "id",
+        "The `requestId` of a response, or the Idempotency-Key of a request, percent-encoded.",
+        "order-4711-put",
+        max_length=128,
+    ),
+]
+
+
+class CommandInfo(schemas.Model, frozen=True, kw_only=True):
+    """The outcome of a request. The key's revisions are present for a read that found it."""
+
+    found: Annotated[bool, doc("Whether the outcome is known.")]
+    value: Annotated[Raw, doc("The value that was read. Null for writes and non-JSON values.")]
+    value_base64: schemas.ValueBase64 | UnsetType = UNSET
+    content_type: schemas.ContentType | UnsetType = UNSET
+    message: schemas.Message
+    success: schemas.Success
+    changed: Annotated[
+        int | UnsetType,
+        doc(
+            "Number of keys written or deleted. A transaction that ran `else` may have changed "
+            "keys although `success` is false."
+        ),
+    ] = UNSET
+    revision: schemas.Revision | UnsetType = UNSET
+    create_revision: schemas.CreateRevision | UnsetType = UNSET
+    mod_revision: schemas.ModRevision | UnsetType = UNSET
+    version: schemas.Version | UnsetType = UNSET
+    lease: schemas.Lease | UnsetType = UNSET
+
+
+class CommandResponse(schemas.NodeResponse, frozen=True, kw_only=True):
+    """The outcome of a request, if it is known."""
+
+    info: CommandInfo
+
+
+class CommandController(Controller):
+    tags = ("commands",)
+
+    @get("/command/{id:str}", operation_id="findCommand", responses=errors(NO_LEADER))
+    async def find(
+        self, kv: Kv, command: CommandId, consistency: Consistency = "linearizable"
+    ) -> CommandResponse:
+        """Look up the outcome of a request.
+
+        The outcome of a write is available on every node for as long as outcomes are kept. The
+        result of a recent read is available on the node that served it. An unknown id returns 200
+        with `found: false`; unless `consistency=stale`, the node catches up first.
+        """
+        request_id = parse_request_id(command.encode(), "the request id")
+        known = kv.find_command(request_id)
+        if known is None and consistency != "stale":
+            await kv.catch_up()
+            known = kv.find_command(request_id)
+        return CommandResponse(**leader_fields(kv), info=_command_info(known))
+
+
+def _command_info(known: Outcome | ReadResult | None) -> CommandInfo:
+    if known is None:
+        return CommandInfo(found=False, value=NULL, message="request not found", success=False)
+    if isinstance(known, Outcome):
+        return CommandInfo(
+            found=True,
+            value=NULL,
+            message=known.message,
+            success=known.success,
+            changed=known.changed,
+            revision=known.revision,
+        )
+    fields: dict[str, Any] = {"value": NULL, "message": READ_MISSING_MESSAGE, "success": False}
+    if known.record is not None:
+        fields |= {"message": SUCCESS_MESSAGE, "success": True, **record_fields(known.record)}
+    return CommandInfo(found=True, revision=known.revision, **fields)

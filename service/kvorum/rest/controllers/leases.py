@@ -1,0 +1,250 @@
+"""The controller for leases."""
+
+from typing import Annotated, ClassVar
+
+from litestar import Controller, delete, get, post
+from litestar.params import JSONBody
+from msgspec import UNSET, UnsetType
+
+from kvorum.mvcc.types import Status
+from kvorum.node.locks import lease_of_request
+from kvorum.node.service import KvService
+from kvorum.rest.errors import CONFLICT, FULL, LEASE_NOT_FOUND, command_error, replay_headers
+from kvorum.rest.framework import Kv, Limit, RequestId, Response, in_path, in_query
+from kvorum.rest.keys import key_text, to_seconds, valid_lease, valid_ttl_ms
+from kvorum.rest.openapi import BODY_ERRORS, READ_ERRORS, REPLAYED, WRITE_ERRORS, errors, header
+from kvorum.rest.schemas import (
+    LEASE_PATTERN,
+    PAGE_LIMIT,
+    TTL_S_MAX,
+    IdentifiedResponse,
+    Model,
+    More,
+    RequestBody,
+    Revision,
+    common_fields,
+    doc,
+)
+
+LEASE_KEYS_MAX = 10_000
+
+LeaseId = Annotated[
+    str,
+    doc(
+        "Lease id: 1 to 64 letters, digits, dots, underscores or dashes.",
+        "worker-7",
+        pattern=LEASE_PATTERN,
+    ),
+]
+TtlSeconds = Annotated[
+    float,
+    doc(
+        "Time to live, from 1 second to 365 days. May be fractional.",
+        10,
+        minimum=1,
+        maximum=TTL_S_MAX,
+    ),
+]
+RemainingSeconds = Annotated[float, doc("Seconds until it expires, as this node estimates.", 7.5)]
+KeyCount = Annotated[int, doc("Number of attached keys.", 3)]
+
+
+class GrantBody(RequestBody, frozen=True):
+    """A new lease. Without `id`, the node generates one."""
+
+    example: ClassVar = {"ttlSeconds": 10, "id": "worker-7"}
+
+    ttl_seconds: TtlSeconds
+    id: LeaseId | UnsetType = UNSET
+
+
+class GrantResponse(IdentifiedResponse, frozen=True, kw_only=True):
+    """The lease was granted."""
+
+    id: LeaseId
+    ttl_seconds: TtlSeconds
+    revision: Revision
+
+
+class KeepAliveResponse(IdentifiedResponse, frozen=True, kw_only=True):
+    """The lease was renewed."""
+
+    id: LeaseId
+    ttl_seconds: TtlSeconds
+    remaining_seconds: RemainingSeconds
+
+
+class RevokeResponse(IdentifiedResponse, frozen=True, kw_only=True):
+    """The lease was revoked."""
+
+    revision: Revision
+    deleted: Annotated[int, doc("Number of keys deleted at once, at most 10,000.", 3)]
+
+
+class LeaseItem(Model, frozen=True, kw_only=True):
+    """A lease in a list."""
+
+    id: LeaseId
+    ttl_seconds: TtlSeconds
+    remaining_seconds: RemainingSeconds
+    key_count: KeyCount
+
+
+class LeasesResponse(IdentifiedResponse, frozen=True, kw_only=True):
+    """A page of leases, ordered by id."""
+
+    leases: list[LeaseItem]
+    more: More
+
+
+class LeaseResponse(IdentifiedResponse, frozen=True, kw_only=True):
+    """A lease."""
+
+    id: LeaseId
+    ttl_seconds: TtlSeconds
+    remaining_seconds: RemainingSeconds
+    key_count: KeyCount
+    keys: Annotated[list[str], doc("With `keys=true`: the first 10,000 keys.")] | UnsetType = UNSET
+
+
+LeaseInPath = Annotated[str, in_path("id", "Lease id.", "worker-7", pattern=LEASE_PATTERN)]
+After = Annotated[str | None, in_query("Start the page after this id.")]
+WithKeys = Annotated[bool, in_query("Include the first 10,000 attached keys.")]
+
+_FAILURES = (Status.LEASE_NOT_FOUND, Status.EXPIRED)
+
+
+class LeaseController(Controller):
+    path = "/leases"
+    tags = ("leases",)
+
+    @get(operation_id="listLeases", responses=errors(*READ_ERRORS))
+    async def list_leases(
+        self, kv: Kv, request_id: RequestId, after: After = None, limit: Limit = PAGE_LIMIT
+    ) -> LeasesResponse:
+        """List leases.
+
+        Ordered by id. Pass the last id as `after` to get the next page. Linearizable.
+        """
+        await kv.catch_up()
+        leases = kv.leases(after or "", limit=limit + 1)
+        items = [
+            LeaseItem(
+                id=lease.id,
+                ttl_seconds=to_seconds(lease.ttl_ms),
+                remaining_seconds=to_seconds(lease.remaining_ms),
+                key_count=lease.key_count,
+            )
+            for lease in leases[:limit]
+        ]
+        return LeasesResponse(
+            **common_fields(kv, request_id), leases=items, more=len(leases) > limit
+        )
+
+    @post(
+        operation_id="grantLease",
+        responses=errors(*BODY_ERRORS, LEASE_NOT_FOUND, CONFLICT, *WRITE_ERRORS, FULL),
+        response_headers=[header("Location", "Path of the lease.", "/leases/worker-7"), REPLAYED],
+    )
+    async def grant(
+        self, kv: Kv, request_id: RequestId, data: JSONBody[GrantBody]
+    ) -> Response[GrantResponse]:
+        """Grant a lease.
+
+        Attached keys are deleted when the lease is revoked, or `ttlSeconds` of cluster time after
+        it was granted or last renewed. Returns 409 if the id is in use, and 404 if this is a retry
+        and the lease has expired since.
+        """
+        ttl_ms = valid_ttl_ms(data.ttl_seconds, "ttlSeconds")
+        lease = lease_of_request(request_id) if data.id is UNSET else valid_lease(data.id, "id")
+        outcome = await kv.grant_lease(request_id, lease, ttl_ms)
+        if outcome.changed:  # A grant changes no keys, so another request used this id.
+            raise command_error(outcome, expected=())
+        if outcome.status is not Status.SUCCESS:
+            raise command_error(outcome, expected=(Status.CONFLICT, Status.FULL, Status.EXPIRED))
+        body = GrantResponse(
+            **common_fields(kv, request_id),
+            id=lease,
+            ttl_seconds=to_seconds(kv.lease(lease).ttl_ms),
+            revision=outcome.revision,
+        )
+        return Response(
+            body, ((b"location", b"/leases/" + lease.encode()), *replay_headers(outcome))
+        )
+
+    @get("/{id:str}", operation_id="findLease", responses=errors(LEASE_NOT_FOUND, *READ_ERRORS))
+    async def find(
+        self, kv: Kv, request_id: RequestId, lease_id: LeaseInPath, keys: WithKeys = False
+    ) -> LeaseResponse:
+        """Get a lease.
+
+        Returns its remaining time and, optionally, its keys. Linearizable.
+        """
+        valid_lease(lease_id, "the id in the path")
+        await kv.catch_up()
+        lease = kv.lease(lease_id, keys_max=LEASE_KEYS_MAX if keys else 0)
+        return LeaseResponse(
+            **common_fields(kv, request_id),
+            id=lease.id,
+            ttl_seconds=to_seconds(lease.ttl_ms),
+            remaining_seconds=to_seconds(lease.remaining_ms),
+            key_count=lease.key_count,
+            keys=[key_text(key) for key in lease.keys] if keys else UNSET,
+        )
+
+    @delete(
+        "/{id:str}",
+        operation_id="revokeLease",
+        status_code=200,
+        responses=errors(LEASE_NOT_FOUND, CONFLICT, *WRITE_ERRORS),
+        response_headers=[REPLAYED],
+    )
+    async def revoke(
+        self, kv: Kv, request_id: RequestId, lease_id: LeaseInPath
+    ) -> Response[RevokeResponse]:
+        """Revoke a lease.
+
+        Its first 10,000 keys are deleted at one revision. Any others are deleted at later
+        revisions, and can be read until then.
+        """
+        await _prepare_change(kv, lease_id)
+        outcome = await kv.revoke_lease(request_id, lease_id)
+        if outcome.status is not Status.SUCCESS:
+            raise command_error(outcome, expected=_FAILURES)
+        body = RevokeResponse(
+            **common_fields(kv, request_id), revision=outcome.revision, deleted=outcome.changed
+        )
+        return Response(body, replay_headers(outcome))
+
+    @post(
+        "/{id:str}/keepalive",
+        operation_id="keepLeaseAlive",
+        status_code=200,
+        responses=errors(LEASE_NOT_FOUND, CONFLICT, *WRITE_ERRORS),
+        response_headers=[REPLAYED],
+    )
+    async def keep_alive(
+        self, kv: Kv, request_id: RequestId, lease_id: LeaseInPath
+    ) -> KeepAliveResponse:
+        """Renew a lease.
+
+        Restarts its time to live. An expired lease cannot be renewed.
+        """
+        await _prepare_change(kv, lease_id)
+        outcome = await kv.keep_alive(request_id, lease_id)
+        if outcome.status is not Status.SUCCESS:
+            raise command_error(outcome, expected=_FAILURES)
+        lease = kv.lease(lease_id)
+        return KeepAliveResponse(
+            **common_fields(kv, request_id),
+            id=lease_id,
+            ttl_seconds=to_seconds(lease.ttl_ms),
+            remaining_seconds=to_seconds(lease.remaining_ms),
+        )
+
+
+async def _prepare_change(kv: KvService, lease_id: str) -> None:
+    """Validate the id, and catch up if permissions apply: they depend on all attached keys."""
+    valid_lease(lease_id, "the id in the path")
+    if kv.is_bounded:
+        await kv.catch_up()

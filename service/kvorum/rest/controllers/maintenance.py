@@ -1,0 +1,356 @@
+"""The controller for inspecting the Raft log, compacting history and taking backups."""
+
+from collections.abc import AsyncGenerator
+from typing import Annotated, Any, ClassVar, assert_never
+
+from litestar import Controller, get, post
+from litestar.connection import ASGIConnection
+from litestar.params import JSONBody
+from msgspec import UNSET, Raw, UnsetType, convert
+
+from kvorum.errors import Compacted, InvalidRequest
+from kvorum.mvcc.auth import OPERATOR, described
+from kvorum.mvcc.commands import (
+    Advertise,
+    Begin,
+    ChangeUsers,
+    Command,
+    Compact,
+    Compare,
+    CompareAndSet,
+    Delete,
+    Field,
+    Introduce,
+    LeaseGrant,
+    LeaseKeepAlive,
+    LeaseRevoke,
+    Put,
+    PutOp,
+    SetAlarm,
+    Txn,
+    WriteOp,
+)
+from kvorum.mvcc.types import Status
+from kvorum.node.snapshots import Backup
+from kvorum.node.status import LogEntry
+from kvorum.node.types import Action
+from kvorum.rest.asgi import NO_STORE, Headers, encode_json
+from kvorum.rest.errors import COMPACTED, CONFLICT, command_error, replay_headers
+from kvorum.rest.framework import Consistency, Kv, Request, RequestId, Response, Stream, in_query
+from kvorum.rest.headers import REVISION_MAX
+from kvorum.rest.keys import NULL, as_json, key_text, to_base64, to_seconds
+from kvorum.rest.middleware import context_of
+from kvorum.rest.openapi import BODY_ERRORS, READ_ERRORS, REPLAYED, WRITE_ERRORS, errors, header
+from kvorum.rest.schemas import (
+    BYTES_TYPE,
+    PAGE_LIMIT,
+    IdentifiedResponse,
+    JsonValue,
+    Model,
+    NodeResponse,
+    RequestBody,
+    common_fields,
+    doc,
+    leader_fields,
+)
+from kvorum.rest.txn import RELATIONS, TARGETS
+
+_CHUNK_BYTES = 256 << 10
+_LOG_ITEM_OVERHEAD_BYTES = 200
+_OPERATOR_NAMES = {relation: name for name, relation in RELATIONS.items()}
+_TARGET_NAMES = {field: name for name, field in TARGETS.items()}
+
+
+class LogMembership(Model, frozen=True):
+    """The member ids from this entry on."""
+
+    voters: list[str]
+    outgoing: Annotated[list[str], doc("During joint consensus: the old voters.")]
+    learners: list[str]
+    heirs: Annotated[list[str], doc("Learners that will replace a voter that lost its disk.")]
+
+
+class LogCommand(Model, frozen=True, kw_only=True, omit_defaults=False):
+    """A command in the log. Values that do not apply to its type are null."""
+
+    id: Annotated[str, doc("Request id of the command.", "2a599fd1f6949ec5-1")]
+    key: Annotated[str, doc("The key that it writes, or empty.", "colour")]
+    sub_key: Annotated[str, doc("Always empty.", "")] = ""
+    old_value: JsonValue
+    new_value: JsonValue
+    type: Annotated[
+        str,
+        doc(
+            "`set`, `compare_and_set` or `delete`. For all other types, `newValue` is an object "
+            "with the details: `put` (with a lease, TTL or content type), `txn`, `lease_grant`, "
+            "`lease_keepalive`, `lease_revoke`, `compact`, `introduce` (the SELF_ID and data "
+            "directory id of the member `key`) and `advertise` (its client address).",
+            "set",
+        ),
+    ]
+
+
+class LogItem(Model, frozen=True):
+    """A command and its log entry. An entry can contain many commands."""
+
+    index: Annotated[int, doc("Index of the log entry.", 118)]
+    term: Annotated[int, doc("Term of the log entry.", 3)]
+    committed: Annotated[bool, doc("Whether this node knows that it is committed.")]
+    command: LogCommand | None
+    membership: LogMembership | UnsetType = UNSET
+
+
+class ClusterLogResponse(NodeResponse, frozen=True, kw_only=True):
+    """A page of the log."""
+
+    entries: list[LogItem]
+    first_index: Annotated[int, doc("First log index. Earlier entries are in a snapshot.", 1)]
+    last_index: Annotated[int, doc("Last log index on this node.", 118)]
+    next_from: Annotated[int | None, doc("`from` of the next page, or null on the last page.", 101)]
+
+
+class CompactBody(RequestBody, frozen=True):
+    """The history to keep. Give exactly one of the two fields."""
+
+    example: ClassVar = {"keepRevisions": 1000}
+
+    revision: Annotated[int, doc("Oldest revision to keep.", 9000, minimum=1)] | UnsetType = UNSET
+    keep_revisions: (
+        Annotated[int, doc("Number of past revisions to keep.", 1000, minimum=0)] | UnsetType
+    ) = UNSET
+
+
+class CompactResponse(IdentifiedResponse, frozen=True, kw_only=True):
+    """The history before `compactedRevision` is discarded."""
+
+    compacted_revision: Annotated[int, doc("Oldest revision that can be read.", 9000)]
+
+
+LogFrom = Annotated[
+    int, in_query("Index of the first entry. A lower value starts at `firstIndex`.", "from", ge=1)
+]
+LogLimit = Annotated[int, in_query("Maximum number of log entries to return.", ge=1, le=1000)]
+
+
+async def _may_compact(connection: ASGIConnection[Any, Any, Any, Any], _handler: object) -> None:
+    """Check the role up front, because a request with nothing to compact submits no command."""
+    context_of(connection.scope).kv.check_role(OPERATOR, Action("compact"))
+
+
+class MaintenanceController(Controller):
+    @get("/cluster/log", operation_id="clusterLog", tags=["cluster"], responses=errors())
+    async def log(
+        self, request: Request, kv: Kv, first_index: LogFrom = 1, limit: LogLimit = PAGE_LIMIT
+    ) -> ClusterLogResponse:
+        """Read this node's Raft log.
+
+        Returns one item per command, so several items can have the same `index`. An entry that
+        starts a term or changes the membership has `command: null`. A large page ends early;
+        continue at `nextFrom`.
+        """
+        page = kv.cluster_log(first_index, limit)
+        items, size, next_from = list[LogItem](), 0, page.next_index
+        for entry in page.entries:
+            if items and size >= request.options.log_bytes_max:
+                next_from = entry.index
+                break
+            for item in _log_items(entry):
+                items.append(item)
+                size += _LOG_ITEM_OVERHEAD_BYTES
+                if (command := item.command) is not None:
+                    size += len(command.key) + len(command.old_value) + len(command.new_value)
+        return ClusterLogResponse(
+            **leader_fields(kv),
+            entries=items,
+            first_index=page.first_index,
+            last_index=page.last_index,
+            next_from=next_from,
+        )
+
+    @post(
+        "/compact",
+        operation_id="compact",
+        tags=["operations"],
+        status_code=200,
+        guards=[_may_compact],
+        responses=errors(*BODY_ERRORS, CONFLICT, COMPACTED, *WRITE_ERRORS),
+        response_headers=[REPLAYED],
+    )
+    async def compact(
+        self, kv: Kv, request_id: RequestId, data: JSONBody[CompactBody]
+    ) -> Response[CompactResponse]:
+        """Compact the history.
+
+        Revisions before `revision` can no longer be read or watched. This is optional, because the
+        `HISTORY_*` settings limit the history automatically.
+        """
+        if data.revision is not UNSET and data.keep_revisions is UNSET:
+            revision, is_explicit = _in_range(data.revision, "revision", 1), True
+        elif data.keep_revisions is not UNSET and data.revision is UNSET:
+            keep, is_explicit = _in_range(data.keep_revisions, "keepRevisions", 0), False
+            await kv.catch_up()
+            revision = max(0, kv.store_info().revision - keep)
+        else:
+            raise InvalidRequest("give either revision, the oldest to keep, or keepRevisions")
+        headers: Headers = ()
+        if is_explicit or revision > kv.store_info().compacted_revision:
+            outcome = await kv.compact(request_id, revision)
+            if outcome.status is Status.COMPACTED and is_explicit:
+                oldest = kv.store_info().compacted_revision
+                raise Compacted(
+                    f"revision {revision} is compacted already; the oldest one is {oldest}",
+                    oldest_revision=oldest,
+                )
+            if outcome.changed:  # Compaction changes no keys, so another request used this id.
+                raise command_error(outcome, expected=())
+            if outcome.status not in (Status.SUCCESS, Status.COMPACTED):
+                raise command_error(outcome, expected=(Status.FUTURE_REVISION, Status.EXPIRED))
+            headers = replay_headers(outcome)
+        oldest = kv.store_info().compacted_revision
+        body = CompactResponse(**common_fields(kv, request_id), compacted_revision=oldest)
+        return Response(body, headers)
+
+    @get(
+        "/snapshot",
+        operation_id="snapshot",
+        tags=["operations"],
+        media_type=BYTES_TYPE,
+        responses=errors(*READ_ERRORS),
+        response_description="A snapshot file.",
+        response_headers=[
+            header(
+                "Content-Disposition", "A file name.", 'attachment; filename="kvorum-118.snapshot"'
+            ),
+            header("Kvorum-Revision", "The backup includes at least this revision.", 42),
+        ],
+    )
+    async def snapshot(self, kv: Kv, consistency: Consistency = "linearizable") -> Stream[bytes]:
+        """Download a backup.
+
+        The file contains all keys and leases. `kvorum snapshot restore` creates a new cluster from
+        it. A response that is shorter than its `Content-Length` is not a valid backup.
+        """
+        backup = await kv.open_backup(stale=consistency == "stale")
+        headers = (
+            (b"content-type", BYTES_TYPE.encode()),
+            (b"content-length", b"%d" % backup.size_bytes),
+            (b"content-disposition", b'attachment; filename="%b"' % backup.name.encode("ascii")),
+            (b"cache-control", NO_STORE),
+            (b"kvorum-revision", b"%d" % backup.revision),
+        )
+        return Stream(_chunks(backup), backup.close, headers)
+
+
+def _in_range(number: int, name: str, low: int) -> int:
+    if not low <= number <= REVISION_MAX:
+        raise InvalidRequest(f"{name} must be {low} to {REVISION_MAX}, not {str(number)[:40]}")
+    return number
+
+
+async def _chunks(backup: Backup) -> AsyncGenerator[bytes, None]:
+    offset = 0
+    while offset < backup.size_bytes:
+        chunk = await backup.read(offset, min(_CHUNK_BYTES, backup.size_bytes - offset))
+        if not chunk:
+            raise OSError(f"{backup.name} ends at byte {offset} of {backup.size_bytes}")
+        offset += len(chunk)
+        yield chunk
+
+
+# --- Commands as JSON ------------------------------------------------------------------
+
+
+def _log_items(entry: LogEntry) -> list[LogItem]:
+    membership: LogMembership | UnsetType = UNSET
+    if entry.membership is not None:
+        membership = convert(entry.membership, LogMembership, from_attributes=True)
+    commands: list[LogCommand | None] = [_log_command(command) for command in entry.commands]
+    return [
+        LogItem(entry.index, entry.term, entry.committed, command, membership)
+        for command in commands or [None]
+    ]
+
+
+def _log_command(command: Command) -> LogCommand:  # noqa: C901, PLR0912 - one case per command
+    key, old = "", NULL
+    new: object
+    match command:
+        case Put() if command.content_type or command.lease or command.ttl_ms:
+            kind, key, new = "put", key_text(command.key), _put_details(command)
+        case Put():
+            kind, key, new = "set", key_text(command.key), Raw(command.value)
+        case CompareAndSet():
+            kind, key, new = "compare_and_set", key_text(command.key), Raw(command.value)
+            old = Raw(command.expected)
+        case Delete():
+            kind, key, new = "delete", key_text(command.key), None
+        case Introduce():
+            kind, key, new = "introduce", command.member, {"name": command.name, "uid": command.uid}
+        case Advertise():
+            kind, key, new = "advertise", command.member, {"etcdAddress": command.etcd_address}
+        case Txn():
+            kind, new = "txn", _txn_details(command)
+        case LeaseGrant(_, lease, ttl_ms):
+            kind, new = "lease_grant", {"lease": lease, "ttlSeconds": to_seconds(ttl_ms)}
+        case LeaseKeepAlive(_, lease):
+            kind, new = "lease_keepalive", {"lease": lease}
+        case LeaseRevoke(_, lease):
+            kind, new = "lease_revoke", {"lease": lease}
+        case ChangeUsers(_, change):
+            kind, new = "users", described(change)
+        case Compact(_, revision):
+            kind, new = "compact", {"revision": revision}
+        case Begin():
+            kind, new = "begin", {}
+        case SetAlarm(_, member, is_on):
+            kind, new = "set_alarm", {"member": member, "isOn": is_on}
+        case _:
+            assert_never(command)
+    return LogCommand(
+        id=command.request_id, key=key, old_value=old, new_value=Raw(encode_json(new)), type=kind
+    )
+
+
+def _put_details(put: Put | PutOp) -> dict[str, Any]:
+    fields: dict[str, Any] = {"value": Raw(put.value)}
+    if put.content_type:
+        fields = {"valueBase64": to_base64(put.value), "contentType": put.content_type}
+    if put.lease:
+        fields["lease"] = put.lease
+    if put.ttl_ms:
+        fields["ttlSeconds"] = to_seconds(put.ttl_ms)
+    return fields
+
+
+def _txn_details(txn: Txn) -> dict[str, Any]:
+    return {
+        "compare": [_compare_details(compare) for compare in txn.compares],
+        "then": [_operation_details(op) for op in txn.then],
+        "else": [_operation_details(op) for op in txn.orelse],
+    }
+
+
+def _compare_details(compare: Compare) -> dict[str, Any]:
+    fields = _selector(compare.key, compare.end)
+    fields |= {"target": _TARGET_NAMES[compare.field], "op": _OPERATOR_NAMES[compare.relation]}
+    operand = compare.operand
+    if isinstance(operand, int):
+        return fields | {"value": operand}
+    if compare.field is Field.LEASE:
+        return fields | {"value": key_text(operand)}
+    # An operand has no content type, so this is only a guess for display.
+    if as_json(operand) is None:
+        return fields | {"valueBase64": to_base64(operand)}
+    return fields | {"value": Raw(operand)}
+
+
+def _operation_details(op: WriteOp) -> dict[str, Any]:
+    if isinstance(op, PutOp):
+        return {"put": {"key": key_text(op.key)} | _put_details(op)}
+    return {"delete": _selector(op.key, op.end) | ({"limit": op.limit} if op.limit else {})}
+
+
+def _selector(key: bytes, end: bytes | None) -> dict[str, Any]:
+    if end is None:
+        return {"key": key_text(key)}
+    return {"start": key_text(key), "end": key_text(end)}

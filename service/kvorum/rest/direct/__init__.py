@@ -1,1 +1,0 @@
-"""Plain requests from bytes to bytes, without parser or framework."""

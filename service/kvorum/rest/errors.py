@@ -1,0 +1,392 @@
+"""Problem documents (RFC 9457): the problem types, and how errors are mapped to them.
+
+An exception is looked up by its class and then by its bases. A command that was committed but did
+not succeed becomes a :class:`RequestFailed`.
+"""
+
+import logging
+import math
+from collections.abc import Collection, Mapping
+from typing import Any, Final
+from urllib.parse import quote
+
+from msgspec import Struct
+
+from kvorum.errors import (
+    Compacted,
+    Conflict,
+    Forbidden,
+    Full,
+    FutureRevision,
+    InvalidRequest,
+    KvorumError,
+    LeaseNotFound,
+    NoLeader,
+    OutcomeUnknown,
+    Overloaded,
+    PermissionDenied,
+    Rejected,
+    TooLarge,
+    Unauthenticated,
+    UserChangeRefused,
+    UsersCountNow,
+)
+from kvorum.mvcc.apply import RELIEF_PERCENT
+from kvorum.mvcc.types import FULL_MESSAGE, Outcome, Repeated, Status
+from kvorum.node.health import ALARM_RAISED, LEADERS_IS_SMALLER, is_leaders_smaller
+from kvorum.node.status import Leadership, StoreInfo
+from kvorum.rest.asgi import CLOSE, PROBLEM_TYPE, EncodedResponse, Headers, encode_json
+from kvorum.rest.schemas import Position, Problem
+
+_log = logging.getLogger("kvorum.rest")
+
+
+class ProblemType(Struct, frozen=True):
+    """A kind of error. ``name`` is the last part of its type URI."""
+
+    status: int
+    name: str
+    title: str
+    description: str
+
+    @property
+    def uri(self) -> str:
+        return f"urn:kvorum:problem:{self.name}"
+
+
+PROBLEM_TYPES: Final[list[ProblemType]] = []
+
+
+def _define(status: int, name: str, title: str, description: str) -> ProblemType:
+    PROBLEM_TYPES.append(ProblemType(status, name, title, description))
+    return PROBLEM_TYPES[-1]
+
+
+INVALID = _define(
+    400, "invalid-request", "Invalid request", "A parameter, a header or the body is invalid."
+)
+MALFORMED_JSON = _define(
+    400, "malformed-json", "Malformed JSON", "The body is not JSON; see `position`."
+)
+FUTURE_REVISION = _define(
+    400, "future-revision", "Future revision", "The store has not reached this revision."
+)
+TOO_MANY_KEYS = _define(
+    400, "too-many-keys", "Too many keys", "The request would delete too many keys at once."
+)
+UNAUTHENTICATED = _define(
+    401,
+    "unauthenticated",
+    "Not signed in",
+    "Authentication is enabled, and the credentials are missing or invalid.",
+)
+PERMISSION_DENIED = _define(
+    403, "permission-denied", "Permission denied", "The caller lacks a required permission."
+)
+INTERNAL_KEY = _define(
+    403, "internal-key", "Internal key", "The key is reserved (EXECUTED_COMMANDS_KEY)."
+)
+FOREIGN_PAGE = _define(
+    403, "foreign-page", "Page of another site", "The origin is not in ALLOWED_ORIGINS."
+)
+UNKNOWN_HOST = _define(
+    403, "unknown-host", "Unknown host name", "The Host header is not in ALLOWED_HOSTS."
+)
+UNKNOWN_ROUTE = _define(404, "unknown-route", "Unknown route", "No route matches the path.")
+KEY_NOT_FOUND = _define(404, "key-not-found", "Key not found", "The key does not exist.")
+LEASE_NOT_FOUND = _define(
+    404, "lease-not-found", "Lease not found", "The lease does not exist or has expired."
+)
+UNKNOWN_MEMBER = _define(
+    404, "unknown-member", "Unknown member", "No member has this id, address or name."
+)
+METHOD_NOT_ALLOWED = _define(
+    405, "method-not-allowed", "Method not allowed", "The route does not support the method."
+)
+CONFLICT = _define(
+    409,
+    "conflict",
+    "Conflict",
+    "The request conflicts with the current state, or with an earlier request that used its "
+    "Idempotency-Key.",
+)
+VALUE_MISMATCH = _define(
+    409, "value-mismatch", "Old value does not match", "The key's value is not `oldValue`."
+)
+USER_CHANGE_REJECTED = _define(
+    409,
+    "user-change-refused",
+    "Change of users refused",
+    "The request conflicts with the current users, roles or tokens.",
+)
+COMPACTED = _define(
+    410, "compacted", "Compacted", "The revision has been compacted; see `oldestRevision`."
+)
+PRECONDITION_FAILED = _define(
+    412, "precondition-failed", "Precondition failed", "If-Match or If-None-Match is false."
+)
+TOO_LARGE = _define(
+    413, "too-large", "Too large", "A name, a key, a value or the body exceeds its limit."
+)
+UNSUPPORTED_MEDIA_TYPE = _define(
+    415,
+    "unsupported-media-type",
+    "Unsupported media type",
+    "The body's Content-Type or Content-Encoding is not supported.",
+)
+OVERLOADED = _define(
+    429, "overloaded", "Overloaded", "The node has reached a limit. It is safe to retry."
+)
+INTERNAL = _define(
+    500, "internal-error", "Internal error", "An unexpected error occurred; see the node's log."
+)
+UNKNOWN_CODING = _define(
+    501,
+    "unknown-transfer-coding",
+    "Unknown transfer coding",
+    "The Transfer-Encoding is not supported.",
+)
+REJECTED = _define(
+    503, "rejected", "Rejected", "This node cannot serve the request. Try another node."
+)
+NO_LEADER = _define(
+    503, "no-leader", "No leader", "The node cannot reach a leader. It is safe to retry."
+)
+NOT_READY = _define(503, "not-ready", "Not ready", "The node should not receive traffic now.")
+OUTCOME_UNKNOWN = _define(
+    504,
+    "outcome-unknown",
+    "Outcome unknown",
+    "The write timed out and may still be applied. Look it up at `/command/{id}`, or retry with "
+    "the same Idempotency-Key.",
+)
+CHANGE_UNCONFIRMED = _define(
+    504,
+    "change-unconfirmed",
+    "Change not confirmed",
+    "The change timed out and may still take effect. Check `/cluster/members` before retrying.",
+)
+FULL = _define(507, "full", "Store full", "The write would exceed the quota or the lease limit.")
+
+
+class ForeignPage(InvalidRequest):
+    """A web page of another origin sent a write."""
+
+
+class UnknownHost(InvalidRequest):
+    """The Host header is not a name of this node."""
+
+
+_BY_EXCEPTION: Final[Mapping[type, ProblemType]] = {
+    ForeignPage: FOREIGN_PAGE,
+    UnknownHost: UNKNOWN_HOST,
+    InvalidRequest: INVALID,
+    FutureRevision: FUTURE_REVISION,
+    Unauthenticated: UNAUTHENTICATED,
+    Forbidden: INTERNAL_KEY,
+    PermissionDenied: PERMISSION_DENIED,
+    LeaseNotFound: LEASE_NOT_FOUND,
+    Conflict: CONFLICT,
+    UserChangeRefused: USER_CHANGE_REJECTED,
+    Compacted: COMPACTED,
+    TooLarge: TOO_LARGE,
+    Overloaded: OVERLOADED,
+    Rejected: REJECTED,
+    UsersCountNow: REJECTED,
+    NoLeader: NO_LEADER,
+    OutcomeUnknown: OUTCOME_UNKNOWN,
+    Full: FULL,
+}
+BY_STATUS: Final[Mapping[Status, ProblemType]] = {
+    Status.KEY_NOT_FOUND: KEY_NOT_FOUND,
+    Status.VALUE_MISMATCH: VALUE_MISMATCH,
+    Status.EXPIRED: CONFLICT,
+    Status.CONFLICT: CONFLICT,
+    Status.OTHERWISE: PRECONDITION_FAILED,
+    Status.LEASE_NOT_FOUND: LEASE_NOT_FOUND,
+    Status.FULL: FULL,
+    Status.TOO_MANY: TOO_MANY_KEYS,
+    Status.COMPACTED: COMPACTED,
+    Status.FUTURE_REVISION: FUTURE_REVISION,
+    Status.USERS_REFUSED: USER_CHANGE_REJECTED,
+}
+RETRY_SOON: Final[Headers] = ((b"retry-after", b"1"),)
+_REPLAYED: Final[Headers] = ((b"idempotent-replayed", b"true"),)
+
+
+class RequestFailed(KvorumError):
+    """An error with an explicit problem type. ``fields`` are added to the problem document."""
+
+    def __init__(
+        self, problem_type: ProblemType, detail: str, headers: Headers = (), **fields: Any
+    ) -> None:
+        super().__init__(detail)
+        self.problem_type = problem_type
+        self.headers = headers
+        self.fields = fields
+
+
+class MalformedJson(RequestFailed):
+    """The request body is not valid JSON (RFC 8259)."""
+
+    def __init__(self, detail: str, position: Position) -> None:
+        super().__init__(MALFORMED_JSON, detail, position=position)
+        self.position = position
+
+
+class ErrorContext(Struct, frozen=True, gc=False):
+    """The request that failed. ``route`` is logged instead of the path, which may contain a key."""
+
+    method: str
+    route: str
+    raw_path: bytes
+    leadership: Leadership
+    request_id: str = ""
+
+
+def problem_response(error: Exception, context: ErrorContext) -> EncodedResponse:
+    """Build the response to a failed request, and log the error if it is unexpected."""
+    failure = error if isinstance(error, RequestFailed) else _translate(error)
+    problem_type, detail = failure.problem_type, str(failure)
+    if problem_type is INTERNAL:
+        _log.error("unexpected error in %s %s", context.method, context.route, exc_info=error)
+    fields = {"request_id": context.request_id} if context.request_id else {}
+    problem = Problem(
+        type=problem_type.uri,
+        title=problem_type.title,
+        status=problem_type.status,
+        detail=detail,
+        error=detail,
+        instance=quote(context.raw_path, safe="/%:@!$&'()*+,;=~-._"),
+        is_leader=context.leadership.is_leader,
+        leader_id=context.leadership.leader_id,
+        **fields | failure.fields,
+    )
+    return EncodedResponse(problem.status, encode_json(problem), PROBLEM_TYPE, failure.headers)
+
+
+def _translate(error: Exception) -> RequestFailed:
+    """Choose the problem type, the headers and the extra fields for an exception."""
+    found = (_BY_EXCEPTION[base] for base in type(error).__mro__ if base in _BY_EXCEPTION)
+    problem_type, headers = next(found, INTERNAL), list[tuple[bytes, bytes]]()
+    if problem_type is INTERNAL:
+        return RequestFailed(
+            INTERNAL,
+            "an unexpected error occurred; see this node's log. A write may or may not have been "
+            "applied: retry it only with the same Idempotency-Key",
+        )
+    if isinstance(error, OutcomeUnknown):
+        return _outcome_unknown(error)
+    if isinstance(error, Compacted):
+        return RequestFailed(COMPACTED, str(error), oldest_revision=error.oldest_revision)
+    if isinstance(error, Rejected):
+        headers.append((b"retry-after", b"%d" % max(1, math.ceil(error.retry_after_s))))
+        if problem_type is REJECTED:  # A load balancer picks another node only on reconnection.
+            headers.append(CLOSE)
+    elif isinstance(error, UsersCountNow):
+        headers += RETRY_SOON
+    elif isinstance(error, Unauthenticated):
+        headers.append((b"www-authenticate", b"Bearer"))
+    return RequestFailed(problem_type, str(error), tuple(headers))
+
+
+def _outcome_unknown(error: OutcomeUnknown) -> RequestFailed:
+    location = command_location(error.request_id)
+    advice = f"Check with GET {location}, or retry" if error.is_told else "Retry"
+    return RequestFailed(
+        OUTCOME_UNKNOWN,
+        f"{error}. The write may or may not be applied. {advice} with the header "
+        f"Idempotency-Key: {error.request_id} - it is applied at most once",
+        ((b"location", location.encode("ascii")),) if error.is_told else (),
+        **({"request_id": error.request_id} if error.request_id else {}),
+    )
+
+
+def command_location(request_id: str) -> str:
+    """Return the path at which the outcome of a request can be looked up."""
+    return f"/command/{quote(request_id, safe='')}"
+
+
+# --- Failed commands -------------------------------------------------------------------
+
+
+def replay_headers(outcome: Outcome) -> Headers:
+    """Return Idempotent-Replayed if the outcome is that of an earlier attempt."""
+    return _REPLAYED if type(outcome) is Repeated else ()
+
+
+def command_error(
+    outcome: Outcome,
+    *,
+    expected: Collection[Status] = tuple(Status),
+    problem_type: ProblemType | None = None,
+    message: str = "",
+    detail: str = "",
+    **fields: Any,
+) -> RequestFailed:
+    """Build the error for a command that was committed but did not succeed.
+
+    ``problem_type`` and ``message`` default to those of the outcome, and ``detail`` to the message.
+    A status outside ``expected`` means that another kind of request used the same id.
+    """
+    message = message or outcome.message
+    if outcome.status not in expected:
+        problem_type = CONFLICT
+        detail = (
+            f"a different kind of request already used the Idempotency-Key {outcome.request_id}, "
+            f"with the result: {outcome.message}. Nothing was applied; use a new key"
+        )
+    return RequestFailed(
+        problem_type or BY_STATUS[outcome.status],
+        detail or message,
+        replay_headers(outcome),
+        request_id=outcome.request_id,
+        success=False,
+        message=message,
+        revision=outcome.revision,
+        **fields,
+    )
+
+
+_UNITS = ((1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB"))
+_UNITS_MIN = 10  # With fewer units, rounding would hide too much.
+_KEY_OVERHEAD_BYTES_MAX = 128 << 10
+"""An upper bound on what a key counts against the quota, apart from its value."""
+
+
+def quota_detail(message: str, store: StoreInfo, value_bytes: int | None = None) -> str:
+    """Explain a quota error, or return "" if ``message`` is about something else.
+
+    ``value_bytes`` is the size of the value, if the request wrote exactly one.
+    """
+    if message != FULL_MESSAGE or not store.quota_bytes:  # Without a quota, it was the leader's.
+        return ""
+    if store.alarms:
+        return ALARM_RAISED
+    used = f"{_usage(store.size_bytes, store.quota_bytes)} are used"
+    if _fits_local_quota(store, value_bytes):
+        return f"{used} by this node's quota, but {LEADERS_IS_SMALLER}"
+    used += " (QUOTA_BYTES)"
+    if store.is_full:
+        return (
+            f"the store is full: {used}; delete keys until at most {RELIEF_PERCENT} % are used, or "
+            "raise the quota"
+        )
+    what = "the write" if value_bytes is None else f"a value of {value_bytes:,} bytes"
+    return f"{what} does not fit: {used}; write less, delete keys, or raise the quota"
+
+
+def _fits_local_quota(store: StoreInfo, value_bytes: int | None) -> bool:
+    """Return whether this node's own quota would certainly have allowed the write."""
+    if store.is_full:
+        return is_leaders_smaller(store.size_bytes, store.quota_bytes)
+    if value_bytes is None:
+        return False
+    return store.size_bytes + value_bytes + _KEY_OVERHEAD_BYTES_MAX <= store.quota_bytes
+
+
+def _usage(size_bytes: int, quota_bytes: int) -> str:
+    for unit_bytes, unit in _UNITS:
+        if quota_bytes >= _UNITS_MIN * unit_bytes:
+            return f"{size_bytes / unit_bytes:,.0f} of {quota_bytes / unit_bytes:,.0f} {unit}"
+    return f"{size_bytes:,} of {quota_bytes:,} bytes"

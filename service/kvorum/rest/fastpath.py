@@ -1,0 +1,665 @@
+"""The fast path: the most frequent requests, from the bytes received to the bytes sent.
+
+It serves ``/key/{key}``, ``GET /keys``, ``/txn`` and ``/batch`` without an HTTP parser or an ASGI
+scope, and nearly always without a task:
+
+1. :class:`RequestParser` matches the request line with a regular expression. Clients repeat their
+   headers, so a header block is validated once and then looked up as a whole.
+2. A :class:`FastRequest` validates the request and calls the node, as the waiter for the result.
+3. All results of one event loop iteration are sent together. The usual responses are formatted
+   from :class:`ResponseTemplates`.
+
+A request that is invalid or unusual in any way is declined before it has any effect. It then goes
+through uvicorn and Litestar, which produce the same responses, byte for byte.
+"""
+
+import asyncio
+import re
+from abc import ABC, abstractmethod
+from asyncio import Future
+from collections.abc import Callable, Sequence
+from http import HTTPStatus
+from time import perf_counter
+from typing import Any, Final, Protocol
+
+from msgspec.structs import replace
+
+from kvorum.compiling import mypyc_attr
+from kvorum.errors import OutcomeUnknown
+from kvorum.mvcc.types import SUCCESS_MESSAGE, Outcome, Status
+from kvorum.node.auth.login import Caller
+from kvorum.node.authenticator import Guard
+from kvorum.node.options import RANGE_KEYS_MAX
+from kvorum.node.service import KvService
+from kvorum.node.status import Leadership
+from kvorum.node.txn_results import is_light
+from kvorum.node.types import ReadResult, Staleness
+from kvorum.rest.asgi import (
+    CLOSE,
+    JSON_TYPE,
+    LARGE_BYTES,
+    NO_STORE,
+    EncodedResponse,
+    UnreadResponses,
+    encode_json,
+)
+from kvorum.rest.errors import ErrorContext, problem_response
+from kvorum.rest.headers import REVISION_MAX, parse_idempotency_key, preconditions
+from kvorum.rest.json_body import decode_body
+from kvorum.rest.keys import (
+    authorize_write,
+    parse_put,
+    read_response,
+    submit_write,
+    swap_values,
+    with_lifetime,
+    write_response,
+)
+from kvorum.rest.middleware import RestObserver
+from kvorum.rest.ranges import (
+    PREVIEW_MAX,
+    SLICE_ITEMS,
+    page_items,
+    page_response,
+    plan_listing,
+    read_page,
+)
+from kvorum.rest.schemas import PAGE_LIMIT, BatchBody, NodeResponse, PutBody, SwapBody, TxnBody
+from kvorum.rest.txn import BRANCH_RAN, batch_response, parse_batch, parse_txn, txn_response
+from kvorum.rest.types import KeyWrite, Listing, ListQuery, ParsedRequest, RestOptions, TxnRequest
+from kvorum.rest.urls import KEY_ROUTE, Query, percent_decode, select
+from kvorum.telemetry.spans import Admission, RequestSpans
+
+HEADS_MAX: Final = 1024
+"""The number of cached header blocks. Each Content-Length makes a different block."""
+HEAD_BYTES_MAX: Final = 1024
+"""The size limit of a header block, without credentials, request id and preconditions."""
+SPLIT_BODY_BYTES_MAX: Final = 64 << 10
+"""The largest body that is awaited if it does not arrive together with the headers."""
+
+_KEY_LINE: Final = re.compile(
+    rb"(GET|PUT|POST|PATCH|DELETE) /key/([\w.~!$&'()*+,;=:@/%-]+)"
+    rb"(?:\?([\w.~!$&'()*+,;=:@/?%-]*))? HTTP/1\.1\r\n"
+)
+_OTHER_LINE: Final = re.compile(
+    rb"(?:POST (/txn|/batch)|GET /keys(?:\?([\w.~!$&'()*+,;=:@/?%-]*))?) HTTP/1\.1\r\n"
+)
+_METHODS: Final = {name.encode(): name for name in ("GET", "PUT", "POST", "PATCH", "DELETE")}
+_HEADER: Final = re.compile(rb"([A-Za-z-]+): ?([\x21-\x7e](?:[\x20-\x7e]*[\x21-\x7e])?)")
+_VARIABLE_HEADER: Final = re.compile(
+    rb"\n(authorization|idempotency-key|if-match|if-none-match): ?"
+    rb"([\x21-\x7e][\x20-\x7e]*+)(?<! )\r(?=\n)",
+    re.IGNORECASE,
+)
+"""Headers that differ between users or requests. They are removed before the cache lookup."""
+_UNCACHEABLE: Final = re.compile(rb"authorization|idempotency-key|traceparent", re.IGNORECASE)
+_LENGTH: Final = re.compile(rb"0|[1-9][0-9]{0,8}")
+_ACCEPTED_VALUES: Final = {
+    b"accept": frozenset({b"*/*", b"application/json"}),
+    b"connection": frozenset({b"keep-alive", b"Keep-Alive"}),
+    b"content-type": frozenset({b"application/json"}),
+}
+_IGNORED_HEADERS: Final = frozenset(
+    {b"accept-encoding", b"accept-language", b"cache-control", b"pragma", b"user-agent"}
+)
+_UNSUPPORTED: Final = -1
+_SUCCESS: Final = Status.SUCCESS
+
+_Head = tuple[int, bytes, bytes, bytes, bytes]
+"""Content-Length (or ``_UNSUPPORTED``), Authorization, Idempotency-Key, If-Match, If-None-Match."""
+
+
+class Connection(Protocol):
+    """A client connection, which has at most one request in progress."""
+
+    admission: Admission | None
+    """Set if a request was declined because it is sampled, so that it is sampled only once."""
+    caller: Caller
+    """The sender of the last request that the fast path accepted."""
+    unread: UnreadResponses
+
+    @property
+    def keep_alive(self) -> bool: ...
+
+    @property
+    def default_headers(self) -> Sequence[tuple[bytes, bytes]]:
+        """The headers of every response. The object is replaced when one of them changes."""
+        ...
+
+    def respond(self, response: bytes, *, last: bool) -> None:
+        """Send a whole response, and close the connection if it is the ``last``. Never raises."""
+        ...
+
+
+# --- Parsing ---------------------------------------------------------------------------
+
+
+class RequestParser:
+    """A parser for the subset of HTTP/1.1 that the fast path serves."""
+
+    def __init__(self, serves_host: Callable[[bytes], bool] = bool) -> None:
+        self.missing_bytes = 0
+        """If :meth:`parse` returned None only because the body is incomplete, what it lacks."""
+        self._serves_host = serves_host
+        self._heads: dict[bytes, _Head] = {}
+
+    def parse(self, data: bytes) -> ParsedRequest | None:
+        """Return the request if ``data`` is exactly one complete, supported request."""
+        self.missing_bytes = 0
+        line = _KEY_LINE.match(data) or _OTHER_LINE.match(data)
+        if line is None:
+            return None
+        head_start = line.end() - 1  # The block starts with a line feed, as each header does.
+        body_start = data.find(b"\r\n\r\n", head_start - 1, head_start + 8 * HEAD_BYTES_MAX) + 4
+        if body_start < 4:
+            return None
+        block = data[head_start:body_start]
+        length, authorization, request_id, if_match, if_none_match = self._heads.get(
+            block
+        ) or self._parse_head(block)
+        if length != len(data) - body_start:
+            self.missing_bytes = max(0, length - (len(data) - body_start))
+            return None
+        if line.re is _KEY_LINE:
+            verb, key, query = line.groups(b"")
+            method, route = _METHODS[verb], KEY_ROUTE
+        else:
+            path, query = line.groups(b"")
+            method, route, key = "POST" if path else "GET", path.decode() or "/keys", b""
+        body = data[body_start:]
+        return ParsedRequest(
+            method, route, body, key, query, authorization, request_id, if_match, if_none_match
+        )
+
+    def _parse_head(self, block: bytes) -> _Head:
+        parts = _VARIABLE_HEADER.split(block)
+        constant = b"".join(parts[::3])
+        known = self._heads.get(constant)
+        if known is not None and not any(known[1:]):
+            length = known[0]
+        elif len(constant) > HEAD_BYTES_MAX or _UNCACHEABLE.search(constant):
+            length = _UNSUPPORTED
+        else:
+            length = self._body_length(constant)
+            self._cache(constant, (length, b"", b"", b"", b""))
+        values = {parts[at].lower(): parts[at + 1] for at in range(1, len(parts), 3)}
+        authorization = values.get(b"authorization", b"")
+        head = (
+            length if len(values) == len(parts) // 3 else _UNSUPPORTED,
+            authorization,
+            values.get(b"idempotency-key", b""),
+            values.get(b"if-match", b""),
+            values.get(b"if-none-match", b""),
+        )
+        # A token may be cached, but a password would stay in memory for as long as the node runs.
+        if head[0] >= 0 and len(values) == 1 and authorization.startswith(b"Bearer "):
+            self._cache(block, head)
+        return head
+
+    def _cache(self, block: bytes, head: _Head) -> None:
+        if len(self._heads) >= HEADS_MAX:
+            self._heads.clear()
+        self._heads[block] = head
+
+    def _body_length(self, block: bytes) -> int:
+        """Validate a header block and return the body's length, or ``_UNSUPPORTED``.
+
+        Transfer-Encoding is unsupported, so no Content-Length means no body (RFC 9112 §6.3).
+        """
+        if not block.endswith(b"\r\n\r\n"):
+            return _UNSUPPORTED
+        length, seen = 0, set[bytes]()
+        for text in block[1:-4].split(b"\r\n"):
+            header = _HEADER.fullmatch(text)
+            if header is None or header[1].lower() in seen:
+                return _UNSUPPORTED
+            name, value = header[1].lower(), header[2]
+            seen.add(name)
+            if name == b"content-length" and _LENGTH.fullmatch(value):
+                length = int(value)
+            elif name == b"host":
+                if not self._serves_host(value):
+                    return _UNSUPPORTED
+            elif name not in _IGNORED_HEADERS and value not in _ACCEPTED_VALUES.get(name, ()):
+                return _UNSUPPORTED
+        return length if b"host" in seen else _UNSUPPORTED
+
+
+# --- Formatting ------------------------------------------------------------------------
+
+
+class ResponseTemplates:
+    """A formatter that caches what responses share: status line, date and leader."""
+
+    __slots__ = ("_body", "_default_headers", "_head", "_leadership")
+
+    def __init__(self) -> None:
+        self._default_headers: Sequence[tuple[bytes, bytes]] = ()
+        self._leadership: Leadership | None = None
+        self._head = self._body = b""
+
+    def refresh(
+        self, default_headers: Sequence[tuple[bytes, bytes]], leadership: Leadership
+    ) -> None:
+        """Rebuild the templates if either argument is a new object."""
+        if default_headers is self._default_headers and leadership is self._leadership:
+            return
+        self._default_headers, self._leadership = default_headers, leadership
+        headers = [*default_headers, (b"content-type", JSON_TYPE), (b"cache-control", NO_STORE)]
+        self._head = b"HTTP/1.1 200 OK\r\n" + _header_lines(headers) + b"content-length: "
+        leader = NodeResponse(is_leader=leadership.is_leader, leader_id=leadership.leader_id)
+        self._body = encode_json(leader)[:-1] + b',"requestId":'
+
+    def written(self, outcome: Outcome) -> bytes:
+        body = b'%s%s,"success":true,"message":"success","revision":%d}' % (
+            self._body,
+            encode_json(outcome.request_id),
+            outcome.revision,
+        )
+        return b"%s%d\r\n\r\n%s" % (self._head, len(body), body)
+
+    def read(self, result: ReadResult) -> bytes:
+        """Format a read of a small JSON value without a lease, or else return no bytes."""
+        record = result.record
+        if record is None or record.content_type or record.lease or len(record.value) > LARGE_BYTES:
+            return b""
+        body = (
+            b'%s%s,"success":true,"message":"success","value":%s,"revision":%d,'
+            b'"createRevision":%d,"modRevision":%d,"version":%d%s}'
+        ) % (
+            self._body,
+            encode_json(result.request_id),
+            record.value,
+            result.revision,
+            record.create_revision,
+            record.mod_revision,
+            record.version,
+            b"" if result.staleness is None else _staleness(result.staleness),
+        )
+        return b'%s%d\r\netag: "%d"\r\nvary: accept\r\n\r\n%s' % (
+            self._head,
+            len(body),
+            record.mod_revision,
+            body,
+        )
+
+    def format(self, response: EncodedResponse, *, last: bool) -> bytes:
+        """Format any response. ``last`` adds ``Connection: close``."""
+        if response.status == 200 and not response.headers and not last:
+            return b"%s%d\r\n\r\n%s" % (self._head, len(response.body), response.body)
+        headers = [*self._default_headers, *response.all_headers()]
+        if last and CLOSE not in response.headers:
+            headers.append(CLOSE)
+        return b"HTTP/1.1 %d %s\r\n%s\r\n%s" % (
+            response.status,
+            HTTPStatus(response.status).phrase.encode("ascii"),
+            _header_lines(headers),
+            response.body,
+        )
+
+
+def _header_lines(headers: Sequence[tuple[bytes, bytes]]) -> bytes:
+    return b"".join([b"%s: %s\r\n" % header for header in headers])
+
+
+def _staleness(staleness: Staleness) -> bytes:
+    return b',"lastContactMs":%s,"behindMs":%s,"appliedIndex":%d,"commitIndex":%d' % (
+        encode_json(staleness.last_contact_ms),
+        encode_json(staleness.behind_ms),
+        staleness.applied_index,
+        staleness.commit_index,
+    )
+
+
+# --- Requests --------------------------------------------------------------------------
+
+
+class FastRequest(ABC):
+    """A request in progress, and the node's waiter for its result.
+
+    Writes with a client's id use the service's future-based methods, because only those look for
+    the outcome of an earlier attempt.
+    """
+
+    __slots__ = (
+        "_on_done",
+        "connection",
+        "error",
+        "kv",
+        "method",
+        "raw_key",
+        "request_id",
+        "result",
+        "route",
+        "start_s",
+    )
+
+    def __init__(self, parsed: ParsedRequest) -> None:
+        self.method, self.route, self.raw_key = parsed.method, parsed.route, parsed.key
+        key = parsed.idempotency_key
+        self.request_id = parse_idempotency_key(key) if key else ""
+        self.result: Any = None
+        self.error: Exception | None = None
+
+    def start(
+        self, kv: KvService, connection: Connection, on_done: Callable[["FastRequest"], None]
+    ) -> None:
+        """Call the node. ``on_done`` is called exactly once, possibly before this returns."""
+        self.start_s = perf_counter()
+        self.kv, self.connection, self._on_done = kv, connection, on_done
+        is_retryable = bool(self.request_id)
+        if not is_retryable:
+            self.request_id = kv.new_request_id()
+        try:
+            self._submit(kv, is_retryable=is_retryable)
+        except Exception as error:  # noqa: BLE001 - every error becomes a problem document
+            self.set_exception(error)
+
+    def done(self) -> bool:
+        """Return whether there is a result. A disconnect does not cancel the request."""
+        return self.result is not None or self.error is not None
+
+    def set_result(self, result: Any) -> None:
+        self.result = result
+        self._on_done(self)
+
+    def set_exception(self, error: Exception) -> None:
+        self.error = error
+        self._on_done(self)
+
+    def _follow(self, future: "Future[Any]") -> None:
+        """Adopt the result of a future that is done."""
+        try:
+            self.set_result(future.result())
+        except asyncio.CancelledError:  # The event loop is shutting down.
+            self.set_exception(OutcomeUnknown("this node is stopping", request_id=self.request_id))
+        except Exception as error:  # noqa: BLE001 - every error becomes a problem document
+            self.set_exception(error)
+
+    @abstractmethod
+    def _submit(self, kv: KvService, *, is_retryable: bool) -> None: ...
+
+    def from_template(self, _templates: ResponseTemplates) -> bytes:
+        """Format the result with a template, or return b"" if none fits."""
+        return b""
+
+    @abstractmethod
+    def response(self) -> EncodedResponse:
+        """Build the response from the result, or raise if the request failed."""
+
+    def problem(self, error: Exception) -> EncodedResponse:
+        path = b"/key/" + self.raw_key if self.raw_key else self.route.encode("ascii")
+        context = ErrorContext(self.method, self.route, path, self.kv.leadership(), self.request_id)
+        return problem_response(error, context)
+
+
+class _Read(FastRequest):
+    __slots__ = ("_if_none_match", "_is_stale", "_key")
+
+    def __init__(self, parsed: ParsedRequest, key: bytes) -> None:
+        super().__init__(parsed)
+        self._key, self._is_stale = key, parsed.query == b"consistency=stale"
+        self._if_none_match = parsed.if_none_match
+
+    def _submit(self, kv: KvService, *, is_retryable: bool) -> None:  # noqa: ARG002
+        if self._is_stale:
+            self.set_result(kv.get_stale(self.request_id, self._key))
+        else:
+            kv.get_for(self, self.request_id, self._key)
+
+    def from_template(self, templates: ResponseTemplates) -> bytes:
+        return b"" if self._if_none_match else templates.read(self.result)
+
+    def response(self) -> EncodedResponse:
+        return read_response(self.kv, self._key, self.result, b"", self._if_none_match)
+
+
+class _Write(FastRequest):
+    __slots__ = ("_write",)
+
+    def __init__(self, parsed: ParsedRequest, write: KeyWrite) -> None:
+        super().__init__(parsed)
+        self._write = write
+
+    def _submit(self, kv: KvService, *, is_retryable: bool) -> None:
+        write, request_id = self._write, self.request_id
+        key, new = write.key, write.new
+        if is_retryable or write.conditions or write.previous or (new is not None and new.ttl_ms):
+            self.kv = authorize_write(kv, write)
+            submit_write(self.kv, request_id, write).add_done_callback(self._follow)
+        elif new is None:
+            kv.delete_for(self, request_id, key)
+        elif write.expected is not None:
+            kv.compare_and_set_for(self, request_id, key, write.expected, new.value)
+        else:
+            kv.put_for(
+                self, request_id, key, new.value, lease=new.lease, content_type=new.content_type
+            )
+
+    def from_template(self, templates: ResponseTemplates) -> bytes:
+        outcome, write = self.result, self._write
+        if type(outcome) is not Outcome or write.previous or write.conditions:
+            return b""
+        is_usual = outcome.status is _SUCCESS and outcome.message == SUCCESS_MESSAGE
+        return templates.written(outcome) if is_usual else b""
+
+    def response(self) -> EncodedResponse:
+        return write_response(self.kv, self._write, self.result)
+
+
+class _Page(FastRequest):
+    __slots__ = ("_listing", "_query")
+
+    def __init__(self, parsed: ParsedRequest, query: ListQuery, listing: Listing) -> None:
+        super().__init__(parsed)
+        self._query, self._listing = query, listing
+
+    def _submit(self, kv: KvService, *, is_retryable: bool) -> None:  # noqa: ARG002
+        read_page(kv, self, self.request_id, self._query, self._listing)
+
+    def response(self) -> EncodedResponse:
+        items = page_items(self.result.page.items, self._query)
+        body = page_response(self.kv, self.result, self._listing, items)
+        return EncodedResponse(200, encode_json(body))
+
+
+class _Txn(FastRequest):
+    """A batch, or a transaction whose few single-key reads can be done while responding."""
+
+    __slots__ = ("_task", "_txn")
+
+    def __init__(self, parsed: ParsedRequest, txn: TxnRequest) -> None:
+        super().__init__(parsed)
+        self._txn = txn
+
+    def _submit(self, kv: KvService, *, is_retryable: bool) -> None:
+        txn = self._txn
+        if is_retryable:
+            self._task = asyncio.ensure_future(
+                kv.txn(self.request_id, txn.compares, txn.then, txn.orelse)
+            )
+            self._task.add_done_callback(self._follow)
+        else:
+            kv.txn_for(self, self.request_id, txn.compares, txn.then, txn.orelse)
+
+    def response(self) -> EncodedResponse:
+        kv, result, txn = self.kv, self.result, self._txn
+        outcome = result if isinstance(result, Outcome) else result.outcome
+        if self.route == "/batch":
+            return batch_response(kv, outcome)
+        if outcome.status not in BRANCH_RAN:
+            return txn_response(kv, outcome, None)
+        if result is outcome:
+            result = kv.txn_result(outcome, txn.then, txn.orelse)
+        return txn_response(kv, outcome, result.results)
+
+
+def prepare_request(parsed: ParsedRequest, options: RestOptions) -> FastRequest | None:
+    """Validate a request. Return None or raise to leave it to Litestar."""
+    if parsed.key:
+        key = percent_decode(parsed.key, "key")
+        if len(key) > options.key_bytes_max:
+            return None
+        if parsed.method != "GET":
+            return _prepare_write(parsed, key, options.value_bytes_max)
+        is_supported = not parsed.body and parsed.query in (b"", b"consistency=stale")
+        return _Read(parsed, key) if is_supported else None
+    if parsed.method == "GET":
+        return None if parsed.body else _prepare_page(parsed, options.key_bytes_max)
+    return _prepare_txn(parsed, options)
+
+
+def _prepare_write(parsed: ParsedRequest, key: bytes, value_bytes_max: int) -> FastRequest | None:
+    method, body, new, expected = parsed.method, parsed.body, None, None
+    if method == "PATCH":
+        is_conditional = parsed.if_match or parsed.if_none_match  # That needs a read first.
+        if is_conditional or len(body) > SwapBody.bytes_max(value_bytes_max):
+            return None
+        new, expected = swap_values(decode_body(body, SwapBody), value_bytes_max)
+    elif method != "DELETE":
+        if len(body) > value_bytes_max and len(body) > PutBody.bytes_max(value_bytes_max):
+            return None
+        new = parse_put(body, value_bytes_max)
+    elif body:
+        return None
+    if not (parsed.query or parsed.if_match or parsed.if_none_match):
+        return _Write(parsed, KeyWrite(key, new, expected))
+    query = Query(parsed.query)
+    previous = query.flag("previous")
+    if new is not None and expected is None:
+        lease = query.take("lease")
+        new = with_lifetime(
+            new, None if lease is None else lease.decode(), query.seconds("ttlSeconds")
+        )
+    conditions = preconditions(key, parsed.if_match, parsed.if_none_match)
+    write = KeyWrite(key, new, expected, conditions, previous)
+    return None if query.unread else _Write(parsed, write)
+
+
+def _prepare_page(parsed: ParsedRequest, key_bytes_max: int) -> FastRequest | None:
+    """Accept a short page of keys. ``countOnly`` and ``delimiter`` stay unread, so it declines."""
+    raw = Query(parsed.query)
+    key, prefix, start, end = (
+        raw.take("key"),
+        raw.take("prefix"),
+        raw.take("start"),
+        raw.take("end"),
+    )
+    query = ListQuery(
+        selection=select(key, prefix, start, end, key_bytes_max),
+        limit=raw.integer("limit", 1, RANGE_KEYS_MAX) or PAGE_LIMIT,
+        cursor=raw.take("cursor") or b"",
+        reverse=raw.flag("reverse"),
+        keys_only=raw.flag("keysOnly"),
+        count_only=False,
+        offset=raw.integer("offset", 0, REVISION_MAX),
+        delimiter=b"",
+        contains=raw.take("contains") or b"",
+        preview=raw.integer("preview", 1, PREVIEW_MAX) or 0,
+        revision=raw.integer("revision", 1, REVISION_MAX) or 0,
+        stale=raw.is_stale(),
+    )
+    listing = plan_listing(query)
+    if raw.unread or query.limit > SLICE_ITEMS or not isinstance(listing, Listing):
+        return None
+    return _Page(parsed, query, listing)
+
+
+def _prepare_txn(parsed: ParsedRequest, options: RestOptions) -> FastRequest | None:
+    body = parsed.body
+    is_too_large = len(body) > TxnBody.bytes_max(options.value_bytes_max)
+    if is_too_large or parsed.if_match or parsed.if_none_match:
+        return None
+    if parsed.route == "/batch":
+        return _Txn(parsed, TxnRequest((), parse_batch(decode_body(body, BatchBody), options), ()))
+    txn = parse_txn(decode_body(body, TxnBody), options)
+    return _Txn(parsed, txn) if is_light(txn.then) and is_light(txn.orelse) else None
+
+
+# --- Dispatch --------------------------------------------------------------------------
+
+
+@mypyc_attr(allow_interpreted_subclasses=True)
+class FastPath:
+    """The dispatcher that accepts requests from all connections and sends their responses."""
+
+    def __init__(
+        self,
+        auth: Guard,
+        options: RestOptions,
+        observer: RestObserver,
+        call_soon: Callable[[Callable[[], None]], object],
+        spans: RequestSpans | None = None,
+    ) -> None:
+        """Create the fast path. It declines the requests that ``spans`` samples for tracing."""
+        self._auth = auth
+        self._options = options
+        self._observer = observer
+        self._call_soon = call_soon
+        self._spans = spans
+        self._parser = RequestParser(options.browsers.serves)
+        self._split_bytes_max = min(SPLIT_BODY_BYTES_MAX, options.value_bytes_max)
+        self._templates = ResponseTemplates()
+        self._finished: list[FastRequest] = []
+        self._on_done = self._finish  # Binding the method once saves an object per request.
+
+    def take(self, data: bytes, connection: Connection) -> bool:
+        """Start the request in ``data`` and return True, or decline it and return False."""
+        parsed = self._parser.parse(data)
+        if parsed is None:
+            return False
+        try:
+            request = prepare_request(parsed, self._options)
+        except Exception:  # noqa: BLE001 - Litestar will meet the same error and report it
+            return False
+        if request is None:
+            return False
+        caller = connection.caller
+        if caller.authorization != parsed.authorization:
+            caller = connection.caller = replace(caller, authorization=parsed.authorization)
+        if self._spans is not None:
+            connection.admission = self._spans.admit(())  # There is no traceparent header.
+            if connection.admission is not None:
+                return False
+        kv = self._auth.known(caller)  # Last, because it counts against the user's rate limit.
+        if kv is None:
+            return False
+        request.start(kv, connection, self._on_done)
+        return True
+
+    def lacks_only_body(self) -> bool:
+        """Return whether :meth:`take` has just declined a request for lack of a small body."""
+        return 0 < self._parser.missing_bytes <= self._split_bytes_max
+
+    def _finish(self, request: FastRequest) -> None:
+        if not self._finished:
+            self._call_soon(self._respond_to_all)
+        self._finished.append(request)
+
+    def _respond_to_all(self) -> None:
+        finished, self._finished = self._finished, []
+        templates, leadership = self._templates, self._auth.own.leadership()
+        observe = self._observer.request
+        for request in finished:
+            connection, status = request.connection, 200
+            templates.refresh(connection.default_headers, leadership)
+            last = not connection.keep_alive
+            raw = b"" if last or request.error is not None else request.from_template(templates)
+            if not raw:
+                response = _response(request)
+                status, last = response.status, last or CLOSE in response.headers
+                raw = templates.format(response, last=last)
+            connection.respond(raw, last=last)
+            observe(request.route, request.method, status, perf_counter() - request.start_s)
+
+
+def _response(request: FastRequest) -> EncodedResponse:
+    if request.error is not None:
+        return request.problem(request.error)
+    try:
+        response = request.response()
+        if len(response.body) > LARGE_BYTES and request.method == "GET":
+            request.connection.unread.make_room(len(response.body))
+    except Exception as error:  # noqa: BLE001 - the other requests must still get responses
+        return request.problem(error)
+    return response

@@ -1,1 +1,0 @@
-"""What every route needs of HTTP, whatever it is about."""

@@ -1,0 +1,318 @@
+"""ASGI middleware: tracing, metrics, browser rules and authentication.
+
+It wraps the Litestar application instead of being registered with it, because Litestar runs its
+middleware after routing. Unauthenticated clients must not learn which routes exist, and requests
+for unknown routes must be counted too.
+"""
+
+from collections.abc import Callable
+from time import perf_counter
+from typing import Final, Protocol, cast
+from urllib.parse import urlsplit
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from kvorum.errors import InvalidRequest, Rejected, Unauthenticated
+from kvorum.node.auth.login import Caller
+from kvorum.node.authenticator import Guard
+from kvorum.node.service import KvService
+from kvorum.node.status import Leadership
+from kvorum.node.watches.feed import Frames, Resuming
+from kvorum.rest.asgi import BodyReader, EncodedResponse, HTTPScope, Message, Receive, Scope, Send
+from kvorum.rest.browser import cookie_token
+from kvorum.rest.errors import ErrorContext, problem_response
+from kvorum.rest.probes import PROBE_PATHS, Probes
+from kvorum.rest.types import RestOptions
+from kvorum.telemetry.spans import Admission, Attributes, RequestSpans
+
+CALLER: Final = "kvorum.caller"
+"""The key in ``scope["state"]`` of the caller as the connection knows it, without credentials."""
+ADMISSION: Final = "kvorum.admission"
+"""The key in ``scope["extensions"]`` of a sampling decision that the fast path has made."""
+CONTEXT: Final = "kvorum.context"
+"""The key of the :class:`RequestContext` in ``scope["state"]``."""
+OTHER: Final = "other"
+"""The label of unknown routes and methods, which keeps the number of label values bounded."""
+
+_METHODS: Final = frozenset({"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"})
+_UNTRACED: Final = PROBE_PATHS | {"/swagger", "/swagger/{asset}", "/"}
+_LEADER_HIDDEN: Final = Leadership(False, "")
+
+
+class Backend(Struct, frozen=True):
+    """The state that all requests to one node share."""
+
+    auth: Guard
+    options: RestOptions
+    probes: Probes
+    bodies: BodyReader
+    resuming: Resuming
+    watch_frames: dict[tuple[bool, int], Frames]
+    """Encoded watch events, by the ``previous`` and ``preview`` parameters."""
+
+
+class RequestContext(Struct, gc=False):
+    """The state of one request."""
+
+    backend: Backend
+    method: str
+    """As sent. Litestar sees HEAD as GET."""
+    route: str
+    """The path template, or :data:`OTHER`."""
+    kv: KvService
+    """The service with the caller's permissions. Handlers get no other."""
+    request_id: str = ""
+
+
+def context_of(scope: Scope) -> RequestContext:
+    context: RequestContext = scope["state"][CONTEXT]
+    return context
+
+
+def error_response(scope: HTTPScope, error: Exception) -> EncodedResponse:
+    """Build a problem document. It names the leader only to callers that may use the cluster."""
+    context = context_of(scope)
+    auth, kv = context.backend.auth, context.kv
+    leadership = (
+        _LEADER_HIDDEN if kv is auth.open and not auth.serves_strangers else kv.leadership()
+    )
+    return problem_response(
+        error,
+        ErrorContext(
+            context.method, context.route, scope["raw_path"], leadership, context.request_id
+        ),
+    )
+
+
+def method_label(method: str) -> str:
+    return method if method in _METHODS else OTHER
+
+
+class HttpApp(Protocol):
+    """An ASGI application that handles only HTTP, and finds a request context in the scope."""
+
+    async def __call__(self, scope: HTTPScope, receive: Receive, send: Send, /) -> None: ...
+
+
+def _on_start(send: Send, action: Callable[[int, list[tuple[bytes, bytes]]], None]) -> Send:
+    """Wrap ``send`` so that ``action`` gets the status and may change the response headers."""
+
+    async def wrapped(message: Message) -> None:
+        if message["type"] == "http.response.start":
+            headers = message["headers"] = list(message["headers"])
+            action(message["status"], headers)
+        await send(message)
+
+    return wrapped
+
+
+# --- Authentication --------------------------------------------------------------------
+
+
+class AuthMiddleware:
+    """Authenticate the caller, and put a service with their permissions into the context.
+
+    It responds with 401 to missing or invalid credentials, 429 if the user is rate limited, and
+    503 if the credentials cannot be checked now.
+    """
+
+    def __init__(self, app: HttpApp) -> None:
+        self._app = app
+
+    async def __call__(self, scope: HTTPScope, receive: Receive, send: Send) -> None:
+        context, path = context_of(scope), scope["path"].rstrip("/")
+        auth = context.backend.auth
+        if path == "/readyz":
+            context.kv = await _optional_login(auth, caller_of(scope))
+        elif not _is_public(path, auth):
+            caller = caller_of(scope)
+            # A keep-alive over the rate limit is delayed: rejecting it could expire the lease.
+            may_wait = context.route == "/leases/{id}/keepalive"
+            try:
+                context.kv = auth.known(caller) or await auth.service_for(
+                    caller, is_patient=may_wait
+                )
+            except (InvalidRequest, Rejected) as error:
+                response = error_response(scope, error)
+                if isinstance(error, Unauthenticated) and not _is_script(dict(scope["headers"])):
+                    challenge = b'Bearer, Basic realm="kvorum", charset="UTF-8"'
+                    response = replace(response, headers=((b"www-authenticate", challenge),))
+                await response(scope, receive, send)
+                return
+        await self._app(scope, receive, send)
+
+
+def caller_of(scope: HTTPScope) -> Caller:
+    """Return the caller's address and credentials. Two Authorization headers match no user."""
+    sent = [value for name, value in scope["headers"] if name == b"authorization"]
+    if not sent and (token := cookie_token(scope, context_of(scope).backend.auth.cluster_id)):
+        sent = [b"Bearer " + token]
+    caller: Caller | None = scope["state"].get(CALLER)
+    if caller is None:
+        client = scope["client"]
+        caller = Caller(address=client[0] if client else "")
+    return replace(caller, authorization=b", ".join(sent)) if sent else caller
+
+
+def _is_public(path: str, auth: Guard) -> bool:
+    """Return whether a path needs no credentials.
+
+    The console's files contain no cluster data. Metrics are public until a new cluster has its
+    first users, so that a cluster that fails to form can be monitored.
+    """
+    if path in ("/livez", "/auth/login", "/console") or path.startswith("/console/"):
+        return True
+    return path == "/metrics" and auth.awaits_users
+
+
+async def _optional_login(auth: Guard, caller: Caller) -> KvService:
+    """Ignore missing or invalid credentials, which must not make a node appear unready."""
+    if caller == Caller(address=caller.address):
+        return auth.open
+    try:
+        return await auth.service_for(caller)
+    except (InvalidRequest, Rejected):
+        return auth.open
+
+
+def _is_script(headers: dict[bytes, bytes]) -> bool:
+    """Return whether a page's script sent the request. Offering it Basic would open a dialog."""
+    mode = headers.get(b"sec-fetch-mode")  # Sent only over trusted connections.
+    if mode is not None:
+        return mode != b"navigate"
+    is_browser = headers.get(b"user-agent", b"").startswith(b"Mozilla/")
+    return is_browser and b"text/html" not in headers.get(b"accept", b"")
+
+
+# --- Browsers --------------------------------------------------------------------------
+
+
+class BrowserMiddleware:
+    """Enforce the :class:`~kvorum.rest.browser.BrowserRules`, and do CORS for allowed origins."""
+
+    def __init__(self, app: HttpApp) -> None:
+        self._app = app
+
+    async def __call__(self, scope: HTTPScope, receive: Receive, send: Send) -> None:
+        rules = context_of(scope).backend.options.browsers
+        try:
+            rules.check(scope)
+        except InvalidRequest as error:
+            await error_response(scope, error)(scope, receive, send)
+            return
+        app: HttpApp = self._app
+        headers = dict(reversed(list(scope["headers"]))) if rules.origins else {}
+        if rules.allows(origin := headers.get(b"origin", b"")):
+            cors = (
+                (b"access-control-allow-origin", origin),
+                (
+                    b"access-control-expose-headers",
+                    b"etag, idempotent-replayed, location, retry-after",
+                ),
+                (b"vary", b"origin"),
+            )
+            send = _on_start(send, lambda _, sent: sent.extend(cors))
+            if scope["method"] == "OPTIONS" and b"access-control-request-method" in headers:
+                app = _preflight(headers.get(b"access-control-request-headers", b""))
+        await app(scope, receive, send)
+
+
+def _preflight(requested_headers: bytes) -> EncodedResponse:
+    allowed = (
+        (b"access-control-allow-methods", b"GET, HEAD, POST, PUT, PATCH, DELETE"),
+        (b"access-control-allow-headers", requested_headers),
+        (b"access-control-max-age", b"600"),
+    )
+    return EncodedResponse(204, b"", headers=allowed)
+
+
+# --- Metrics and traces ----------------------------------------------------------------
+
+
+class RestObserver(Protocol):
+    """The receiver of request metrics, called once per request."""
+
+    def request(self, route: str, method: str, status: int, seconds: float) -> None: ...
+
+
+class MetricsMiddleware:
+    """Record each request when its response starts, so a stream's lifetime is not counted."""
+
+    def __init__(self, app: HttpApp, observer: RestObserver) -> None:
+        self._app = app
+        self._observer = observer
+
+    async def __call__(self, scope: HTTPScope, receive: Receive, send: Send) -> None:
+        context, start_s, is_recorded = context_of(scope), perf_counter(), False
+
+        def record(status: int, _headers: object = None) -> None:
+            nonlocal is_recorded
+            is_recorded = True
+            method = method_label(context.method)
+            self._observer.request(context.route, method, status, perf_counter() - start_s)
+
+        try:
+            await self._app(scope, receive, _on_start(send, record))
+        finally:
+            if not is_recorded:
+                record(500)
+
+
+class TracingMiddleware:
+    """Create a span for each sampled request, under the client's W3C trace context if it has one.
+
+    Spans name the route but not the path or the query, which contain keys.
+    """
+
+    def __init__(self, app: HttpApp, spans: RequestSpans) -> None:
+        self._app = app
+        self._spans = spans
+
+    async def __call__(self, scope: HTTPScope, receive: Receive, send: Send) -> None:
+        spans, context = self._spans, context_of(scope)
+        decided = cast("Admission | None", (scope.get("extensions") or {}).get(ADMISSION))
+        admission = decided or spans.admit(scope["headers"])
+        if admission is None or context.route in _UNTRACED:
+            await self._app(scope, receive, send)
+            return
+        method, route = method_label(context.method), context.route
+        name = ("HTTP" if method == OTHER else method) + ("" if route == OTHER else f" {route}")
+        span, error = admission.start(name, _span_attributes(scope, method, route)), ""
+
+        def record(status: int, headers: list[tuple[bytes, bytes]]) -> None:
+            span.set("http.response.status_code", status)
+            if status >= 500:
+                span.fail(str(status))
+            if not any(header == b"content-length" for header, _ in headers):
+                span.end(spans.now_ns())  # The span of a stream ends when the stream starts.
+
+        try:
+            with spans.activate(span):
+                await self._app(scope, receive, _on_start(send, record))
+        except BaseException as failure:
+            error = type(failure).__qualname__
+            raise
+        finally:
+            span.end(spans.now_ns(), error)
+
+
+def _span_attributes(scope: HTTPScope, method: str, route: str) -> Attributes:
+    """Return the attributes of OpenTelemetry's conventions for HTTP servers, except the path."""
+    host = next((value for name, value in scope["headers"] if name == b"host"), b"")
+    try:
+        url = urlsplit("//" + host[:255].decode("latin-1"))
+        address, port = url.hostname, url.port
+    except ValueError:
+        address, port = None, None
+    if not address:
+        address, port = scope["server"] or (None, None)
+    attributes = {
+        "http.request.method": "_OTHER" if method == OTHER else method,
+        "url.scheme": scope["scheme"],
+        "network.protocol.version": scope["http_version"],
+        "server.address": address,
+        "server.port": port,
+        "http.route": None if route == OTHER else route,
+    }
+    return {name: value for name, value in attributes.items() if value}

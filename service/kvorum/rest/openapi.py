@@ -1,0 +1,363 @@
+"""The OpenAPI 3.1 document, which Litestar derives from the controllers.
+
+This module adds what Litestar lacks. Schemas come from msgspec, whose generator knows ``UNSET``,
+``Raw`` and docstrings. Errors are references to shared ``components/responses``. A final pass
+puts the document into the form that client generators and released clients expect.
+"""
+
+import json
+import re
+from importlib.metadata import version
+from inspect import cleandoc
+from typing import Any, cast
+
+import msgspec
+from litestar import Litestar, Router
+from litestar.datastructures import ResponseHeader
+from litestar.openapi import OpenAPIConfig, ResponseSpec
+from litestar.openapi.spec import License, Schema, Server, Tag
+from litestar.plugins import OpenAPISchemaPlugin
+from litestar.routes import HTTPRoute
+from litestar.typing import FieldDefinition
+from msgspec import Struct
+
+from kvorum.rest.errors import (
+    BY_STATUS,
+    INTERNAL,
+    INVALID,
+    NO_LEADER,
+    OUTCOME_UNKNOWN,
+    OVERLOADED,
+    PERMISSION_DENIED,
+    PROBLEM_TYPES,
+    TOO_LARGE,
+    UNAUTHENTICATED,
+    UNSUPPORTED_MEDIA_TYPE,
+    ProblemType,
+)
+from kvorum.rest.framework import declarations
+from kvorum.rest.schemas import AcceptedResponse, Problem, RequestBody
+
+Json = dict[str, Any]
+
+_RESPONSES = "#/components/responses/"
+_SCHEMAS = "#/components/schemas/"
+_DESCRIPTION = """\
+A key-value store replicated with Raft. Every node accepts every request.
+
+A write returns after it is **applied**. Reads are linearizable by default.
+
+Every 4xx, 503 and 507 means that the write was **not applied**. After a 504, a 500 or a broken
+connection its outcome is unknown. Look it up at `/command/{id}`, or retry with the same
+`Idempotency-Key`, which applies it at most once.
+
+Errors are RFC 9457 problem documents with an additional field `error`. An operation lists one
+problem type for each status; these are all of them:
+
+| status | type | meaning |
+|---|---|---|
+"""
+_TAGS = {
+    "keys": "Read and write keys.",
+    "watch": "Stream changes to keys.",
+    "leases": "Delete keys automatically when their owner stops renewing a lease.",
+    "locks": "Fair distributed locks with fencing tokens.",
+    "elections": "Leader election.",
+    "commands": "Look up the outcome of a request.",
+    "users": "Authentication, users, roles and tokens.",
+    "cluster": "Inspect the cluster and change its membership.",
+    "operations": "Probes, metrics, compaction and backups.",
+}
+_SECURITY_SCHEMES = {
+    "token": {"type": "http", "scheme": "bearer", "description": "A login token or an API token."},
+    "password": {"type": "http", "scheme": "basic", "description": "A user name and password."},
+}
+_OPEN_SCHEMAS = ("SwapBody", "MemberBody", "TransferBody")
+"""Release 0.1.0 documented these as accepting unknown fields, and a schema must not narrow."""
+_FORMATS = {"integer": "int64", "number": "double"}
+"""Without a format, client generators choose 32 bits, which revisions and sizes exceed."""
+
+
+# --- Declarations for controllers ------------------------------------------------------
+
+BODY_ERRORS = (TOO_LARGE, UNSUPPORTED_MEDIA_TYPE)
+READ_ERRORS = (OVERLOADED, NO_LEADER)
+WRITE_ERRORS = (*READ_ERRORS, OUTCOME_UNKNOWN)
+
+
+def errors(*types: ProblemType, public: bool = False) -> dict[int, ResponseSpec]:
+    """Declare a route's errors, in addition to 400, 500 and, unless it is public, 401 and 403."""
+    guarded = () if public else (UNAUTHENTICATED, PERMISSION_DENIED)
+    return {each.status: _shared(_name(each)) for each in (INVALID, *guarded, *types, INTERNAL)}
+
+
+def header(name: str, description: str, example: str | int) -> ResponseHeader:
+    """Document a header of a successful response."""
+    return ResponseHeader(
+        name=name,
+        description=description,
+        value=cast("str", example),  # Litestar derives the header's type from it.
+        example=example,
+        documentation_only=True,
+    )
+
+
+def _shared(name: str) -> ResponseSpec:
+    """Return a placeholder that :func:`build_document` replaces with a reference."""
+    return ResponseSpec(None, description=_RESPONSES + name, generate_examples=False)
+
+
+def _name(problem_type: ProblemType) -> str:
+    return problem_type.name.title().replace("-", "")
+
+
+ACCEPTED = {202: _shared("Accepted")}
+NOT_MODIFIED = {304: _shared("NotModified")}
+REPLAYED = header(
+    "Idempotent-Replayed",
+    "Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.",
+    "true",
+)
+ETAG = header(
+    "ETag",
+    "The `modRevision` in quotes, for If-Match and If-None-Match. Raw values add `-bytes`.",
+    '"42"',
+)
+
+
+# --- Litestar's extension points -------------------------------------------------------
+
+
+class _StructReference(Schema):
+    name = ""
+
+    def to_schema(self) -> Json:
+        return {"$ref": _SCHEMAS + self.name}
+
+
+class MsgspecSchemaPlugin(OpenAPISchemaPlugin):
+    """A plugin that refers to structs by name, and collects them for msgspec's generator."""
+
+    def __init__(self) -> None:
+        self.structs: set[type[Struct]] = {Problem, AcceptedResponse}
+
+    @staticmethod
+    def is_plugin_supported_type(value: Any) -> bool:
+        return isinstance(value, type) and issubclass(value, Struct | bytes)
+
+    def to_openapi_schema(self, field_definition: FieldDefinition, schema_creator: Any) -> Schema:  # noqa: ARG002
+        if field_definition.annotation is bytes:
+            return Schema(type=cast("Any", "string"), format=cast("Any", "binary"))
+        self.structs.add(field_definition.annotation)
+        reference = _StructReference()
+        reference.name = field_definition.annotation.__name__
+        return reference
+
+
+class _NoPages(Router):
+    """A router that drops Litestar's documentation pages. ``SiteController`` serves ours."""
+
+    def register(self, value: Any) -> list[Any]:  # noqa: ARG002
+        return []
+
+
+def openapi_config() -> OpenAPIConfig:
+    types = sorted(PROBLEM_TYPES, key=lambda each: each.status)
+    rows = [f"| {each.status} | `{each.uri}` | {each.description} |\n" for each in types]
+    return OpenAPIConfig(
+        title="kvorum",
+        version=version("kvorum"),
+        description=_DESCRIPTION + "".join(rows),
+        license=License("Apache 2.0", "Apache-2.0"),
+        servers=[Server("..", "The node that serves this document.")],
+        tags=[Tag(name, description) for name, description in _TAGS.items()],
+        security=[{}, {"token": []}, {"password": []}],
+        use_handler_docstrings=True,
+        openapi_router=_NoPages("/", route_handlers=[]),
+    )
+
+
+# --- The document ----------------------------------------------------------------------
+
+
+def build_document(app: Litestar) -> Json:
+    """Return a new copy of the document, which is the same on every node."""
+    document: Json = json.loads(json.dumps(app.openapi_schema.to_schema(), default=bytes.decode))
+    handlers = {
+        handler.operation_id: handler
+        for route in app.routes
+        if isinstance(route, HTTPRoute)
+        for handler in route.route_handlers
+    }
+    events = {each for handler in handlers.values() for each in handler.opt.get("events", ())}
+    schemas = _schemas(app.plugins.get(MsgspecSchemaPlugin).structs | events)
+    for item in document["paths"].values():
+        for operation in item.values():
+            declared = declarations(handlers[operation["operationId"]])
+            _finish_operation(operation, schemas)
+            if declared.body_type is not None:
+                body = operation["requestBody"]
+                body["required"] = not declared.is_body_optional
+                body["content"]["application/json"]["example"] = declared.body_type.example
+    used = set(re.findall(rf'{_RESPONSES}(\w+)"', json.dumps(document["paths"])))
+    responses = _shared_responses(schemas)
+    document["components"] = {
+        "schemas": schemas,
+        "responses": {name: responses[name] for name in responses if name in used},
+        "securitySchemes": _SECURITY_SCHEMES,
+    }
+    # The schemas of responses were released under names that end in "Answer".
+    text = re.sub(r'(["/][A-Z]\w*)Response"', r'\1Answer"', json.dumps(document))
+    finished: Json = json.loads(text, object_hook=_with_format)
+    return finished
+
+
+def _with_format(part: Json) -> Json:
+    kind = part.get("type")
+    return {**part, "format": _FORMATS[kind]} if kind in tuple(_FORMATS) else part
+
+
+def _schemas(structs: set[type[Struct]]) -> Json:
+    _, schemas = msgspec.json.schema_components(structs, ref_template=_SCHEMAS + "{name}")
+    bodies = [RequestBody]
+    for body in bodies:
+        bodies += body.__subclasses__()
+        schemas.get(body.__name__, {}).update(body.schema_extra)
+    for name, schema in schemas.items():
+        schema["description"] = _unwrap(cleandoc(schema["description"]))
+        if name in _OPEN_SCHEMAS:
+            del schema["additionalProperties"]
+    return dict(sorted(schemas.items()))
+
+
+def _finish_operation(operation: Json, schemas: Json) -> None:
+    """Split the docstring into summary and description, and complete the inputs and responses."""
+    del operation["deprecated"]
+    summary, _, details = operation["description"].partition("\n\n")
+    operation |= {"summary": summary.removesuffix("."), "description": _unwrap(details) or summary}
+    responses = operation["responses"] = dict(sorted(operation["responses"].items()))
+    if "parameters" in operation:
+        parameters = map(_parameter, operation["parameters"])
+        order = ("path", "query", "header")
+        operation["parameters"] = sorted(parameters, key=lambda each: order.index(each["in"]))
+    if "requestBody" in operation:
+        _split_media_types(operation["requestBody"]["content"], "application/octet-stream")
+    for status, response in responses.items():
+        if response["description"].startswith(_RESPONSES):
+            responses[status] = {"$ref": response["description"]}
+            continue
+        _split_media_types(response["content"], "*/*")
+        for content in response["content"].values():
+            content["example"] = _example(content["schema"], schemas)
+        struct = next(iter(response["content"].values()))["schema"].get("$ref", "")
+        if struct:
+            response["description"] = schemas[struct.removeprefix(_SCHEMAS)]["description"]
+        if headers := response.pop("headers", None):
+            response["headers"] = {
+                name: _header(each["description"], each["example"])
+                for name, each in sorted(headers.items())
+            }
+
+
+def _unwrap(docstring: str) -> str:
+    """Join the lines of each paragraph, except in Markdown tables and code blocks."""
+    return "\n\n".join(
+        text if text.startswith(("|", "```")) else text.replace("\n", " ")
+        for text in docstring.split("\n\n")
+    )
+
+
+def _parameter(generated: Json) -> Json:
+    """Simplify a parameter. An optional one is absent rather than null."""
+    schema = generated["schema"]
+    schema = {**schema.pop("oneOf", [{}])[0], **schema}
+    schema.pop("description", None)
+    parameter = {key: generated[key] for key in ("name", "in", "required", "description")}
+    if examples := schema.pop("examples", None):
+        parameter["example"] = examples[0]
+    if schema.get("type") == "array":
+        parameter |= {"style": "form", "explode": False}
+    if not schema:
+        schema, parameter = {"title": "Anything"}, parameter | {"allowEmptyValue": True}
+    return parameter | {"schema": schema}
+
+
+def _split_media_types(content: Json, bytes_type: str) -> None:
+    """Give the ``bytes`` of a union their own media type, and let the structs overlap."""
+    media = next(iter(content.values()))
+    if "oneOf" not in media["schema"]:
+        return
+    structs = [each for each in media["schema"]["oneOf"] if "$ref" in each]
+    for each in media["schema"]["oneOf"]:
+        if "$ref" not in each:
+            content[bytes_type] = {"schema": {} if bytes_type == "*/*" else each}
+    media["schema"] = structs[0] if len(structs) == 1 else {"anyOf": structs}
+
+
+def _example(schema: Json, schemas: Json) -> Any:
+    """Assemble an example from the examples of the required fields, and of ``value``."""
+    if "examples" in schema:
+        return schema["examples"][0]
+    if "$ref" in schema:
+        return _example(schemas[schema["$ref"].removeprefix(_SCHEMAS)], schemas)
+    if "anyOf" in schema:
+        return _example(next(s for s in schema["anyOf"] if s.get("type") != "null"), schemas)
+    if "properties" in schema:
+        names = [name for name in schema["properties"] if name in (*schema["required"], "value")]
+        return {name: _example(schema["properties"][name], schemas) for name in names}
+    if "items" in schema:
+        return [_example(schema["items"], schemas)]
+    defaults = {"boolean": True, "integer": 0, "number": 0, "object": {}}
+    return schema["enum"][0] if "enum" in schema else defaults.get(schema.get("type", ""), "text")
+
+
+def _header(description: str | None, example: object) -> Json:
+    kind = "integer" if isinstance(example, int) else "string"
+    return {"description": description, "schema": {"type": kind}, "example": example}
+
+
+def _shared_responses(schemas: Json) -> Json:
+    location = _header("Where to look up the outcome.", "/command/2a599fd1f6949ec5-1")
+    accepted = {"$ref": _SCHEMAS + "AcceptedResponse"}
+    responses: Json = {
+        "Accepted": {
+            "description": "With `Prefer: respond-async`: accepted, but not yet committed.",
+            "headers": {
+                "Location": location,
+                "Preference-Applied": _header("The preference that was used.", "respond-async"),
+            },
+            "content": {
+                "application/json": {"schema": accepted, "example": _example(accepted, schemas)}
+            },
+        },
+        "NotModified": {
+            "description": "The key still has the ETag that If-None-Match names.",
+            "headers": {"ETag": _header(ETAG.description, ETAG.example)},
+        },
+    }
+    for problem_type in PROBLEM_TYPES:
+        status, detail, headers = problem_type.status, problem_type.description, {}
+        if status in {each.status for each in BY_STATUS.values()}:
+            headers[REPLAYED.name] = _header(REPLAYED.description, REPLAYED.example)
+        if status in (429, 503):
+            headers["Retry-After"] = _header("Seconds to wait before retrying.", 1)
+        if problem_type is OUTCOME_UNKNOWN:
+            headers["Location"] = location
+        if problem_type is UNAUTHENTICATED:
+            headers["WWW-Authenticate"] = _header(
+                "The supported schemes (RFC 9110). Scripts in web pages are not offered Basic.",
+                'Bearer, Basic realm="kvorum", charset="UTF-8"',
+            )
+        schema = {"$ref": _SCHEMAS + "Problem"}
+        example = _example(schema, schemas) | {
+            "type": problem_type.uri,
+            "title": problem_type.title,
+            "status": status,
+            "detail": detail,
+            "error": detail,
+        }
+        content = {"application/problem+json": {"schema": schema, "example": example}}
+        responses[_name(problem_type)] = {"description": detail, "content": content} | (
+            {"headers": headers} if headers else {}
+        )
+    return responses

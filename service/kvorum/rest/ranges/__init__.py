@@ -1,1 +1,0 @@
-"""``/keys``: many keys, page by page."""

@@ -1,1 +1,0 @@
-"""``/auth/…``: signing in, users, roles, tokens, and whether they count."""
