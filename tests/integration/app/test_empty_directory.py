@@ -71,7 +71,7 @@ async def test_an_empty_directory_is_not_given_the_id_of_a_voter_while_the_log_i
         async with asyncio.timeout(10):
             while not heard or heard[-1] == RejectionKind.NOT_READY:
                 applied.add(node.member.machine.applied_index)
-                refusal = node.transport._handshake.judge_caller(hello, streaming_as=None)
+                refusal = node.transport._handshake.check_caller(hello, streaming_as=None)
                 assert refusal is not None
                 heard.append(refusal.kind)
                 await asyncio.sleep(0)
