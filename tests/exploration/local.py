@@ -13,8 +13,7 @@ from typing import cast
 from msgspec import Struct
 
 from kvorum.raft.membership import Promote, Remove
-from kvorum.raft.messages import AppendResponse, Message
-from kvorum.raft.ready import EventKind, Ready
+from kvorum.raft.messages import AppendResponse, EventKind, Message, Ready
 from kvorum.raft.types import Entry, NodeId, Role, Term
 from tests.exploration.canonical import Names, canonical, digest
 from tests.exploration.node import Node

@@ -6,12 +6,20 @@ a follower loses its patience and campaigns; a leader sends heartbeats and count
 
 from collections.abc import Sequence
 
-from kvorum.raft.config import CoreOptions
 from kvorum.raft.core import Core
 from kvorum.raft.membership import Change, Membership, encode_change
-from kvorum.raft.messages import AppendResponse, Message, RequestVote, VoteResponse
-from kvorum.raft.ready import Ready, Save
-from kvorum.raft.types import ORIGIN, Entry, EntryId, EntryKind, HardState, Index, NodeId, Ticket
+from kvorum.raft.messages import AppendResponse, Message, Ready, RequestVote, Save, VoteResponse
+from kvorum.raft.types import (
+    ORIGIN,
+    CoreOptions,
+    Entry,
+    EntryId,
+    EntryKind,
+    HardState,
+    Index,
+    NodeId,
+    Ticket,
+)
 from tests.support.raft_invariants import require
 
 

@@ -6,9 +6,8 @@
 import pytest
 
 from kvorum.raft import state as raft_state
-from kvorum.raft.membership import Membership
+from kvorum.raft.membership import Electorate, Membership, electorates_of
 from kvorum.raft.messages import Message
-from kvorum.raft.quorum import Electorate, electorates_of
 from kvorum.raft.state import State
 from kvorum.raft.types import NodeId
 from tests.exploration.__main__ import bounds_from, report

@@ -1,15 +1,6 @@
 """Mutants of elections, replication and the commit rule."""
 
-from kvorum.raft import (
-    core,
-    election,
-    following,
-    log,
-    log_changes,
-    progress,
-    receiving,
-    replication,
-)
+from kvorum.raft import core, election, log, progress, replication, state
 from tests.mutants.mutant import Edit, Mutant
 
 CONSENSUS = (
@@ -50,7 +41,7 @@ CONSENSUS = (
         ("model", "explorer", "simulator"),
         (
             Edit(
-                receiving,
+                core,
                 "_on_answer",
                 "elif answer.term < state.term:",
                 "elif answer.term < state.term and not isinstance(answer, VoteResponse):",
@@ -76,7 +67,7 @@ CONSENSUS = (
         ("explorer", "model", "simulator"),
         (
             Edit(
-                following,
+                replication,
                 "_accept",
                 "if is_stable and state.durable.term == state.term:",
                 "if True:",
@@ -89,7 +80,7 @@ CONSENSUS = (
         ("model", "simulator"),
         (
             Edit(
-                following,
+                replication,
                 "on_append_entries",
                 "min(end, log.stable)",
                 "min(log.last_index, log.stable)",
@@ -119,7 +110,7 @@ CONSENSUS = (
         "no-no-op",
         "a leader opens its term without an entry",
         ("simulator", "model"),
-        (Edit(replication, "lead", 'log_changes.append(state, EntryKind.NOOP, b"")', "pass"),),
+        (Edit(replication, "lead", 'state.append_entry(EntryKind.NOOP, b"")', "pass"),),
     ),
     Mutant(
         "truncates-on-delayed-append",
@@ -159,7 +150,7 @@ CONSENSUS = (
         ("model", "explorer", "simulator"),
         (
             Edit(
-                following,
+                replication,
                 "on_append_entries",
                 "not log.contains(append.prev)",
                 "append.prev.index > log.last_index",
@@ -172,7 +163,7 @@ CONSENSUS = (
         ("model", "simulator", "explorer"),
         (
             Edit(
-                following,
+                replication,
                 "on_append_entries",
                 "min(append.commit, end)",
                 "min(append.commit, log.last_index)",
@@ -230,7 +221,7 @@ CONSENSUS = (
         ("model", "explorer", "simulator"),
         (
             Edit(
-                receiving,
+                core,
                 "_on_leader",
                 "if message.term < state.term or is_ours:",
                 "if is_ours:",
@@ -255,9 +246,9 @@ CONSENSUS = (
         ("rules",),
         (
             Edit(
-                log_changes,
-                "splice",
-                "if removed is not None and state.memberships.latest_index >= removed:",
+                state.State,
+                "splice_entries",
+                "if removed is not None and self.memberships.latest_index >= removed:",
                 "if False:",
             ),
         ),

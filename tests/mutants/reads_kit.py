@@ -8,7 +8,7 @@ import asyncio
 from collections.abc import Callable
 from random import Random
 
-from kvorum.raft.ready import ReadState
+from kvorum.raft.messages import ReadState
 from kvorum.raft.types import Index, Ticket
 from tests.support.raft_invariants import require
 from tests.unit.node.fakes import OTHER, Bench

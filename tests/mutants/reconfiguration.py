@@ -2,13 +2,12 @@
 
 from kvorum.node.snapshots import SnapshotReceiver
 from kvorum.raft import (
+    compaction,
     core,
     election,
-    following,
+    membership,
     progress,
-    quorum,
     replication,
-    sending_snapshots,
     state,
     transfer,
 )
@@ -22,15 +21,23 @@ RECONFIGURATION = (
         "while a membership is joint, the incoming voters decide alone",
         ("explorer", "model", "simulator"),
         (
-            Edit(quorum, "electorates_of", "membership.majorities", "membership.majorities[:1]"),
-            Edit(quorum, "election_result", "membership.majorities", "membership.majorities[:1]"),
+            Edit(
+                membership, "electorates_of", "membership.majorities", "membership.majorities[:1]"
+            ),
+            Edit(
+                membership, "election_result", "membership.majorities", "membership.majorities[:1]"
+            ),
         ),
     ),
     Mutant(
         "joint-votes-counted-once",
         "while a membership is joint, the outgoing voters elect alone",
         ("model", "simulator"),
-        (Edit(quorum, "election_result", "membership.majorities", "membership.majorities[-1:]"),),
+        (
+            Edit(
+                membership, "election_result", "membership.majorities", "membership.majorities[-1:]"
+            ),
+        ),
     ),
     Mutant(
         "learner-counted",
@@ -85,7 +92,7 @@ RECONFIGURATION = (
         ("model", "explorer"),
         (
             Edit(
-                quorum,
+                membership,
                 "electorates_of",
                 "node in voters, majority",
                 "True, majority",
@@ -112,13 +119,13 @@ RECONFIGURATION = (
             Edit(
                 changes,
                 "propose",
-                "return log_changes.append("
-                'state, EntryKind.MEMBERSHIP, encode_membership(membership)), ""',
+                "return state.append_entry("
+                'EntryKind.MEMBERSHIP, encode_membership(membership)), ""',
                 "encoded = encode_membership(membership)\n"
-                "    at = log_changes.append(state, EntryKind.MEMBERSHIP, encoded)\n"
+                "    at = state.append_entry(EntryKind.MEMBERSHIP, encoded)\n"
                 "    if membership.is_joint:\n"
                 "        final = encode_membership(leave_joint(membership))\n"
-                "        log_changes.append(state, EntryKind.MEMBERSHIP, final)\n"
+                "        state.append_entry(EntryKind.MEMBERSHIP, final)\n"
                 '    return at, ""',
             ),
         ),
@@ -174,13 +181,13 @@ RECONFIGURATION = (
         "install-acknowledged-early",
         "an installed snapshot is acknowledged before the log that it replaces is void on disk",
         ("simulator", "model"),
-        (Edit(following, "_accept", " and state.rebase is None", ""),),
+        (Edit(replication, "_accept", " and state.rebase is None", ""),),
     ),
     Mutant(
         "old-snapshot-installed",
         "a snapshot that was overtaken by the log takes its place all the same",
         ("snapshots", "model"),
-        (Edit(following, "install", "if _is_covered(state, snapshot):", "if False:"),),
+        (Edit(replication, "install", "if _is_covered(state, snapshot):", "if False:"),),
     ),
     Mutant(
         "snapshot-never-asked-again",
@@ -220,7 +227,7 @@ RECONFIGURATION = (
         ("snapshots", "simulator"),
         (
             Edit(
-                sending_snapshots,
+                compaction,
                 "offer",
                 "min(Index(keep_from - 1), state.snapshot.last.index, log.applied, log.stable)",
                 "min(Index(keep_from + 3), log.applied, log.stable)",
@@ -233,11 +240,11 @@ RECONFIGURATION = (
         ("snapshots", "simulator"),
         (
             Edit(
-                following,
+                replication,
                 "install",
-                "log_changes.restart(state, snapshot)",
+                "state.restart_log(snapshot)",
                 "known = state.membership\n"
-                "    log_changes.restart(state, snapshot)\n"
+                "    state.restart_log(snapshot)\n"
                 "    state.memberships.restart(snapshot.last.index, known)\n"
                 "    state.use_latest_membership()",
             ),

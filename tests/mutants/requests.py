@@ -9,9 +9,9 @@ from kvorum.node.health import StateComparison
 from kvorum.node.linearizable import LinearizableReads
 from kvorum.node.proposals import PendingWrites, Proposals
 from kvorum.node.snapshots import SnapshotTaker
-from kvorum.raft import read_rounds
+from kvorum.raft import read_only
 from kvorum.raft.log import RaftLog
-from kvorum.raft.read_queue import ReadQueue
+from kvorum.raft.state import ReadQueue
 from tests.mutants.mutant import Edit, Mutant
 
 REQUESTS = (
@@ -53,7 +53,7 @@ REQUESTS = (
         ("disruption", "simulator"),
         (
             Edit(
-                read_rounds,
+                read_only,
                 "confirm",
                 "progress[v].round_acked >= reads.round",
                 "progress[v].silent_ticks < state.options.election_ticks_min",
@@ -64,13 +64,13 @@ REQUESTS = (
         "stale-leader-reads",
         "a leader answers reads without asking whether it still leads",
         ("model", "simulator"),
-        (Edit(read_rounds, "confirm", "if not is_majority(", "if False and not is_majority("),),
+        (Edit(read_only, "confirm", "if not is_majority(", "if False and not is_majority("),),
     ),
     Mutant(
         "any-term-vouches",
         "a follower that left this leader's term vouches for its reads there",
         ("rules",),
-        (Edit(read_rounds, "_confirms_by_itself", "read.term == state.term and ", ""),),
+        (Edit(read_only, "_confirms_by_itself", "read.term == state.term and ", ""),),
     ),
     Mutant(
         "follower-vouches-for-all",
@@ -78,7 +78,7 @@ REQUESTS = (
         ("rules",),
         (
             Edit(
-                read_rounds,
+                read_only,
                 "on_read_index",
                 "        state.answer_read(request, state.log.commit)\n",
                 "        state.answer_read(request, state.log.commit)\n"
@@ -92,8 +92,8 @@ REQUESTS = (
         "a new leader gives out its commit index before an entry of its own term is committed",
         ("model", "simulator"),
         (
-            Edit(read_rounds, "begin", "state.knows_commit and ", ""),
-            Edit(read_rounds, "on_read_index", " and state.knows_commit", ""),
+            Edit(read_only, "begin", "state.knows_commit and ", ""),
+            Edit(read_only, "on_read_index", " and state.knows_commit", ""),
         ),
     ),
     Mutant(

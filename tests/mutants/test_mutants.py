@@ -2,7 +2,7 @@
 
 import pytest
 
-from kvorum.raft import quorum, replication, state
+from kvorum.raft import membership, replication, state
 from tests.mutants.__main__ import main, row
 from tests.mutants.catalogue import MUTANTS
 from tests.mutants.hunt import SEEDS_MAX, Endless, Verdict, fails, hunt, limited
@@ -26,7 +26,7 @@ HARMLESS = Mutant(
     "harmless",
     "nothing is different",
     ("disruption",),
-    (Edit(quorum, "majority", "return voters // 2 + 1", "return 1 + voters // 2"),),
+    (Edit(membership, "majority", "return voters // 2 + 1", "return 1 + voters // 2"),),
 )
 
 
@@ -49,10 +49,10 @@ def test_every_mutant_changes_what_is_there(name: str) -> None:
 
 
 def test_a_change_is_seen_by_whoever_imported_the_function() -> None:
-    original = quorum.electorates_of
+    original = membership.electorates_of
     assert vars(state)["electorates_of"] is original
     with planted(MUTANTS["joint-counted-once"]):
-        assert vars(state)["electorates_of"] is quorum.electorates_of is not original
+        assert vars(state)["electorates_of"] is membership.electorates_of is not original
     assert vars(state)["electorates_of"] is original
 
 

@@ -2,8 +2,7 @@
 
 import pytest
 
-from kvorum.raft.messages import AppendResponse, RequestVote, VoteResponse
-from kvorum.raft.ready import EventKind
+from kvorum.raft.messages import AppendResponse, EventKind, RequestVote, VoteResponse
 from kvorum.raft.types import Role
 from tests.support.raft_cluster import Cluster
 from tests.support.raft_cores import (

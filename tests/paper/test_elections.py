@@ -3,11 +3,9 @@
 import pytest
 from msgspec.structs import replace
 
-from kvorum.raft.config import RandomTicks
 from kvorum.raft.core import Core
-from kvorum.raft.messages import AppendResponse, Message, RequestVote, VoteResponse
-from kvorum.raft.ready import EventKind
-from kvorum.raft.types import EntryId, Role, Term
+from kvorum.raft.messages import AppendResponse, EventKind, Message, RequestVote, VoteResponse
+from kvorum.raft.types import EntryId, RandomTicks, Role, Term
 from tests.support.raft_chaos import seeded_ticks
 from tests.support.raft_cluster import Cluster
 from tests.support.raft_cores import (

@@ -1,7 +1,13 @@
 """Work that reaches a follower goes to the leader (§6.2)."""
 
-from kvorum.raft.messages import Propose, ProposeResponse, ReadIndex, ReadIndexResponse
-from kvorum.raft.ready import ReadState, Receipt
+from kvorum.raft.messages import (
+    Propose,
+    ProposeResponse,
+    ReadIndex,
+    ReadIndexResponse,
+    ReadState,
+    Receipt,
+)
 from kvorum.raft.types import Index, Term, Ticket
 from tests.support.raft_cluster import Cluster
 from tests.support.raft_cores import (

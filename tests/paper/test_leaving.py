@@ -5,8 +5,7 @@ from msgspec.structs import replace
 
 from kvorum.raft.core import Core
 from kvorum.raft.membership import NOBODY, Membership, Remove
-from kvorum.raft.messages import AppendEntries, RequestVote, TimeoutNow
-from kvorum.raft.ready import EventKind, Receipt
+from kvorum.raft.messages import AppendEntries, EventKind, Receipt, RequestVote, TimeoutNow
 from kvorum.raft.reconfiguration import PROMOTE_LAG_MAX
 from kvorum.raft.types import NodeId, Role, Ticket
 from tests.paper.test_membership import (

@@ -3,9 +3,8 @@
 from msgspec.structs import replace
 
 from kvorum.raft.membership import Membership, Promote, encode_change
-from kvorum.raft.messages import RequestVote, VoteResponse
+from kvorum.raft.messages import EventKind, RequestVote, VoteResponse
 from kvorum.raft.progress import CONTRADICTIONS_MAX
-from kvorum.raft.ready import EventKind
 from kvorum.raft.types import ORIGIN, EntryKind, HardState, NodeId, Term, Ticket
 from tests.support.raft_cluster import Cluster, Disk
 from tests.support.raft_cores import (

@@ -18,17 +18,18 @@ from kvorum.raft.membership import (
 from kvorum.raft.messages import (
     AppendEntries,
     AppendResponse,
+    EventKind,
     Propose,
     ProposeResponse,
     ReadIndex,
     ReadIndexResponse,
+    Receipt,
     RequestVote,
+    Snapshot,
     TimeoutNow,
     VoteResponse,
 )
-from kvorum.raft.ready import EventKind, Receipt
 from kvorum.raft.reconfiguration import PROMOTE_LAG_MAX
-from kvorum.raft.snapshot import Snapshot
 from kvorum.raft.types import Entry, EntryKind, Index, NodeId, Role, Term, Ticket
 from tests.support.raft_cluster import Cluster
 from tests.support.raft_cores import (

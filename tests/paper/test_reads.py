@@ -3,8 +3,7 @@
 import pytest
 
 from kvorum.raft.core import Core
-from kvorum.raft.messages import AppendEntries, ReadIndex, ReadIndexResponse
-from kvorum.raft.ready import ReadState
+from kvorum.raft.messages import AppendEntries, ReadIndex, ReadIndexResponse, ReadState
 from kvorum.raft.types import Index, Term, Ticket
 from tests.support.raft_cluster import Cluster
 from tests.support.raft_cores import (

@@ -4,8 +4,7 @@ import pytest
 
 from kvorum.raft.core import Core
 from kvorum.raft.membership import Membership
-from kvorum.raft.messages import AppendResponse
-from kvorum.raft.snapshot import Snapshot
+from kvorum.raft.messages import AppendResponse, Snapshot
 from kvorum.raft.types import Index, Role
 from tests.paper.test_snapshots import SIZE_BYTES, chunk, snapshot
 from tests.support.raft_cores import (

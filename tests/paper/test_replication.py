@@ -5,8 +5,7 @@ from collections.abc import Sequence
 import pytest
 
 from kvorum.raft.core import Core
-from kvorum.raft.messages import AppendEntries, AppendResponse
-from kvorum.raft.ready import EventKind
+from kvorum.raft.messages import AppendEntries, AppendResponse, EventKind
 from kvorum.raft.types import Entry, HardState, Index, Term, Ticket
 from tests.support.raft_cluster import Cluster
 from tests.support.raft_cores import (

@@ -2,10 +2,9 @@
 
 import pytest
 
-from kvorum.raft.config import Delays
 from kvorum.raft.core import Core
 from kvorum.raft.messages import AppendResponse, RequestVote, VoteResponse
-from kvorum.raft.types import Role
+from kvorum.raft.types import Delays, Role
 from tests.support.raft_cores import (
     ELECTION_TICKS_MAX,
     append_entries,

@@ -7,14 +7,15 @@ from kvorum.raft.membership import Membership
 from kvorum.raft.messages import (
     AppendEntries,
     AppendResponse,
+    ChunkWanted,
+    EventKind,
     InstallSnapshot,
     InstallSnapshotResponse,
     RequestVote,
+    Snapshot,
     VoteResponse,
 )
 from kvorum.raft.progress import ProgressState
-from kvorum.raft.ready import ChunkWanted, EventKind
-from kvorum.raft.snapshot import Snapshot
 from kvorum.raft.types import ORIGIN, HardState, Index, Term, Ticket
 from tests.support.raft_cluster import Cluster
 from tests.support.raft_cores import (

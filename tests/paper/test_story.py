@@ -1,7 +1,6 @@
 """The events tell an election truthfully: operators read nothing else."""
 
-from kvorum.raft.messages import RequestVote
-from kvorum.raft.ready import EventKind
+from kvorum.raft.messages import EventKind, RequestVote
 from kvorum.raft.types import Role
 from tests.support.raft_cores import (
     append_entries,

@@ -6,12 +6,13 @@ from kvorum.raft.core import Core
 from kvorum.raft.membership import AddLearner, Membership, encode_change
 from kvorum.raft.messages import (
     AppendEntries,
+    EventKind,
+    Receipt,
     RequestVote,
     TimeoutNow,
     TransferLeadership,
     VoteResponse,
 )
-from kvorum.raft.ready import EventKind, Receipt
 from kvorum.raft.types import EntryKind, NodeId, Role, Term, Ticket
 from tests.support.raft_cluster import Cluster
 from tests.support.raft_cores import (

@@ -4,11 +4,10 @@
 need not.
 """
 
+from kvorum.raft.compaction import COVERED
 from kvorum.raft.core import Core
-from kvorum.raft.messages import AppendEntries
+from kvorum.raft.messages import AppendEntries, ChunkWanted
 from kvorum.raft.progress import CONTRADICTIONS_MAX
-from kvorum.raft.ready import ChunkWanted
-from kvorum.raft.trimming import COVERED
 from kvorum.raft.types import Index, Term, Ticket
 from tests.paper.test_snapshots import leader_that_compacted, snapshot, wanted
 from tests.support.raft_cores import (

@@ -5,9 +5,8 @@ The entries that they covered may be gone, so whoever needs those waits for the 
 
 import pytest
 
-from kvorum.raft.messages import AppendEntries
+from kvorum.raft.messages import AppendEntries, ChunkWanted
 from kvorum.raft.progress import ProgressState
-from kvorum.raft.ready import ChunkWanted
 from kvorum.raft.types import ORIGIN, EntryId, Index, Term
 from tests.paper.test_snapshots import (
     SIZE_BYTES,

@@ -8,9 +8,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kvorum.raft.core import Core
-from kvorum.raft.messages import AppendEntries, AppendResponse, Message
+from kvorum.raft.messages import AppendEntries, AppendResponse, Message, Save
 from kvorum.raft.progress import ProgressState
-from kvorum.raft.ready import Save
 from kvorum.raft.types import EntryId, Index, Role, Term, Ticket
 from tests.support.raft_cores import ack, eid, log_of, make_leader, node_id, refusal
 

@@ -3,9 +3,10 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
+from kvorum.raft.compaction import first_kept
 from kvorum.raft.log import ENTRY_OVERHEAD_BYTES, RaftLog, memory_of
-from kvorum.raft.membership import Membership
-from kvorum.raft.quorum import (
+from kvorum.raft.membership import (
+    Membership,
     VoteResult,
     committed_index,
     election_result,
@@ -13,7 +14,6 @@ from kvorum.raft.quorum import (
     is_majority,
     majority,
 )
-from kvorum.raft.trimming import first_kept
 from kvorum.raft.types import Entry, EntryId, Index, NodeId
 from tests.support.raft_cores import eid, entry, log_of, node_id
 from tests.support.raft_invariants import agree

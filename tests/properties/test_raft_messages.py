@@ -24,13 +24,13 @@ from kvorum.raft.messages import (
     ReadIndex,
     ReadIndexResponse,
     RequestVote,
+    Snapshot,
     StateHash,
     StatusNote,
     TimeoutNow,
     TransferLeadership,
     VoteResponse,
 )
-from kvorum.raft.snapshot import Snapshot
 from kvorum.raft.types import ORIGIN, EntryId, EntryKind, Index, NodeId, Role, Term, Ticket
 from tests.support.raft_cores import (
     drain,

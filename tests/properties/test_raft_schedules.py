@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from kvorum.raft.ready import EventKind
+from kvorum.raft.messages import EventKind
 from kvorum.raft.types import Role
 from tests.support.raft_chaos import Chaos, Recorder, long_schedule, schedule_from
 

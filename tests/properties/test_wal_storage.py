@@ -14,7 +14,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from msgspec import Struct
 
-from kvorum.raft.snapshot import Snapshot
+from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import EntryId, HardState, Index, Term
 from kvorum.storage.datadir import DataDirectory, Storage, open_storage
 from kvorum.storage.wal import LogWriteError

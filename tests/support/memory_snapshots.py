@@ -10,7 +10,7 @@ import msgspec
 
 from kvorum.errors import SnapshotDamaged
 from kvorum.raft.membership import Membership
-from kvorum.raft.snapshot import Snapshot
+from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import EntryId
 
 T = TypeVar("T")

@@ -7,9 +7,8 @@ a seeded generator makes long ones. The same schedule always gives the same run.
 from collections.abc import Callable, Iterator, Sequence
 from random import Random
 
-from kvorum.raft.config import CoreOptions, RandomTicks
-from kvorum.raft.ready import Ready
-from kvorum.raft.types import NodeId, Term
+from kvorum.raft.messages import Ready
+from kvorum.raft.types import CoreOptions, NodeId, RandomTicks, Term
 from tests.support.raft_changes import Changes
 from tests.support.raft_cluster import Cluster, Member, Observer
 from tests.support.raft_cores import ELECTION_TICKS_MAX, options

@@ -13,12 +13,19 @@ from collections.abc import Callable, Mapping, Sequence
 
 import msgspec
 
-from kvorum.raft.config import CoreOptions, RandomTicks
 from kvorum.raft.core import Core
 from kvorum.raft.membership import NOBODY, Change, Membership, encode_change
-from kvorum.raft.messages import Message
-from kvorum.raft.ready import Ready
-from kvorum.raft.types import Entry, EntryKind, HardState, NodeId, Role, Ticket
+from kvorum.raft.messages import Message, Ready
+from kvorum.raft.types import (
+    CoreOptions,
+    Entry,
+    EntryKind,
+    HardState,
+    NodeId,
+    RandomTicks,
+    Role,
+    Ticket,
+)
 from tests.support.raft_cores import ELECTION_TICKS_MIN, latest, node_id, options
 from tests.support.raft_disk import Disk
 from tests.support.raft_invariants import Invariants

@@ -8,28 +8,37 @@ plays the part of a driver with an instant disk; tests about durability call
 from collections.abc import Sequence
 from typing import TypeVar
 
-from kvorum.raft.config import CoreOptions, IsIntroduced, RandomTicks, everybody
 from kvorum.raft.core import Core
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import (
     AppendEntries,
     AppendResponse,
+    ChunkWanted,
+    Event,
+    EventKind,
     InstallSnapshot,
     Message,
+    ReadState,
+    Ready,
+    Receipt,
     RequestVote,
+    Save,
     VoteResponse,
 )
-from kvorum.raft.ready import ChunkWanted, Event, EventKind, ReadState, Ready, Receipt, Save
 from kvorum.raft.types import (
     ORIGIN,
+    CoreOptions,
     Entry,
     EntryId,
     EntryKind,
     HardState,
     Index,
+    IsIntroduced,
     NodeId,
+    RandomTicks,
     Role,
     Term,
+    everybody,
 )
 
 M = TypeVar("M", bound=Message)

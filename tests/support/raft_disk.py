@@ -9,8 +9,7 @@ from collections.abc import Sequence
 from msgspec import Struct
 
 from kvorum.raft.membership import NOBODY, Membership
-from kvorum.raft.ready import Save
-from kvorum.raft.snapshot import Snapshot
+from kvorum.raft.messages import Save, Snapshot
 from kvorum.raft.types import ORIGIN, Entry, EntryId, HardState, Index
 
 CHUNK_BYTES = 2

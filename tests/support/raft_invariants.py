@@ -11,8 +11,15 @@ from typing import NamedTuple, Protocol
 from kvorum.raft.core import Core
 from kvorum.raft.log import RaftLog
 from kvorum.raft.membership import Membership, decode_membership
-from kvorum.raft.messages import AppendEntries, AppendResponse, Message, RequestVote, VoteResponse
-from kvorum.raft.ready import EventKind, Ready
+from kvorum.raft.messages import (
+    AppendEntries,
+    AppendResponse,
+    EventKind,
+    Message,
+    Ready,
+    RequestVote,
+    VoteResponse,
+)
 from kvorum.raft.types import ORIGIN, Entry, EntryId, EntryKind, Index, NodeId, Role, Term, Ticket
 from tests.support.raft_disk import Disk, Recovered
 

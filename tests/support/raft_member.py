@@ -4,9 +4,15 @@ from collections.abc import Sequence
 
 from kvorum.raft.core import Core
 from kvorum.raft.membership import Membership, address_of
-from kvorum.raft.messages import InstallSnapshot, InstallSnapshotResponse, Message
-from kvorum.raft.ready import ChunkWanted, Event, Ready
-from kvorum.raft.snapshot import Snapshot
+from kvorum.raft.messages import (
+    ChunkWanted,
+    Event,
+    InstallSnapshot,
+    InstallSnapshotResponse,
+    Message,
+    Ready,
+    Snapshot,
+)
 from kvorum.raft.types import Entry, EntryId, EntryKind, Index, NodeId, Role, Ticket
 from tests.support.raft_disk import CHUNK_BYTES, SNAPSHOT_BYTES, Disk
 

@@ -7,6 +7,8 @@ from kvorum.raft.membership import AddLearner, decode_change, decode_membership
 from kvorum.raft.messages import (
     AppendEntries,
     AppendResponse,
+    Event,
+    EventKind,
     InstallSnapshot,
     InstallSnapshotResponse,
     Message,
@@ -14,6 +16,7 @@ from kvorum.raft.messages import (
     ProposeResponse,
     ReadIndex,
     ReadIndexResponse,
+    Ready,
     RequestVote,
     StateHash,
     StatusNote,
@@ -21,7 +24,6 @@ from kvorum.raft.messages import (
     TransferLeadership,
     VoteResponse,
 )
-from kvorum.raft.ready import Event, EventKind, Ready
 from kvorum.raft.state import State
 from kvorum.raft.types import Entry, EntryId, EntryKind
 from tests.support.raft_cluster import Member, Observer

@@ -10,10 +10,10 @@ from kvorum.node.context import NodeContext
 from kvorum.node.log_time import LogTime
 from kvorum.node.ports import Clock
 from kvorum.node.proposals import Proposals
+from kvorum.raft.compaction import first_kept
 from kvorum.raft.core import COMMITTED_MAX, Core
 from kvorum.raft.membership import decode_membership
-from kvorum.raft.snapshot import Snapshot
-from kvorum.raft.trimming import first_kept
+from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import Entry, EntryKind, Index
 from kvorum.telemetry.metrics.distribution import Distribution
 
@@ -110,7 +110,7 @@ def apply_for_a_turn(core: Core, applier: Applier, clock: Clock, took: Distribut
 # Entries that are applied and durable are there for followers that lag. What every member holds
 # goes first, once the log takes more than a share of the data. What somebody lacks stays for
 # longer: until a snapshot covers it, and behind that as long as it is not more than the data, which
-# could be sent instead, and the whole log not much more than them (:mod:`kvorum.raft.trimming`).
+# could be sent instead, and the whole log not much more than them (:mod:`kvorum.raft.compaction`).
 
 DATA_SHARE: Final = 32
 """Of the log, one part in so many of the data is kept even if nobody lacks it."""

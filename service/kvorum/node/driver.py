@@ -30,21 +30,22 @@ from kvorum.node.ports import Clock, LogStore
 from kvorum.node.proposals import SMALL_BATCH_BYTES, Proposals
 from kvorum.node.snapshots import SnapshotReceiver
 from kvorum.node.tracing import NodeTracing
-from kvorum.raft.core import Core
+from kvorum.raft.core import Core, quiet_ticks
 from kvorum.raft.messages import (
     AppendEntries,
+    EventKind,
     InstallSnapshot,
     Message,
     Propose,
     ProposeResponse,
+    Ready,
     RequestVote,
+    Save,
+    Snapshot,
     StateHash,
     StatusNote,
     VoteResponse,
 )
-from kvorum.raft.quiet_time import quiet_ticks
-from kvorum.raft.ready import EventKind, Ready, Save
-from kvorum.raft.snapshot import Snapshot
 from kvorum.raft.types import EntryKind, Index, NodeId, Role, Term
 
 # --- turns:

@@ -14,9 +14,8 @@ from kvorum.node.context import NodeContext
 from kvorum.node.latency import StallDetector
 from kvorum.node.ports import Clock, Peers, StateMark
 from kvorum.raft.core import Core
-from kvorum.raft.membership import index_of_birth
+from kvorum.raft.membership import index_of_birth, majority
 from kvorum.raft.messages import StateHash
-from kvorum.raft.quorum import majority
 from kvorum.raft.types import Index, NodeId
 
 # --- availability:

@@ -15,11 +15,10 @@ from typing import Final
 
 from kvorum.node.options import NodeOptions
 from kvorum.node.ports import Clock
-from kvorum.raft.config import Delays
 from kvorum.raft.core import Core
 from kvorum.raft.messages import Message, RequestVote, VoteResponse
 from kvorum.raft.state import State
-from kvorum.raft.types import NodeId, Role, Term
+from kvorum.raft.types import Delays, NodeId, Role, Term
 from kvorum.telemetry.metrics.store import StateMetrics
 
 # --- latency

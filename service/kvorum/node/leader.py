@@ -9,7 +9,7 @@ from kvorum.node.options import NodeOptions
 from kvorum.node.ports import Clock
 from kvorum.raft.core import Core
 from kvorum.raft.log import RaftLog
-from kvorum.raft.ready import ReadState
+from kvorum.raft.messages import ReadState
 from kvorum.raft.types import Index, NodeId, Term, Ticket
 
 # --- freshness:

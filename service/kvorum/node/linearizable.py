@@ -16,7 +16,7 @@ from kvorum.compiling import mypyc_attr
 from kvorum.errors import NoLeader, Overloaded, Stopped
 from kvorum.node.access import Waiter
 from kvorum.node.context import NodeContext
-from kvorum.raft.ready import ReadState
+from kvorum.raft.messages import ReadState
 from kvorum.raft.types import Index, Ticket
 
 # --- round_pause:

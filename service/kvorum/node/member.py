@@ -60,11 +60,9 @@ from kvorum.node.tracing import (
     log_store,
 )
 from kvorum.node.watches.hub import CutOff, UserWatches, WatchHub
-from kvorum.raft.config import CoreOptions, RandomTicks
 from kvorum.raft.core import Core
-from kvorum.raft.messages import Message
-from kvorum.raft.snapshot import Snapshot
-from kvorum.raft.types import Index, NodeId, Role
+from kvorum.raft.messages import Message, Snapshot
+from kvorum.raft.types import CoreOptions, Index, NodeId, RandomTicks, Role
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 from kvorum.telemetry.metrics.raft import NodeSample
 from kvorum.telemetry.metrics.store import BackupSample, StoreSample

@@ -26,7 +26,7 @@ from kvorum.raft.membership import (
     Replace,
     encode_change,
 )
-from kvorum.raft.ready import Receipt
+from kvorum.raft.messages import Receipt
 from kvorum.raft.types import EntryId, EntryKind, NodeId, Ticket
 
 # --- lasting:

@@ -10,9 +10,8 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from kvorum.node.context import NodeContext
 from kvorum.node.ports import Clock
 from kvorum.raft.membership import address_of
-from kvorum.raft.messages import AppendEntries, AppendResponse, Message
+from kvorum.raft.messages import AppendEntries, AppendResponse, Event, EventKind, Message
 from kvorum.raft.progress import Progress, ProgressState
-from kvorum.raft.ready import Event, EventKind
 from kvorum.raft.state import State
 from kvorum.raft.types import Index, NodeId, Role, Term
 from kvorum.telemetry.metrics.distribution import Distribution

@@ -8,8 +8,7 @@ from msgspec import Struct
 
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.raft.membership import NOBODY, Membership
-from kvorum.raft.messages import Message
-from kvorum.raft.snapshot import Snapshot
+from kvorum.raft.messages import Message, Snapshot
 from kvorum.raft.types import ORIGIN, Entry, EntryId, HardState, Index, NodeId
 
 # --- ports

@@ -21,7 +21,7 @@ from kvorum.mvcc.types import Outcome, Status
 from kvorum.node.access import UNRESTRICTED, Permissions, Waiter
 from kvorum.node.context import NodeContext
 from kvorum.node.options import NodeOptions
-from kvorum.raft.ready import Receipt
+from kvorum.raft.messages import Receipt
 from kvorum.raft.types import Entry, EntryId, Index, Term, Ticket
 
 # --- waiting_clients:

@@ -21,9 +21,7 @@ from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.context import NodeContext
 from kvorum.node.ports import Clock, SnapshotSink, SnapshotStore
 from kvorum.raft.core import Core
-from kvorum.raft.messages import InstallSnapshot, InstallSnapshotResponse
-from kvorum.raft.ready import ChunkWanted
-from kvorum.raft.snapshot import Snapshot
+from kvorum.raft.messages import ChunkWanted, InstallSnapshot, InstallSnapshotResponse, Snapshot
 from kvorum.raft.types import EntryId, Index, NodeId
 
 # --- taker

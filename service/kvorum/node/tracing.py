@@ -24,8 +24,10 @@ from kvorum.raft.messages import (
     ProposeResponse,
     ReadIndex,
     ReadIndexResponse,
+    ReadState,
+    Ready,
+    Receipt,
 )
-from kvorum.raft.ready import ReadState, Ready, Receipt
 from kvorum.raft.state import State
 from kvorum.raft.types import Entry, EntryId, HardState, Index, NodeId, Role, Term, Ticket
 from kvorum.telemetry.spans import (

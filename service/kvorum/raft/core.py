@@ -7,34 +7,192 @@ may need it.
 
 import sys
 from collections.abc import Sequence
+from typing import assert_never
 
-from kvorum.raft import (
-    election,
-    following,
-    receiving,
-    replication,
-    sending_snapshots,
-    transfer,
-    trimming,
-)
-from kvorum.raft.config import CoreOptions, IsIntroduced, RandomTicks, everybody
+from kvorum.raft import compaction, election, read_only, replication, transfer
 from kvorum.raft.membership import Membership
-from kvorum.raft.messages import Message, Propose, ReadIndex, TransferLeadership
-from kvorum.raft.read_queue import ReadRequest
-from kvorum.raft.ready import ReadState, Ready, Receipt, Save
-from kvorum.raft.snapshot import Snapshot
-from kvorum.raft.state import State
+from kvorum.raft.messages import (
+    AppendEntries,
+    AppendResponse,
+    InstallSnapshot,
+    InstallSnapshotResponse,
+    Message,
+    Propose,
+    ProposeResponse,
+    ReadIndex,
+    ReadIndexResponse,
+    ReadState,
+    Ready,
+    Receipt,
+    RequestVote,
+    Save,
+    Snapshot,
+    StateHash,
+    StatusNote,
+    TimeoutNow,
+    TransferLeadership,
+    VoteResponse,
+)
+from kvorum.raft.progress import ProgressState
+from kvorum.raft.state import ReadRequest, State
 from kvorum.raft.types import (
     ORIGIN,
+    CoreOptions,
     Entry,
     EntryId,
     EntryKind,
     HardState,
     Index,
+    IsIntroduced,
     NodeId,
+    RandomTicks,
     Role,
+    Term,
     Ticket,
+    everybody,
 )
+
+# --- receiving:
+# What each message does to this node: whose term counts, and who takes it from here.
+#
+# Terms are settled here and nowhere else (§3.3). Whoever leads a term is followed and whoever
+# campaigns is answered, member or not: our own membership may be behind (§4.1). Answers count
+# only from members.
+
+
+def _step(state: State, message: Message) -> None:
+    match message:
+        case AppendResponse() | InstallSnapshotResponse() | VoteResponse():
+            if message.sender in state.progress or message.sender in state.peers:
+                _on_answer(state, message)
+        case AppendEntries() | InstallSnapshot():
+            _on_leader(state, message)
+        case RequestVote():
+            _on_request_vote(state, message)
+        case TimeoutNow():
+            _on_timeout_now(state, message)
+        case _:
+            _on_request(state, message)
+
+
+def _adopt(state: State, term: Term, why: str) -> None:
+    """A later term ends whatever we were doing (§3.3)."""
+    if term > state.term:
+        state.become_follower(term, None, why)
+
+
+# --- consensus -----------------------------------------------------------------------
+
+
+def _on_leader(state: State, message: AppendEntries | InstallSnapshot) -> None:
+    is_ours = message.term == state.term and state.role is Role.LEADER
+    if message.term < state.term or is_ours:
+        replication.reject_stale_leader(state, message)
+        return
+    if message.term > state.term or state.role is not Role.FOLLOWER:
+        state.become_follower(message.term, message.sender, f"{message.sender} leads")
+    else:
+        state.follow(message.sender)
+    if isinstance(message, AppendEntries):
+        replication.on_append_entries(state, message)
+    else:
+        replication.on_install_snapshot(state, message)
+
+
+def _on_answer(
+    state: State, answer: AppendResponse | InstallSnapshotResponse | VoteResponse
+) -> None:
+    if answer.term > state.term and not _is_granted_ahead(answer):
+        _adopt(state, answer.term, f"{answer.sender} is in term {answer.term}")
+    elif answer.term < state.term:
+        return
+    elif isinstance(answer, VoteResponse):
+        election.on_vote(state, answer)
+    elif state.role is not Role.LEADER:
+        return
+    elif isinstance(answer, AppendResponse):
+        replication.on_append_response(state, answer)
+    else:
+        compaction.on_response(state, answer)
+
+
+def _is_granted_ahead(answer: AppendResponse | InstallSnapshotResponse | VoteResponse) -> bool:
+    """A granted pre-vote speaks of the term that was asked for."""
+    return isinstance(answer, VoteResponse) and answer.pre and answer.granted
+
+
+def _on_request_vote(state: State, request: RequestVote) -> None:
+    if request.term < state.term:
+        refusal = "its term is old"
+    elif request.term > state.term and election.hears_a_leader(state) and not request.transfer:
+        refusal = f"{state.leader} is alive"
+    elif election.has_no_term_or_entry(state) and request.last != ORIGIN:
+        refusal = "this node has no log yet"
+    else:
+        if not request.pre:
+            _adopt(state, request.term, f"{request.sender} campaigns")
+        refusal = election.why_not(state, request)
+    election.answer_vote(state, request, refusal)
+
+
+def _on_timeout_now(state: State, message: TimeoutNow) -> None:
+    if message.term < state.term:
+        return  # somebody else was elected meanwhile
+    _adopt(state, message.term, f"{message.sender} leads")
+    election.on_timeout_now(state)
+
+
+# --- what one node asks of another ---------------------------------------------------
+
+
+def _on_request(
+    state: State,
+    message: Propose
+    | ProposeResponse
+    | ReadIndex
+    | ReadIndexResponse
+    | TransferLeadership
+    | StateHash
+    | StatusNote,
+) -> None:
+    match message:
+        case Propose():
+            _on_propose(state, message)
+        case ProposeResponse():
+            state.receipts.append(Receipt(message.ticket, message.entry, message.refusal))
+        case ReadIndex():
+            read_only.on_read_index(state, message)
+        case ReadIndexResponse():
+            state.read_states.append(ReadState(message.ticket, message.index))
+        case TransferLeadership():
+            if message.sender in state.progress:
+                transfer.begin(state, message.target)  # whoever asked sees if the leader stays
+        case StateHash() | StatusNote():
+            pass  # no part of consensus: the driver sees to them
+        case _:
+            assert_never(message)
+
+
+def _on_propose(state: State, proposal: Propose) -> None:
+    entry, refusal = None, ""
+    follower = state.progress.get(proposal.sender)
+    if follower is not None:
+        entry, refusal = replication.propose(state, proposal.data, proposal.kind)
+        if entry is not None:
+            follower.awaits = entry.index
+    state.send(
+        ProposeResponse(
+            to=proposal.sender,
+            sender=state.node,
+            term=state.term,
+            ticket=proposal.ticket,
+            entry=entry,
+            refusal=refusal,
+        )
+    )
+
+
+# --- core
 
 COMMITTED_MAX = 512
 COMMITTED_BYTES_MAX = 256 << 10
@@ -89,7 +247,7 @@ class Core:
         ``ValueError`` for an entry that this release cannot read: the node must stop.
         """
         assert message.to == self.state.node, "the transport delivers only our own messages"
-        receiving.step(self.state, message)
+        _step(self.state, message)
 
     def propose(self, ticket: Ticket, data: bytes, kind: EntryKind = EntryKind.COMMANDS) -> None:
         """Append ``data``, or ask the leader to; the receipt comes with a later ``ready``.
@@ -159,7 +317,7 @@ class Core:
         Call it in the turn that puts the state machine in place. False: the log has come as
         far by itself, and the loaded state machine must be dropped.
         """
-        return following.install(self.state, snapshot)
+        return replication.install(self.state, snapshot)
 
     def offer(self, snapshot: Snapshot, keep_from: Index) -> None:
         """``snapshot`` is complete on this node's disk, so followers may be sent it.
@@ -167,19 +325,19 @@ class Core:
         Entries below ``keep_from`` leave memory as far as it covers them and they are
         applied and durable here.
         """
-        sending_snapshots.offer(self.state, snapshot, keep_from)
+        compaction.offer(self.state, snapshot, keep_from)
 
     def withdraw(self, snapshot: Snapshot) -> None:
         """``snapshot``, offered once, turned out to be unreadable: nobody is sent it any more.
 
         Followers that need one wait until another is offered.
         """
-        sending_snapshots.withdraw(self.state, snapshot)
+        compaction.withdraw(self.state, snapshot)
 
     @property
     def lacks_snapshot(self) -> bool:
         """The newest one was withdrawn, or it does not help a follower that needs one."""
-        return self.state.has_lost_snapshot or sending_snapshots.is_needed(self.state)
+        return self.state.has_lost_snapshot or compaction.is_needed(self.state)
 
     @property
     def sending(self) -> tuple[Snapshot, ...]:
@@ -205,7 +363,7 @@ class Core:
             replication.flush(state)
         save = None if self._saving else self._next_save()
         committed = self.take_committed(committed_max)
-        trimming.trim(state, self.log_bytes_max)
+        compaction.trim(state, self.log_bytes_max)
         state.log.give_back()
         ready = Ready(
             tuple(state.messages),
@@ -262,3 +420,28 @@ class Core:
     def has_more(self) -> bool:
         """Whether committed entries are left over for another ``ready``."""
         return self.state.log.applied < self.state.log.commit
+
+
+# --- quiet_time:
+# How long a core has nothing to do by itself, so that its driver may rest.
+
+
+def quiet_ticks(state: State) -> int:
+    """After how many ticks, one at least, something happens if nothing comes in till then."""
+    if state.role is Role.LEADER:
+        due = _leads_quietly_for(state)
+    else:
+        due = state.election_deadline - state.election_elapsed
+    return max(due, 1)
+
+
+def _leads_quietly_for(state: State) -> int:
+    reads = state.reads
+    is_patient = reads.checking and reads.witnesses is not None  # else everybody was asked
+    if is_patient or state.transfer is not None or state.membership.heirs:
+        return 1
+    commit = state.log.commit
+    for progress in state.progress.values():
+        if progress.commit_sent < commit or progress.state is ProgressState.SNAPSHOT:
+            return 1
+    return state.options.heartbeat_ticks - state.heartbeat_elapsed

@@ -12,9 +12,8 @@ its term until it starts the next one.
 """
 
 from kvorum.raft import replication
-from kvorum.raft.messages import RequestVote, VoteResponse
-from kvorum.raft.quorum import VoteResult, election_result
-from kvorum.raft.ready import EventKind
+from kvorum.raft.membership import VoteResult, election_result
+from kvorum.raft.messages import EventKind, RequestVote, VoteResponse
 from kvorum.raft.state import State
 from kvorum.raft.types import ORIGIN, HardState, NodeId, Role, Term
 

@@ -10,13 +10,17 @@ of those that ever lived there it is: ``host:port`` or ``host:port#17``. So a no
 comes back with an empty disk is never taken for the one whose promises were lost.
 """
 
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from enum import StrEnum
 from typing import assert_never
 
 import msgspec
 from msgspec import Struct
 from msgspec.structs import asdict, replace
 
-from kvorum.raft.types import Index, NodeId
+from kvorum.raft.types import Entry, EntryKind, Index, NodeId
+
+# --- membership
 
 
 def address_of(node: NodeId) -> str:
@@ -219,3 +223,127 @@ def decode_change(data: bytes) -> Change:
         return _change_decoder.decode(data)
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
         raise ValueError(f"not a change of the membership: {error}") from error
+
+
+# --- membership_history:
+# The memberships that a log holds, each with the entry from which on it is in force (§4.1).
+
+
+class Memberships:
+    """In the order of the log; the first one is in force at the log's base."""
+
+    def __init__(self, base: Index, membership: Membership, entries: Iterable[Entry]) -> None:
+        """``ValueError`` for a membership that this release cannot read."""
+        self._known = [(base, membership)]
+        for entry in entries:
+            if entry.kind is EntryKind.MEMBERSHIP:
+                self.add(entry)
+
+    @property
+    def latest(self) -> Membership:
+        return self._known[-1][1]
+
+    @property
+    def latest_index(self) -> Index:
+        """The entry that put the latest in force; the base if no entry here did."""
+        return self._known[-1][0]
+
+    def at(self, index: Index) -> Membership:
+        """The one in force at ``index``, which is not below the log's base."""
+        assert index >= self._known[0][0], "what was in force there is forgotten"
+        return next(known for begin, known in reversed(self._known) if begin <= index)
+
+    def since(self, index: Index) -> tuple[Membership, ...]:
+        """The one in force at ``index`` and those that follow it."""
+        return (self.at(index), *(known for begin, known in self._known if begin > index))
+
+    def after(self, index: Index) -> Index | None:
+        """Where the next one behind ``index`` begins."""
+        return next((begin for begin, _ in self._known if begin > index), None)
+
+    # --- changing with the log -----------------------------------------------------------
+
+    def add(self, entry: Entry) -> bool:
+        """An entry of the kind MEMBERSHIP; false if it is known already."""
+        if entry.index <= self.latest_index:
+            return False
+        self._known.append((entry.index, decode_membership(entry.data)))
+        return True
+
+    def truncate(self, first: Index) -> None:
+        """The log lost its entries from ``first`` on, and what they had put in force."""
+        while self.latest_index >= first:
+            self._known.pop()
+
+    def compact(self, base: Index) -> None:
+        """The log begins behind ``base`` now."""
+        self._known = [
+            (base, self.at(base)),
+            *((begin, known) for begin, known in self._known if begin > base),
+        ]
+
+    def restart(self, base: Index, membership: Membership) -> None:
+        """A snapshot took the log's place."""
+        self._known = [(base, membership)]
+
+
+# --- quorum:
+# Counting: what does a majority agree on, or each of two while a membership is joint (§4.3)?
+
+
+def majority(voters: int) -> int:
+    """How many of ``voters`` are needed to decide."""
+    return voters // 2 + 1
+
+
+def committed_index(match: Sequence[Index]) -> Index:
+    """Highest index that a majority stores; the caller checks its term (§3.6.2)."""
+    assert match, "a configuration has at least one voter"
+    return sorted(match, reverse=True)[len(match) // 2]
+
+
+class Electorate(Struct, frozen=True):
+    """One set of voters as a leader counts it; itself only if it belongs to it (§4.2.2)."""
+
+    others: tuple[NodeId, ...]
+    with_us: bool
+    needed: int
+
+
+def electorates_of(membership: Membership, node: NodeId) -> tuple[Electorate, ...]:
+    """What ``node`` must count to decide anything: a majority of each."""
+    return tuple(
+        Electorate(
+            tuple(voter for voter in voters if voter != node), node in voters, majority(len(voters))
+        )
+        for voters in membership.majorities
+    )
+
+
+def is_majority(electorates: Sequence[Electorate], agrees: Callable[[NodeId], bool]) -> bool:
+    """Whether enough of every electorate agree; a voter agrees with itself."""
+    return all(
+        electorate.with_us + sum(map(agrees, electorate.others)) >= electorate.needed
+        for electorate in electorates
+    )
+
+
+class VoteResult(StrEnum):
+    WON = "won"
+    LOST = "lost"
+    PENDING = "pending"
+
+
+def election_result(membership: Membership, votes: Mapping[NodeId, bool]) -> VoteResult:
+    """Won or lost as soon as the voters still silent cannot change it (§3.4)."""
+
+    def is_won(*, if_silent: bool) -> bool:
+        """By every majority (§4.3), if those that are silent would all answer so."""
+        return all(
+            sum(votes.get(voter, if_silent) for voter in voters) >= majority(len(voters))
+            for voters in membership.majorities
+        )
+
+    if is_won(if_silent=False):
+        return VoteResult.WON
+    return VoteResult.PENDING if is_won(if_silent=True) else VoteResult.LOST

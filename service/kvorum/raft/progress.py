@@ -10,7 +10,7 @@ chunk at a time, and replication goes on behind that (§5.3).
 from collections import deque
 from enum import StrEnum
 
-from kvorum.raft.snapshot import Snapshot
+from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import EntryId, Index
 
 CONTRADICTIONS_MAX = 3

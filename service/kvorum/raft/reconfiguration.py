@@ -4,7 +4,7 @@ One change at a time. A proposal that the cluster could not decide, or that make
 is refused with a reason; what was accepted is carried through by whoever leads.
 """
 
-from kvorum.raft import log_changes, transfer
+from kvorum.raft import transfer
 from kvorum.raft.membership import (
     Change,
     ChangeRefused,
@@ -13,12 +13,13 @@ from kvorum.raft.membership import (
     Replace,
     begin,
     decode_change,
+    electorates_of,
     encode_change,
     encode_membership,
+    is_majority,
     leave_joint,
 )
 from kvorum.raft.progress import Progress
-from kvorum.raft.quorum import electorates_of, is_majority
 from kvorum.raft.state import State
 from kvorum.raft.types import EntryId, EntryKind, Index, NodeId
 
@@ -37,7 +38,7 @@ def propose(state: State, data: bytes) -> tuple[EntryId | None, str]:
         membership = _resulting(state, decode_change(data))
     except (ChangeRefused, ValueError) as refused:
         return None, str(refused)
-    return log_changes.append(state, EntryKind.MEMBERSHIP, encode_membership(membership)), ""
+    return state.append_entry(EntryKind.MEMBERSHIP, encode_membership(membership)), ""
 
 
 def _resulting(state: State, change: Change) -> Membership:
@@ -129,7 +130,7 @@ def proceed(state: State) -> None:
         return
     if state.membership.is_joint:
         final = leave_joint(state.membership)
-        log_changes.append(state, EntryKind.MEMBERSHIP, encode_membership(final))
+        state.append_entry(EntryKind.MEMBERSHIP, encode_membership(final))
     elif state.node not in state.membership.voters:
         state.is_resigning = True
         for progress in state.progress.values():

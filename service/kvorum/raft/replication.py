@@ -2,17 +2,17 @@
 
 Nothing is sent while messages are being handled. ``flush`` runs once per
 ``ready()`` and gives each follower at most what it needs: all new entries, the
-commit index and the read round (:mod:`kvorum.raft.read_rounds`) together.
+commit index and the read round (:mod:`kvorum.raft.read_only`) together.
 """
 
-from kvorum.raft import log_changes, read_rounds, reconfiguration, sending_snapshots, transfer
-from kvorum.raft.messages import AppendEntries, AppendResponse
+from kvorum.raft import compaction, read_only, reconfiguration, transfer
+from kvorum.raft.membership import Electorate, committed_index, is_majority
+from kvorum.raft.messages import AppendEntries, AppendResponse, EventKind, InstallSnapshot, Snapshot
 from kvorum.raft.progress import Progress, ProgressState
-from kvorum.raft.quorum import Electorate, committed_index, is_majority
-from kvorum.raft.read_queue import ReadQueue
-from kvorum.raft.ready import EventKind
-from kvorum.raft.state import State
+from kvorum.raft.state import ReadQueue, State
 from kvorum.raft.types import ORIGIN, Entry, EntryId, EntryKind, Index, NodeId, Role
+
+# --- replication
 
 SMALL_PARTS = 512
 """An entry is small if so many of them fit into what may wait."""
@@ -28,7 +28,7 @@ def lead(state: State) -> None:
     state.reads = ReadQueue()
     state.refresh_progress()
     state.tell(EventKind.LEADER)
-    log_changes.append(state, EntryKind.NOOP, b"")
+    state.append_entry(EntryKind.NOOP, b"")
 
 
 def propose(state: State, data: bytes, kind: EntryKind) -> tuple[EntryId | None, str]:
@@ -49,7 +49,7 @@ def propose(state: State, data: bytes, kind: EntryKind) -> tuple[EntryId | None,
         bytes_max *= 2
     if state.log.size_bytes(waiting_from) >= bytes_max:
         return None, ""
-    return log_changes.append(state, kind, data), ""
+    return state.append_entry(kind, data), ""
 
 
 def tick(state: State) -> None:
@@ -60,7 +60,7 @@ def tick(state: State) -> None:
         heartbeat(state)
     elif state.log.commit == state.log.last_index:
         spread_commit(state)
-    read_rounds.tick(state)
+    read_only.tick(state)
     timeout = state.options.election_ticks_max + state.delays.silence_ticks
     state.lag_check_elapsed += 1
     is_half_time = state.lag_check_elapsed >= timeout // 2
@@ -71,7 +71,7 @@ def tick(state: State) -> None:
         if is_half_time:
             progress.expect(state.log.last_index)
         if progress.snapshot is not None:
-            sending_snapshots.tick(state, peer, progress)
+            compaction.tick(state, peer, progress)
     if state.membership.heirs:
         reconfiguration.promote_heirs(state)
     transfer.tick(state)
@@ -86,7 +86,7 @@ def tick(state: State) -> None:
 
 def flush(state: State) -> None:
     """Send every follower what is new for it, or a heartbeat if one is due."""
-    read_rounds.begin(state)
+    read_only.begin(state)
     for peer, progress in state.progress.items():
         _flush_peer(state, peer, progress)
     if state.departing:
@@ -100,7 +100,7 @@ def flush(state: State) -> None:
 def _flush_peer(state: State, peer: NodeId, progress: Progress) -> None:
     log = state.log
     if progress.next <= log.base.index:
-        sending_snapshots.ensure_snapshot(state, peer, progress)
+        compaction.ensure_snapshot(state, peer, progress)
     while progress.next <= log.last_index and progress.may_send_entries():
         entries = log.slice(progress.next, state.options.append_bytes_max)
         _send_append(state, peer, progress, entries)
@@ -185,7 +185,7 @@ def on_append_response(state: State, response: AppendResponse) -> None:
     progress.heard()
     if response.round > progress.round_acked:
         progress.round_acked = response.round
-        read_rounds.confirm(state)
+        read_only.confirm(state)
     if response.success:
         _on_accepted(state, progress, response.match)
     elif response.conflict:
@@ -221,10 +221,10 @@ def advance_commit(state: State) -> None:
     for electorate in state.electorates[1:]:
         index = min(index, _stored(state, electorate))
     if index > log.commit and log.term_at(index) == state.term:
-        log_changes.commit_to(state, index)
+        state.commit_to(index)
         if state.membership.is_joint or not state.electorates[0].with_us:
             reconfiguration.proceed(state)
-            read_rounds.confirm(state)  # with fewer voters enough may have answered already
+            read_only.confirm(state)  # with fewer voters enough may have answered already
 
 
 def _stored(state: State, electorate: Electorate) -> Index:
@@ -243,3 +243,120 @@ def is_quorum_active(state: State) -> bool:
     for one in progress.values():
         one.recent_active = False
     return is_active
+
+
+# --- following:
+# The follower's work: make the log agree with the leader's (§3.5), or begin it anew (§5.3).
+
+
+def on_append_entries(state: State, append: AppendEntries) -> None:
+    """Entries or a heartbeat from the leader of our term."""
+    state.election_elapsed = 0
+    state.leader_commit = append.commit
+    log = state.log
+    skip = max(log.base.index - append.prev.index, 0)
+    if not skip and not log.contains(append.prev):
+        _tell_conflict(state, append)
+        return
+    # What a snapshot here covers is committed, hence the same in the leader's log.
+    prev, entries = Index(append.prev.index + skip), append.entries[skip:]
+    removed = state.splice_entries(prev, entries)
+    if removed is not None:
+        state.tell(EventKind.TRUNCATE, append.sender, f"from index {removed}")
+    end = Index(prev + len(entries))
+    state.commit_to(max(log.commit, min(append.commit, end)))
+    match = end if entries else min(end, log.stable)
+    _accept(state, append.sender, match, append.round)
+
+
+def _accept(state: State, leader: NodeId, match: Index, read_round: int = 0) -> None:
+    """Acknowledge what is durable.
+
+    A heartbeat is answered at once with what the disk holds already; entries are
+    acknowledged after the sync that stores them (§3.8).
+    """
+    response = AppendResponse(
+        to=leader, sender=state.node, term=state.term, success=True, match=match, round=read_round
+    )
+    is_stable = match <= state.log.stable and state.rebase is None
+    if is_stable and state.durable.term == state.term:
+        state.send(response)
+    else:
+        state.send_after_sync(response)
+
+
+def _tell_conflict(state: State, append: AppendEntries) -> None:
+    """The log does not hold ``prev``: say where the leader should look next (§3.5)."""
+    conflict = state.log.conflict_at(append.prev)
+    state.tell(
+        EventKind.REFUSE_APPEND,
+        append.sender,
+        f"no {append.prev.term}/{append.prev.index}: try {conflict.term}/{conflict.index}",
+    )
+    # A rejection promises nothing but the term. Behind a slow sync it would look like silence.
+    send = state.send if state.durable.term == state.term else state.send_after_sync
+    send(
+        AppendResponse(
+            to=append.sender,
+            sender=state.node,
+            term=state.term,
+            success=False,
+            rejected=append.prev.index,
+            conflict=conflict,
+            round=append.round,
+        )
+    )
+
+
+def reject_stale_leader(state: State, message: AppendEntries | InstallSnapshot) -> None:
+    """Refuse whoever does not lead our term: mostly the leader of an earlier one.
+
+    With pre-vote a node that is ahead in term cannot depose it by campaigning, so
+    it must learn from the answer that its time is over (§9.6).
+    """
+    state.tell(EventKind.REFUSE_APPEND, message.sender, f"it does not lead term {state.term}")
+    state.send_after_sync(
+        AppendResponse(
+            to=message.sender,
+            sender=state.node,
+            term=state.term,
+            success=False,
+            rejected=message.prev.index if isinstance(message, AppendEntries) else Index(0),
+        )
+    )
+
+
+# --- snapshots -----------------------------------------------------------------------
+
+
+def on_install_snapshot(state: State, message: InstallSnapshot) -> None:
+    """A chunk from the leader of our term, for whoever collects it here (§5.3)."""
+    state.election_elapsed = 0
+    if _is_covered(state, message.snapshot):
+        _accept(state, message.sender, message.snapshot.last.index)
+    else:
+        state.chunks.append(message)
+
+
+def install(state: State, snapshot: Snapshot) -> bool:
+    """The state of ``snapshot`` was loaded: the log begins anew behind it (Figure 5.3).
+
+    False if the log has come as far by itself: then the loaded state is not needed. What
+    the disk's log holds remains void until a save with ``base`` is durable; the
+    acknowledgement waits for that.
+    """
+    if _is_covered(state, snapshot):
+        return False
+    state.restart_log(snapshot)
+    state.tell(EventKind.INSTALL_SNAPSHOT, state.leader, f"up to index {snapshot.last.index}")
+    if state.leader is not None:
+        _accept(state, state.leader, snapshot.last.index)
+    return True
+
+
+def _is_covered(state: State, snapshot: Snapshot) -> bool:
+    """Whether the log leads there by itself; what a snapshot covers is committed (§5.3)."""
+    last = snapshot.last
+    if last.index > state.log.commit and state.log.contains(last):
+        state.commit_to(last.index)
+    return last.index <= state.log.commit

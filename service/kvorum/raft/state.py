@@ -4,17 +4,99 @@ from collections.abc import Sequence
 
 from msgspec import Struct
 
-from kvorum.raft.config import CoreOptions, Delays, IsIntroduced, RandomTicks
 from kvorum.raft.log import RaftLog
-from kvorum.raft.membership import NOBODY, Membership, index_of_birth
-from kvorum.raft.membership_history import Memberships
-from kvorum.raft.messages import AppendResponse, InstallSnapshot, Message, ReadIndexResponse
+from kvorum.raft.membership import NOBODY, Membership, Memberships, electorates_of, index_of_birth
+from kvorum.raft.messages import (
+    AppendResponse,
+    ChunkWanted,
+    Event,
+    EventKind,
+    InstallSnapshot,
+    Message,
+    ReadIndexResponse,
+    ReadState,
+    Receipt,
+    Snapshot,
+)
 from kvorum.raft.progress import Progress
-from kvorum.raft.quorum import electorates_of
-from kvorum.raft.read_queue import ReadQueue, ReadRequest
-from kvorum.raft.ready import ChunkWanted, Event, EventKind, ReadState, Receipt
-from kvorum.raft.snapshot import Snapshot
-from kvorum.raft.types import Entry, EntryId, HardState, Index, NodeId, Role, Term
+from kvorum.raft.types import (
+    CoreOptions,
+    Delays,
+    Entry,
+    EntryId,
+    EntryKind,
+    HardState,
+    Index,
+    IsIntroduced,
+    NodeId,
+    RandomTicks,
+    Role,
+    Term,
+    Ticket,
+)
+
+# --- read_queue:
+# Linearizable reads without log entries: the leader's queue of read batches (§6.4).
+#
+# All reads that arrive while a round of leadership checks is out form the next
+# batch. A round's number is never used twice in a term, so a late answer to an
+# earlier round can never vouch for a later read.
+
+
+class ReadRequest(Struct, frozen=True, gc=False):
+    """A read waiting at the leader; ``origin`` is the node that asked."""
+
+    origin: NodeId
+    ticket: Ticket
+
+
+class ReadQueue:
+    def __init__(self) -> None:
+        self.round = 0
+        self._forming: list[ReadRequest] = []
+        self._checking: list[ReadRequest] = []
+        self._index = Index(0)
+        self.waited_ticks = 0  # that the open round has waited for
+        self.witnesses: frozenset[NodeId] | None = None  # whom a round asks; None: everybody
+
+    def asks(self, peer: NodeId) -> bool:
+        """Whether a round needs a message to ``peer`` for its own sake."""
+        return self.witnesses is None or peer in self.witnesses
+
+    def add(self, request: ReadRequest) -> None:
+        self._forming.append(request)
+
+    def begin(self, commit: Index) -> bool:
+        """Open a round for the waiting reads, unless one is out; true if opened.
+
+        ``commit`` is the leader's commit index now, after the reads arrived and
+        after an entry of its own term committed.
+        """
+        if self._checking or not self._forming:
+            return False
+        self.round += 1
+        self.waited_ticks = 0
+        self._index = commit
+        self._checking, self._forming = self._forming, []
+        return True
+
+    @property
+    def checking(self) -> bool:
+        return bool(self._checking)
+
+    def confirm(self) -> tuple[Index, Sequence[ReadRequest]]:
+        """A majority answered the open round: its reads are safe at the index."""
+        confirmed, self._checking = self._checking, []
+        return self._index, confirmed
+
+    def drop(self) -> Sequence[ReadRequest]:
+        """Leadership ended: every waiting read must be asked again elsewhere."""
+        dropped = self._checking + self._forming
+        self._checking, self._forming = [], []
+        return dropped
+
+
+# --- state
 
 
 class Transfer(Struct):
@@ -92,6 +174,63 @@ class State:
     @property
     def node(self) -> NodeId:
         return self.options.node
+
+    # --- log ---
+
+    def append_entry(self, kind: EntryKind, data: bytes) -> EntryId:
+        """A leader puts one entry at the end of its log; ``flush`` sends it."""
+        entry = Entry(self.term, Index(self.log.last_index + 1), kind, data)
+        self.log.append(entry)
+        if kind is EntryKind.MEMBERSHIP:
+            self._adopt_memberships((entry,))
+        return entry.id
+
+    def splice_entries(self, prev: Index, entries: Sequence[Entry]) -> Index | None:
+        """A follower takes its leader's entries; see ``RaftLog.splice``.
+
+        ``ValueError`` for a membership that this release cannot read.
+        """
+        removed = self.log.splice(prev, entries)
+        if removed is not None and self.memberships.latest_index >= removed:
+            self.memberships.truncate(removed)
+            self._change_membership()
+        self._adopt_memberships(entries)
+        return removed
+
+    def _adopt_memberships(self, entries: Sequence[Entry]) -> None:
+        for entry in entries:
+            if entry.kind is EntryKind.MEMBERSHIP and self.memberships.add(entry):
+                self._change_membership()
+
+    def _change_membership(self) -> None:
+        before = self.membership
+        self.use_latest_membership()
+        if self.membership != before:
+            index = self.memberships.latest_index
+            self.tell(EventKind.MEMBERSHIP, why=f"since {index}: {self.membership.describe()}")
+
+    def commit_to(self, index: Index) -> None:
+        """Everything up to ``index`` is decided; so is, maybe, another membership."""
+        self.log.commit = index
+        if self.next_decision is not None and self.next_decision <= index:
+            self.note_decided_membership()
+
+    def compact_log(self, index: Index) -> None:
+        """Entries up to ``index`` leave memory."""
+        if index > self.log.base.index:
+            self.log.compact(index)
+            self.memberships.compact(index)
+
+    def restart_log(self, snapshot: Snapshot) -> None:
+        """The log begins anew behind a snapshot whose state was loaded."""
+        self.log.restart(snapshot.last)
+        self.rebase = snapshot.last
+        self.restarted = snapshot.last.index
+        self.snapshot = snapshot
+        self.has_lost_snapshot = False
+        self.memberships.restart(snapshot.last.index, snapshot.membership)
+        self._change_membership()
+        self.note_decided_membership()
 
     # --- membership ----------------------------------------------------------------------
 

@@ -4,8 +4,7 @@ The leader stops to take proposals, brings the target's log up to its own, and t
 to campaign at once. If that does not succeed within an election timeout, it goes on leading.
 """
 
-from kvorum.raft.messages import TimeoutNow
-from kvorum.raft.ready import EventKind
+from kvorum.raft.messages import EventKind, TimeoutNow
 from kvorum.raft.state import State, Transfer
 from kvorum.raft.types import NodeId, Role
 

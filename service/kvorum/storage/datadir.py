@@ -18,7 +18,7 @@ from msgspec.structs import replace
 
 from kvorum.errors import CorruptLog, DataDirectoryError, SnapshotDamaged
 from kvorum.raft.membership import address_of
-from kvorum.raft.snapshot import Snapshot
+from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import ORIGIN, NodeId
 from kvorum.storage.fs import TEMPORARY_SUFFIX, File, FileSystem, make_durably, make_empty
 from kvorum.storage.layout import (

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from kvorum.errors import CorruptLog, DataDirectoryError, SnapshotDamaged
 from kvorum.raft.membership import Membership, address_of, encode_membership, new_member_id
-from kvorum.raft.snapshot import Snapshot
+from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import ORIGIN, Entry, EntryId, EntryKind, HardState, Index, NodeId, Term
 from kvorum.storage.fs import DryRun, FileSystem
 from kvorum.storage.layout import (

@@ -13,7 +13,7 @@ from msgspec import Struct
 
 from kvorum.errors import SnapshotDamaged
 from kvorum.raft.membership import Membership, decode_membership, encode_membership
-from kvorum.raft.snapshot import Snapshot
+from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import EntryId, Index, Term
 from kvorum.storage.fs import FileSystem, Opener, SequentialFile
 from kvorum.storage.segment import crc32c

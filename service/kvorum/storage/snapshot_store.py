@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 from kvorum.errors import SnapshotDamaged
 from kvorum.raft.membership import Membership
-from kvorum.raft.snapshot import Snapshot
+from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import EntryId
 from kvorum.storage.fs import TEMPORARY_SUFFIX, FileSystem, Reader, SequentialFile, make_durably
 from kvorum.storage.snapshot_file import (

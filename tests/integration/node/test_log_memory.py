@@ -9,7 +9,7 @@ import pytest
 
 from kvorum.errors import NoLeader
 from kvorum.raft.membership import AddLearner
-from kvorum.raft.snapshot import Snapshot
+from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import Index, NodeId
 from tests.integration.node.clients import assert_same_state, write
 from tests.support.memory_snapshots import MemorySink

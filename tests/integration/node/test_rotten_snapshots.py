@@ -8,8 +8,7 @@ from collections.abc import Collection
 
 import pytest
 
-from kvorum.raft.messages import InstallSnapshot
-from kvorum.raft.snapshot import Snapshot
+from kvorum.raft.messages import InstallSnapshot, Snapshot
 from kvorum.raft.types import NodeId
 from tests.integration.node.clients import assert_same_state, write
 from tests.support.memory_snapshots import MemorySnapshots

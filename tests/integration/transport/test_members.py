@@ -7,8 +7,7 @@ import pytest
 
 from kvorum.node.status import Assignment
 from kvorum.raft.membership import Membership
-from kvorum.raft.messages import InstallSnapshot, InstallSnapshotResponse, Message
-from kvorum.raft.snapshot import Snapshot
+from kvorum.raft.messages import InstallSnapshot, InstallSnapshotResponse, Message, Snapshot
 from kvorum.raft.types import EntryId, Index, NodeId, Term
 from kvorum.transport.hello import RejectionKind
 from kvorum.transport.options import DropReason, TransportOptions

@@ -9,7 +9,7 @@ from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.member import Member, Ports
 from kvorum.node.ports import Origin
 from kvorum.raft.membership import Membership
-from kvorum.raft.ready import ReadState
+from kvorum.raft.messages import ReadState
 from kvorum.raft.types import Entry, HardState, Index, Term
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 from tests.support.memory_snapshots import MemorySnapshots

@@ -9,7 +9,7 @@ from kvorum.mvcc.commands import CompareAndSet, Delete, LeaseKeepAlive, Put
 from kvorum.mvcc.types import Outcome, Record, Status
 from kvorum.node.status import Leadership
 from kvorum.node.types import ReadResult, Staleness
-from kvorum.raft.ready import ReadState
+from kvorum.raft.messages import ReadState
 from kvorum.raft.types import Index, Term
 from tests.unit.node.fakes import SELF, STAMP, THIRD, batch, entry
 from tests.unit.node.service_bench import ServiceBench

@@ -1,7 +1,7 @@
 """What a leader remembers of a follower, without a leader around it."""
 
+from kvorum.raft.messages import Snapshot
 from kvorum.raft.progress import CHUNK_PARTS_MAX, Progress, ProgressState
-from kvorum.raft.snapshot import Snapshot
 from kvorum.raft.types import Index
 from tests.support.raft_cores import eid, voters_up_to
 

@@ -1,6 +1,6 @@
 """The leader's queue of reads, without a leader around it."""
 
-from kvorum.raft.read_queue import ReadQueue, ReadRequest
+from kvorum.raft.state import ReadQueue, ReadRequest
 from kvorum.raft.types import Index, Ticket
 from tests.support.raft_cores import node_id
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from kvorum.node.ports import SnapshotSink
 from kvorum.raft.membership import Membership
-from kvorum.raft.snapshot import Snapshot
+from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import EntryId, Index, NodeId, Term
 from kvorum.storage.fs import FileSystem
 from kvorum.storage.snapshot_store import Snapshots, open_snapshots

@@ -7,7 +7,7 @@ import pytest
 
 from kvorum.errors import CorruptLog, DataDirectoryError
 from kvorum.raft.membership import Membership
-from kvorum.raft.snapshot import Snapshot
+from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import NodeId
 from kvorum.storage.datadir import DataDirectory, restore_directory
 from kvorum.storage.layout import FORMAT_VERSION, Identity

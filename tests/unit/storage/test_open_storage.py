@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from kvorum.errors import CorruptLog, DataDirectoryError, SnapshotDamaged
-from kvorum.raft.snapshot import Snapshot
+from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import Index
 from kvorum.storage.datadir import DataDirectory, Storage, open_storage
 from kvorum.storage.fs import OsFileSystem

@@ -9,7 +9,7 @@ import pytest
 
 from kvorum.errors import CorruptLog, DataDirectoryError, SnapshotDamaged
 from kvorum.raft.membership import Membership, decode_membership
-from kvorum.raft.snapshot import Snapshot
+from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import EntryKind, Index, NodeId
 from kvorum.storage import recover_cluster
 from kvorum.storage.datadir import DataDirectory, Storage, open_storage, restore_directory

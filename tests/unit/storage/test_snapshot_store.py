@@ -9,7 +9,7 @@ from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc.auth import BYTES_MAX
 from kvorum.node.options import COMMAND_BYTES_MAX
 from kvorum.raft.membership import Membership
-from kvorum.raft.snapshot import Snapshot
+from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import NodeId
 from kvorum.storage.fs import SYNC_BYTES, OsFileSystem
 from kvorum.storage.segment import crc32c

@@ -32,13 +32,13 @@ from kvorum.raft.messages import (
     ReadIndex,
     ReadIndexResponse,
     RequestVote,
+    Snapshot,
     StateHash,
     StatusNote,
     TimeoutNow,
     TransferLeadership,
     VoteResponse,
 )
-from kvorum.raft.snapshot import Snapshot
 from kvorum.raft.types import ORIGIN, Entry, EntryId, EntryKind, Index, NodeId, Term, Ticket
 from kvorum.transport.codec import (
     NUMBER_MAX,

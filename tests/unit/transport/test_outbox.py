@@ -5,8 +5,7 @@ import asyncio
 import pytest
 
 from kvorum.raft.membership import Membership
-from kvorum.raft.messages import InstallSnapshot, Propose, ReadIndex
-from kvorum.raft.snapshot import Snapshot
+from kvorum.raft.messages import InstallSnapshot, Propose, ReadIndex, Snapshot
 from kvorum.raft.types import EntryId, Index, NodeId, Term, Ticket
 from kvorum.transport.codec import Outbox, message_bytes
 from kvorum.transport.options import DropReason

@@ -7,7 +7,7 @@ from typing import Literal, get_args
 
 from msgspec import Struct
 
-from kvorum.raft.ready import Event, EventKind
+from kvorum.raft.messages import Event, EventKind
 from kvorum.raft.types import NodeId, Term
 from kvorum.telemetry.metrics.distribution import LATENCY_BUCKETS_S, Distribution
 from kvorum.telemetry.metrics.meters import PEER, Label, SampledTopic, Series, Topic

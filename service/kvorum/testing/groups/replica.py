@@ -10,20 +10,27 @@ from typing import Final
 
 from msgspec import Struct
 
-from kvorum.raft.config import CoreOptions, RandomTicks
 from kvorum.raft.core import Core
 from kvorum.raft.membership import NOBODY, Membership, address_of
-from kvorum.raft.messages import InstallSnapshot, Message
+from kvorum.raft.messages import (
+    ChunkWanted,
+    EventKind,
+    InstallSnapshot,
+    Message,
+    Receipt,
+    Save,
+    Snapshot,
+)
 from kvorum.raft.progress import ProgressState
-from kvorum.raft.ready import ChunkWanted, EventKind, Receipt, Save
-from kvorum.raft.snapshot import Snapshot
 from kvorum.raft.types import (
+    CoreOptions,
     Entry,
     EntryId,
     EntryKind,
     HardState,
     Index,
     NodeId,
+    RandomTicks,
     Role,
     Term,
     Ticket,

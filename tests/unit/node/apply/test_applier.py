@@ -6,7 +6,7 @@ from kvorum.mvcc.commands import encode_batch
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.applier import Applier
 from kvorum.node.log_time import LogTime
-from kvorum.raft.ready import Receipt
+from kvorum.raft.messages import Receipt
 from kvorum.raft.types import Entry, EntryKind, Index, Term
 from tests.unit.node.fakes import (
     STAMP,

@@ -2,7 +2,7 @@
 
 from kvorum.node.leader import Freshness
 from kvorum.raft.log import RaftLog
-from kvorum.raft.ready import ReadState
+from kvorum.raft.messages import ReadState
 from kvorum.raft.types import Index, Term, Ticket
 from tests.support.raft_cores import log_of
 from tests.unit.node.fakes import OPTIONS, FakeClock

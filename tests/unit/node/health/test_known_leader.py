@@ -2,7 +2,7 @@
 
 from kvorum.node.leader import KnownLeader
 from kvorum.raft.log import RaftLog
-from kvorum.raft.ready import ReadState
+from kvorum.raft.messages import ReadState
 from kvorum.raft.types import Index, NodeId, Term
 from tests.unit.node.fakes import OPTIONS, OTHER, SELF, THIRD, FakeClock
 

@@ -10,11 +10,10 @@ from kvorum.mvcc.commands import Put, Stamp, encode_batch, encode_command
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.health import CHECKS_KEPT_MAX, StateComparison
 from kvorum.node.leader import Fence
-from kvorum.raft.config import CoreOptions
 from kvorum.raft.core import Core
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import StateHash
-from kvorum.raft.types import HardState, Index, NodeId, Term
+from kvorum.raft.types import CoreOptions, HardState, Index, NodeId, Term
 from tests.support.node_cluster import MemoryMark
 from tests.unit.node.fakes import OTHER, SELF, THIRD, RecordingPeers, node_context, options, settle
 

@@ -6,7 +6,7 @@ import pytest
 from prometheus_client import CollectorRegistry
 
 from kvorum.node.monitoring import NodeObserver
-from kvorum.raft.ready import Event, EventKind
+from kvorum.raft.messages import Event, EventKind
 from kvorum.raft.types import Term
 from kvorum.telemetry.metrics.raft import RaftMetrics
 from tests.unit.node.fakes import OTHER

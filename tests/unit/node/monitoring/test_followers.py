@@ -6,9 +6,8 @@ from kvorum.node.monitoring import (
     quorum_margin,
     replication_sample,
 )
-from kvorum.raft.membership import Membership
+from kvorum.raft.membership import Membership, electorates_of
 from kvorum.raft.progress import Progress
-from kvorum.raft.quorum import electorates_of
 from kvorum.raft.state import State
 from kvorum.raft.types import Index, NodeId, Role
 from tests.unit.node.fakes import OTHER, SELF, THIRD

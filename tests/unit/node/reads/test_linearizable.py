@@ -6,7 +6,7 @@ import pytest
 
 from kvorum.errors import NoLeader, Overloaded, Rejected
 from kvorum.node.linearizable import PENDING_WEIGHT_FACTOR, SERVED_WEIGHT_MAX
-from kvorum.raft.ready import ReadState
+from kvorum.raft.messages import ReadState
 from kvorum.raft.types import Index, Ticket
 from tests.unit.node.fakes import OTHER, Bench, options
 

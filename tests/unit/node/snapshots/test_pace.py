@@ -8,7 +8,7 @@ from itertools import pairwise
 import pytest
 
 from kvorum.node.snapshots import IDLE_S, SHARE, write_paced
-from kvorum.raft.snapshot import Snapshot
+from kvorum.raft.messages import Snapshot
 from tests.support.virtual_time import in_virtual_time
 
 

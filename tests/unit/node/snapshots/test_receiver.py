@@ -16,8 +16,7 @@ from kvorum.node.member import core_options
 from kvorum.node.snapshots import CHUNK_BYTES, RETRY_S, SnapshotReceiver, load_state
 from kvorum.raft.core import Core
 from kvorum.raft.membership import Membership
-from kvorum.raft.messages import AppendEntries, InstallSnapshot, InstallSnapshotResponse
-from kvorum.raft.snapshot import Snapshot
+from kvorum.raft.messages import AppendEntries, InstallSnapshot, InstallSnapshotResponse, Snapshot
 from kvorum.raft.types import EntryId, HardState, Index, Term
 from kvorum.storage.datadir import Storage, open_storage
 from kvorum.testing.memory_fs import MemoryFileSystem, no_fault

@@ -7,9 +7,7 @@ import pytest
 
 from kvorum.node.snapshots import SnapshotSender
 from kvorum.raft.membership import Membership
-from kvorum.raft.messages import InstallSnapshot
-from kvorum.raft.ready import ChunkWanted
-from kvorum.raft.snapshot import Snapshot
+from kvorum.raft.messages import ChunkWanted, InstallSnapshot, Snapshot
 from kvorum.raft.types import Term
 from tests.support.memory_snapshots import MemorySnapshots, done, failed
 from tests.support.raft_cores import make_leader

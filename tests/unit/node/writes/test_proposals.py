@@ -13,7 +13,7 @@ from kvorum.node.proposals import (
     HANDED_OVER_BYTES_MAX,
     SMALL_BATCH_BYTES,
 )
-from kvorum.raft.ready import Receipt
+from kvorum.raft.messages import Receipt
 from kvorum.raft.types import Index, Ticket
 from tests.unit.node.fakes import (
     STAMP,

@@ -10,7 +10,7 @@ from kvorum.errors import NoLeader, OutcomeUnknown, Overloaded, Rejected
 from kvorum.mvcc.commands import decode_batch
 from kvorum.mvcc.types import Outcome
 from kvorum.node import proposals
-from kvorum.raft.ready import Receipt
+from kvorum.raft.messages import Receipt
 from kvorum.raft.types import Index, Ticket
 from tests.unit.node.fakes import STAMP, Bench, batch, eid, entry, options, outcome, put_command
 from tests.unit.node.writes.test_proposals import assert_empty, ids_of

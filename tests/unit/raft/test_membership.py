@@ -2,10 +2,19 @@
 
 import pytest
 
-from kvorum.raft.membership import Membership, encode_membership
-from kvorum.raft.membership_history import Memberships
+from kvorum.raft.membership import (
+    Membership,
+    Memberships,
+    VoteResult,
+    committed_index,
+    election_result,
+    encode_membership,
+    majority,
+)
 from kvorum.raft.types import Entry, EntryKind, Index, Term
 from tests.support.raft_cores import entry, voters_up_to
+
+# --- test_membership_history
 
 
 def change(index: int, voters: int) -> Entry:
@@ -63,3 +72,34 @@ def test_a_snapshot_takes_the_place_of_all() -> None:
     known.restart(Index(50), voters_up_to(7))
     assert (known.latest, known.latest_index) == (voters_up_to(7), 50)
     assert known.after(Index(50)) is None
+
+
+# --- test_quorum:
+# Counting at its edges; in general it is in tests/properties/test_raft_log.py.
+
+
+@pytest.mark.parametrize(("voters", "needed"), [(1, 1), (2, 2), (3, 2), (4, 3), (5, 3), (7, 4)])
+def test_majority(voters: int, needed: int) -> None:
+    assert majority(voters) == needed
+
+
+@pytest.mark.parametrize(
+    ("match", "committed"), [([4], 4), ([4, 9], 4), ([1, 5, 9], 5), ([1, 2, 8, 9], 2)]
+)
+def test_committed_index(match: list[int], committed: int) -> None:
+    assert committed_index([Index(index) for index in match]) == committed
+
+
+def test_nobody_decides_nothing() -> None:
+    with pytest.raises(AssertionError, match="at least one voter"):
+        committed_index([])
+
+
+def test_election_result() -> None:
+    four_voters = voters_up_to(4)
+    one, two, three, four = four_voters.voters
+    assert election_result(four_voters, {}) is VoteResult.PENDING
+    assert election_result(four_voters, {one: True, two: True}) is VoteResult.PENDING
+    assert election_result(four_voters, {one: True, two: True, three: True}) is VoteResult.WON
+    assert election_result(four_voters, {one: False}) is VoteResult.PENDING
+    assert election_result(four_voters, {one: False, four: False}) is VoteResult.LOST

@@ -10,10 +10,9 @@ A follower that asks for its own reads is a witness of them: it sent the questio
 term after they had arrived. With three voters that makes a majority.
 """
 
+from kvorum.raft.membership import is_majority
 from kvorum.raft.messages import ReadIndex
-from kvorum.raft.quorum import is_majority
-from kvorum.raft.read_queue import ReadRequest
-from kvorum.raft.state import State
+from kvorum.raft.state import ReadRequest, State
 
 PATIENCE_TICKS = 2
 """So that at least one whole tick has passed since a round began."""
