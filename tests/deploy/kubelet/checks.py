@@ -51,7 +51,7 @@ def dns(_cluster):
         kubectl("delete", "pods", NODES, "--wait=false")
         # Not by polling with kubectl, which would take CPU time from the starting nodes.
         wait_for("new containers", lambda: len(_container_starts() - old) == 3)
-        first_start, _, last_start = sorted(start for start, _ in _container_starts() - old)
+        _, quorum_start, last_start = sorted(start for start, _ in _container_starts() - old)
         wait_for("a write", lambda: client.acknowledged[-1][1] > last_start)
     kubectl("wait", "pods", NODES, "--for=condition=Ready", f"--timeout={TIMEOUT_S}s")
     release.save_diagnostics("dns-replaced")
@@ -63,8 +63,8 @@ def dns(_cluster):
         f"{eager_client.longest_pause()[1] - last_start:.1f} s"
     )
     yield (
-        f"total pause {resumed - stopped:.1f} s; containers started within "
-        f"{last_start - first_start:.1f} s and were unready for up to {replaced_unready_s:.0f} s"
+        f"total pause {resumed - stopped:.1f} s; it ended {resumed - quorum_start:.1f} s after the "
+        f"second container started; pods unready for up to {replaced_unready_s:.0f} s"
     )
 
     since = release.now()

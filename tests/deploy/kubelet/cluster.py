@@ -156,7 +156,7 @@ def _start_runtime():
     )
     config = f"""
         version = 2
-        root = "{STATE}/containerd"
+        root = "/run/images"  # in memory: quicker to fill, and nothing to delete
         disabled_plugins = ["io.containerd.internal.v1.opt"]
         [plugins."io.containerd.grpc.v1.cri"]
         sandbox_image = "{SANDBOX_IMAGE}"

@@ -179,7 +179,7 @@ def shield_host():
         copy = STATE / setting.name
         copy.write_text(setting.read_text())
         run(["mount", "--bind", str(copy), str(setting)])
-    run(["mount", "--types=tmpfs", "tmpfs", "/run"])
+    run(["mount", "--types=tmpfs", "--options=mode=755", "tmpfs", "/run"])
     run(["mount", "--bind", str(LOGS), "/var/log"])
     # The kubelet and CNI have fixed paths here. An overlay keeps the rest readable.
     upper, work = STATE / "lib", STATE / "lib-work"
