@@ -35,6 +35,9 @@ def render(
 
     AssertionError with helm's words where it refuses.
     """
+    # Services are proxied by the test process here, which would delay every Raft message when
+    # that process is busy. `make kubelet` covers the peer Services.
+    values = {"peerServices": False, **values}
     command = [str(HELM), "template", release, str(CHART)]
     command += ["--namespace", namespace, "--values", "-"]
     if upgrade:
