@@ -14,14 +14,14 @@ from tests.paper.test_reads import (
     test_a_follower_vouches_for_nothing_but_its_own_reads,
 )
 from tests.unit.transport.test_members import (
-    test_nor_while_another_introduction_is_undecided,
+    test_an_empty_caller_waits_while_another_registration_is_pending,
 )
 
 RULES = (
     test_a_node_without_a_past_elects_nobody_who_has_a_log,
     test_a_follower_that_went_on_to_a_later_term_vouches_for_nothing,
     test_a_follower_vouches_for_nothing_but_its_own_reads,
-    test_nor_while_another_introduction_is_undecided,
+    test_an_empty_caller_waits_while_another_registration_is_pending,
     test_a_watch_ends_at_a_snapshot_whose_history_begins_later,
     test_a_membership_that_loses_its_place_is_no_longer_in_force,
 )

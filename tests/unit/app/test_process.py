@@ -45,7 +45,7 @@ def recorded(path: Path) -> Identity:
 
 
 @pytest.mark.parametrize("is_told", [False, True])
-def test_who_is_told_to_stop_meanwhile_does_not_begin_again(
+def test_a_stop_signal_cancels_the_restart(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_told: bool
 ) -> None:
     """A pod that is to go would start anew, and be killed in the end."""
@@ -133,7 +133,7 @@ class EtcdRecorder:
         self._recorder.calls.append("etcd's clients")
 
 
-async def test_it_is_not_ready_from_the_first_moment() -> None:
+async def test_shutdown_reports_not_ready_first() -> None:
     """Those who probe must send nobody here while leadership moves."""
     recorder = Recorder()
     serving: asyncio.Task[Any] = asyncio.create_task(recorder.exit.wait())
@@ -196,7 +196,7 @@ def sample(directory: DataDirectory, storage: Storage[StateMachine]) -> DiskSamp
     return DiskUsage(directory, storage.log, storage.snapshots).sample()
 
 
-async def test_room_on_the_file_system(
+async def test_free_and_total_space(
     directory: DataDirectory, storage: Storage[StateMachine]
 ) -> None:
     told, known = sample(directory, storage), os.statvfs(directory.path)
@@ -218,7 +218,7 @@ async def test_the_newest_snapshot(
     assert (told.snapshot_last_index, told.snapshot_last_timestamp_seconds) == (7, 1_800_000_000)
 
 
-async def test_what_is_gone_has_no_figures(
+async def test_missing_files_have_no_metrics(
     directory: DataDirectory, storage: Storage[StateMachine], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await take_snapshot(storage)

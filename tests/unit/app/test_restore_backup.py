@@ -142,7 +142,7 @@ def test_users_stay_unless_a_copy_for_tests_is_to_have_none() -> None:
     assert started(fs, "b:1")[1].users.is_untouched
 
 
-def test_keys_stay_and_revisions_go_on_far_above() -> None:
+def test_keys_are_kept_and_the_revision_is_raised() -> None:
     before = a_machine()
     fs = write_backup(MemoryFileSystem(), before)
     told = restored(fs)
@@ -172,7 +172,7 @@ def test_the_same_backup_restored_twice_is_two_clusters_without_a_common_revisio
     assert second.revision - first.revision == 100_000, "more than it can make in that second"
 
 
-def test_at_the_same_time_two_clusters_are_strangers_still() -> None:
+def test_simultaneous_restores_get_different_cluster_ids() -> None:
     one, two = (
         restored(write_backup(MemoryFileSystem(), a_machine()), restore_id=restore_id)
         for restore_id in (RESTORE, new_restore_id(NOW_US, 2))
@@ -185,7 +185,7 @@ def test_with_a_clock_that_is_behind_revisions_are_raised_all_the_same() -> None
     assert restored(fs, restore_id=new_restore_id(900, 1)).revision == 1005
 
 
-def test_a_revision_that_json_could_not_tell_exactly_is_none() -> None:
+def test_a_revision_too_large_for_json_is_rejected() -> None:
     fs = write_backup(MemoryFileSystem(), a_machine())
     with pytest.raises(DataDirectoryError, match="backup's revision 5"):
         restored(fs, bump=REVISION_MAX - 4)
@@ -193,7 +193,7 @@ def test_a_revision_that_json_could_not_tell_exactly_is_none() -> None:
     assert restored(fs, bump=REVISION_MAX - 5).revision == REVISION_MAX < 2**53
 
 
-def test_what_would_make_other_states_makes_other_clusters() -> None:
+def test_different_inputs_give_different_cluster_ids() -> None:
     fs = write_backup(MemoryFileSystem(), a_machine())
     usual = restored(fs).cluster_id
 
@@ -222,7 +222,7 @@ def test_a_damaged_backup_restores_nothing(offset: int) -> None:
     assert not fs.exists(Path("/a"))
 
 
-def test_one_that_is_cut_short_neither() -> None:
+def test_a_truncated_backup_restores_nothing() -> None:
     whole = write_backup(MemoryFileSystem(), a_machine()).read(BACKUP)
     for size in range(0, len(whole), 7):
         fs = write_backup(MemoryFileSystem(), a_machine())
@@ -278,7 +278,7 @@ def test_clients_in_lua_can_name_every_revision() -> None:
     assert revision == int(f"{revision:.14g}") == 10**14 - 1
 
 
-def test_revisions_that_have_more_digits_go_on_in_microseconds() -> None:
+def test_longer_revisions_continue_in_microseconds() -> None:
     """They are those of a cluster that an earlier release restored."""
     fs = write_backup(MemoryFileSystem(), a_machine())
     assert restored(fs, bump=10**14).revision == NOW_US
@@ -307,7 +307,7 @@ def test_after_a_crash_it_is_repeated_with_the_same_result(step: int) -> None:
         started(fs)
 
 
-def test_how_far_it_is_is_told() -> None:
+def test_progress_is_reported() -> None:
     fs = write_backup(MemoryFileSystem(), a_machine())
     told: list[tuple[int, int]] = []
     load_backup(fs, BACKUP, lambda done, total: told.append((done, total)))
@@ -322,14 +322,14 @@ _MADE = datetime(2026, 1, 31, 23, 59, 59, 123456, UTC)
 _TEXT = "20260131T235959.123456-000000ff"
 
 
-def test_it_is_the_time_and_chance() -> None:
+def test_a_restore_id_is_the_time_and_random_bits() -> None:
     made = new_restore_id(int(_MADE.timestamp()) * 1_000_000 + 123456, 255)
     assert made.text == _TEXT
     assert parse_restore_id(_TEXT) == made
 
 
 @given(st.integers(0, 7 * 10**15), st.integers(0, 2**32 - 1))
-def test_its_text_says_all(time_us: int, random_bits: int) -> None:
+def test_a_restore_id_round_trips_through_its_text(time_us: int, random_bits: int) -> None:
     made = new_restore_id(time_us, random_bits)
     assert made.time_us == time_us < 2**53
     assert parse_restore_id(made.text) == made
@@ -348,18 +348,18 @@ def test_its_text_says_all(time_us: int, random_bits: int) -> None:
         _TEXT.replace("2026", "२०२६"),
     ],
 )
-def test_anything_else_is_none(text: str) -> None:
+def test_an_invalid_restore_id_is_rejected(text: str) -> None:
     no_day = r"day is out of range|day 31 must be in range"  # depends on the release of Python
     with pytest.raises(ValueError, match=rf"not a restore id|{no_day}"):
         parse_restore_id(text)
 
 
 @pytest.mark.parametrize("year", ["0001", "1969", "2200", "9999"])
-def test_a_year_beyond_reason_is_the_fault_of_a_clock(year: str) -> None:
+def test_an_implausible_year_blames_the_clock(year: str) -> None:
     with pytest.raises(ValueError, match=f"dated {int(year)};"):
         parse_restore_id(_TEXT.replace("2026", year))
 
 
-def test_a_clock_beyond_reason() -> None:
+def test_an_implausible_clock_is_rejected() -> None:
     with pytest.raises(ValueError, match="dated 2286"):
         new_restore_id(10**16, 0)

@@ -40,9 +40,7 @@ def test_the_first_line_is_the_password(tmp_path: Path, content: bytes) -> None:
         ("ann", b"\xff\xfec\0o\0", "can't decode"),
     ],
 )
-def test_a_file_that_makes_no_user_is_named(
-    tmp_path: Path, name: str, content: bytes, why: str
-) -> None:
+def test_an_invalid_user_file_is_named(tmp_path: Path, name: str, content: bytes, why: str) -> None:
     (tmp_path / "root").write_bytes(b"correct horse")
     (tmp_path / name).write_bytes(content)
     with pytest.raises(StartError) as refused:
@@ -59,7 +57,7 @@ def test_a_file_that_makes_no_user_is_named(
     ],
 )
 @in_virtual_time
-async def test_the_log_says_whether_the_cluster_is_closed(
+async def test_the_authentication_mode_is_logged(
     is_used: bool, level: int, told: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     caplog.set_level(logging.INFO, "kvorum.node")
@@ -88,7 +86,7 @@ async def test_the_files_matter_only_while_there_are_no_users(tmp_path: Path) ->
 
 @pytest.mark.parametrize("mode", Mode)
 @in_virtual_time
-async def test_the_log_tells_that_the_files_do_not_close_an_open_cluster(
+async def test_ignored_user_files_are_logged(
     mode: Mode, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     async with cluster_of(1) as cluster:

@@ -10,7 +10,7 @@ from tests.support.virtual_time import in_virtual_time
 
 
 @in_virtual_time
-async def test_a_terminal_that_was_left_counts_no_longer(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_detached_terminal_is_ignored(monkeypatch: pytest.MonkeyPatch) -> None:
     is_there = [True]
     monkeypatch.setattr(signals, "_has_terminal", lambda: is_there[0])
     terminal = Terminal()
@@ -25,7 +25,7 @@ async def test_a_terminal_that_was_left_counts_no_longer(monkeypatch: pytest.Mon
 
 
 @in_virtual_time
-async def test_a_shell_that_exits_tells_its_jobs_before_the_terminal_is_closed(
+async def test_sighup_may_arrive_before_the_terminal_closes(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     is_there = [True]

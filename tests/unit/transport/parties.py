@@ -33,7 +33,7 @@ class Party:
     """The rules of one node, in a state that the test chooses.
 
     ``members`` are those of the log's entry ``index``; ``uids`` is what the log tells of them.
-    Those who were added later are learners unless they are among ``voters``. With ``is_told``
+    Those who were added later are learners unless they are among ``voters``. With ``is_loaded``
     its driver has begun. ``founders`` are those of OTHER_NODES and itself.
     """
 
@@ -78,8 +78,8 @@ def dial(caller: Party, receiver: Party) -> Rejection | None:
     return caller.handshake.check_reply(target, receiver.answer(caller.hello(target)))
 
 
-def kind_of(refusal: Rejection | None) -> str | None:
-    return None if refusal is None else refusal.kind
+def kind_of(rejection: Rejection | None) -> str | None:
+    return None if rejection is None else rejection.kind
 
 
 # --- Data directories -----------------------------------------------------------------------------

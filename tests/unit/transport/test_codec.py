@@ -196,7 +196,9 @@ notes = st.builds(StatusNote, term=terms, report=st.binary(max_size=200), **ends
 
 
 @given(st.lists(messages, max_size=3), st.lists(notes, min_size=1, max_size=3))
-def test_notes_travel_beside_the_messages(batch: list[Message], told: list[Message]) -> None:
+def test_status_notes_are_a_separate_field(
+    batch: list[Message], told: list[Message]
+) -> None:
     """Releases that do not know them see the messages alone."""
     raw = encode_batch([*told, *batch])
     assert decode_batch(raw, SENDER, TO) == [*batch, *told]
@@ -353,7 +355,7 @@ def install_of(**changes: object) -> bytes:
         ),
     ],
 )
-def test_what_no_node_would_send_is_malformed(raw: bytes, complaint: str | None) -> None:
+def test_invalid_messages_are_malformed(raw: bytes, complaint: str | None) -> None:
     if complaint is None:
         assert decode_batch(raw, SENDER, TO)
         return
@@ -406,7 +408,7 @@ def test_a_hello_is_bounded_and_comes_first() -> None:
 PATH = "/stream"
 
 
-async def test_the_longest_message_takes_one_way_and_not_many_round_trips() -> None:
+async def test_the_largest_message_fits_in_the_flow_control_window() -> None:
     """Heartbeats wait behind it."""
     options = TransportOptions(
         self_address="a:1",

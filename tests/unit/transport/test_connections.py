@@ -38,7 +38,7 @@ def names(monkeypatch: pytest.MonkeyPatch) -> Names:
     return names
 
 
-async def test_a_silent_name_server_is_asked_once_at_a_time(names: Names) -> None:
+async def test_only_one_lookup_is_in_flight(names: Names) -> None:
     dialler = Dialler("peer:8001", PeerConnector())
     for _ in range(3):
         with pytest.raises(TimeoutError):
@@ -64,7 +64,7 @@ async def test_all_addresses_of_a_name_are_tried(names: Names) -> None:
     server.close()
 
 
-async def test_a_failure_that_nobody_waits_for_is_no_news(names: Names) -> None:
+async def test_an_abandoned_lookup_failure_is_not_logged(names: Names) -> None:
     told: list[dict[str, Any]] = []
     asyncio.get_running_loop().set_exception_handler(lambda _, context: told.append(context))
     await _give_up_before_it_fails(names)
@@ -108,7 +108,7 @@ def distrusted() -> OSError:
     return error
 
 
-async def test_a_certificate_that_is_not_trusted_is_known_until_tls_works(names: Names) -> None:
+async def test_a_certificate_error_is_kept_until_tls_succeeds(names: Names) -> None:
     names.answers.set()
     names.hosts = ("127.0.0.1", "127.0.0.2")
     connector = Choosy({"127.0.0.1": distrusted(), "127.0.0.2": ConnectionRefusedError()})
@@ -134,9 +134,7 @@ async def test_a_certificate_that_is_not_trusted_is_known_until_tls_works(names:
     ],
     ids=repr,
 )
-async def test_a_peer_that_was_away_is_not_taken_for_one_without_tls(
-    names: Names, failure: OSError
-) -> None:
+async def test_an_unreachable_peer_is_retried_with_tls(names: Names, failure: OSError) -> None:
     names.answers.set()
     names.hosts = ("127.0.0.1",)
     dialler = Dialler("peer:8001", Choosy({"127.0.0.1": failure}))
@@ -147,7 +145,7 @@ async def test_a_peer_that_was_away_is_not_taken_for_one_without_tls(
 
 
 @pytest.mark.parametrize("failure", [ssl.SSLError("wrong version"), ConnectionResetError()])
-async def test_a_peer_that_ends_the_handshake_is_asked_in_plain_text(
+async def test_an_aborted_tls_handshake_falls_back_to_plaintext(
     names: Names, failure: OSError
 ) -> None:
     names.answers.set()

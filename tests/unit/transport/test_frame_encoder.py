@@ -44,7 +44,7 @@ def test_two_followers_get_the_same_frame(encoder: FrameEncoder) -> None:
         ReadIndex(to=ONE, sender=SENDER, term=Term(3), ticket=Ticket(1)),
     ],
 )
-def test_whatever_differs_has_a_frame_of_its_own(encoder: FrameEncoder, other: Message) -> None:
+def test_different_appends_get_different_frames(encoder: FrameEncoder, other: Message) -> None:
     encoder.encode([APPEND])
     assert encoder.encode([other]) == encode_batch([other]) != encode_batch([APPEND])
     assert encoder.encode([APPEND, other]) == encode_batch([APPEND, other])

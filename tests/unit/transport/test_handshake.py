@@ -24,7 +24,7 @@ def hello() -> Hello:
     return Party(TWO).hello(ONE)
 
 
-def test_a_peer_is_welcome(one: Party, hello: Hello) -> None:
+def test_a_member_is_accepted(one: Party, hello: Hello) -> None:
     assert one.check(hello) is None
     assert one.check(hello, streaming_as="Node-2") is None
     assert dial(Party(TWO), one) is None
@@ -50,19 +50,19 @@ def test_a_peer_is_welcome(one: Party, hello: Hello) -> None:
         ({"node_id": ""}, RejectionKind.DUPLICATE_ID),
     ],
 )
-def test_every_rule_refuses(
+def test_each_rule_rejects_its_violation(
     one: Party, hello: Hello, changes: dict[str, object], kind: RejectionKind
 ) -> None:
     assert kind_of(one.check(msgspec.structs.replace(hello, **changes))) == kind
 
 
-def test_the_first_release_is_told_of_the_version(one: Party) -> None:
+def test_the_first_release_gets_a_version_error(one: Party) -> None:
     """Its hello lacks what came later; that must not look like nonsense."""
     old = Party(TWO).hello(ONE, protocol_version=1, member="", uid="", receiver_member="")
     assert kind_of(one.check(old)) == RejectionKind.PROTOCOL_VERSION
 
 
-def test_another_member_list_alone_is_no_reason(one: Party, hello: Hello) -> None:
+def test_a_different_member_list_is_accepted(one: Party, hello: Hello) -> None:
     """Membership has one source of truth, the log; lists only help people."""
     assert one.check(msgspec.structs.replace(hello, members=(ONE, TWO))) is None
 
@@ -78,7 +78,7 @@ def test_a_member_keeps_its_id(one: Party, hello: Hello) -> None:
     assert kind_of(one.check(hello)) == RejectionKind.DUPLICATE_ID
 
 
-def test_the_dialler_judges_too(one: Party) -> None:
+def test_the_caller_checks_the_receiver(one: Party) -> None:
     reply = Party(TWO).answer(one.hello(TWO))
     assert one.handshake.check_reply(TWO, reply) is None
     for changes, kind in (
@@ -86,10 +86,10 @@ def test_the_dialler_judges_too(one: Party) -> None:
         ({"member": f"{TWO}#7"}, RejectionKind.WRONG_RECEIVER),
         ({"node_id": "Node-1"}, RejectionKind.DUPLICATE_ID),
     ):
-        refusal = one.handshake.check_reply(TWO, msgspec.structs.replace(reply, **changes))
-        assert refusal is not None
-        assert refusal.kind == kind
-        assert refusal.text.startswith(f"this node refuses peer {TWO}: ")
+        rejection = one.handshake.check_reply(TWO, msgspec.structs.replace(reply, **changes))
+        assert rejection is not None
+        assert rejection.kind == kind
+        assert rejection.text.startswith(f"this node refuses peer {TWO}: ")
 
 
 @pytest.mark.parametrize(
@@ -100,35 +100,35 @@ def test_the_dialler_judges_too(one: Party) -> None:
         ((False, False), "`kvorum recover`"),
     ],
 )
-def test_nodes_of_two_clusters_are_told_what_to_do(is_new: tuple[bool, bool], advice: str) -> None:
+def test_a_cluster_mismatch_includes_advice(is_new: tuple[bool, bool], advice: str) -> None:
     """New ones keep the OTHER_NODES of their first start, also if they were wrong."""
     caller, receiver = is_new
     one = Party(ONE, has_empty_log=caller, cluster_id="cluster-b")
-    refusal = dial(one, Party(TWO, has_empty_log=receiver))
-    assert refusal is not None
-    assert refusal.kind is RejectionKind.OTHER_CLUSTER
-    assert advice in refusal.text
+    rejection = dial(one, Party(TWO, has_empty_log=receiver))
+    assert rejection is not None
+    assert rejection.kind is RejectionKind.OTHER_CLUSTER
+    assert advice in rejection.text
 
 
-def test_a_refusal_travels_with_its_reason(one: Party, hello: Hello) -> None:
-    refusal = one.check(msgspec.structs.replace(hello, cluster_id="cluster-b"))
-    assert refusal is not None
-    reply = one.handshake.reply(refusal)
+def test_a_rejection_carries_its_reason(one: Party, hello: Hello) -> None:
+    rejection = one.check(msgspec.structs.replace(hello, cluster_id="cluster-b"))
+    assert rejection is not None
+    reply = one.handshake.reply(rejection)
     assert not reply.accepted
-    assert reply.reason == refusal.text
+    assert reply.reason == rejection.text
     assert reply.refusal == "other-cluster"
     assert one.handshake.reply(None).accepted
     told = Party(TWO, cluster_id="cluster-b").handshake.check_reply(ONE, reply)
     assert told is not None
-    assert told.text == f"peer {ONE} refuses this node: {refusal.text}"
+    assert told.text == f"peer {ONE} refuses this node: {rejection.text}"
 
 
-def test_a_refusal_of_a_later_release_is_still_a_refusal(one: Party) -> None:
+def test_an_unknown_rejection_kind_still_rejects(one: Party) -> None:
     reply = Party(TWO).answer(one.hello(TWO))
     later = msgspec.structs.replace(reply, accepted=False, refusal="bad-hair-day", reason="hm")
-    refusal = one.handshake.check_reply(TWO, later)
-    assert refusal is not None
-    assert refusal.text == f"peer {TWO} refuses this node: hm"
+    rejection = one.handshake.check_reply(TWO, later)
+    assert rejection is not None
+    assert rejection.text == f"peer {TWO} refuses this node: hm"
 
 
 def test_text_from_the_wire_is_bounded_and_printable(one: Party, hello: Hello) -> None:
@@ -144,23 +144,23 @@ def test_text_from_the_wire_is_bounded_and_printable(one: Party, hello: Hello) -
         {"executed_commands_key": f"{long}\n"},
         {"uid": ""},
     ):
-        refusal = one.check(msgspec.structs.replace(hello, **changes))
-        assert refusal is not None
-        assert refusal.text.isprintable()
-        assert len(refusal.text) < 1500
+        rejection = one.check(msgspec.structs.replace(hello, **changes))
+        assert rejection is not None
+        assert rejection.text.isprintable()
+        assert len(rejection.text) < 1500
 
 
-def test_a_release_that_does_not_know_the_level_in_force_is_refused(one: Party) -> None:
+def test_a_release_without_the_clusters_format_is_rejected(one: Party) -> None:
     """By whoever is called, by whoever calls, and while a stream is open."""
     old = Party(TWO, level_max=FIRST_LEVEL)
     hello = old.hello(ONE)
     assert one.check(hello) is None
     assert dial(one, old) is None
     one.own_node.format_level = NEWEST_LEVEL
-    refusal = one.check(hello)
-    assert kind_of(refusal) == RejectionKind.PROTOCOL_VERSION, "which the first release heeds"
-    assert refusal is not None
-    assert f"up to 3, but the cluster uses version {NEWEST_LEVEL}" in refusal.text
+    rejection = one.check(hello)
+    assert kind_of(rejection) == RejectionKind.PROTOCOL_VERSION, "which the first release heeds"
+    assert rejection is not None
+    assert f"up to 3, but the cluster uses version {NEWEST_LEVEL}" in rejection.text
     assert kind_of(dial(one, old)) == RejectionKind.PROTOCOL_VERSION
     assert one.handshake.recheck(hello) is not None
 
@@ -193,33 +193,33 @@ def told_by(one: Party, caller: Party) -> str | None:
     return kind_of(caller.handshake.check_reply(ONE, one.answer(caller.hello(ONE))))
 
 
-def test_emptied_nodes_form_none_beside_a_rescued_one() -> None:
+def test_emptied_nodes_form_no_cluster_beside_a_recovered_one() -> None:
     """They are two of the three that OTHER_NODES names, under the id of the old cluster."""
     two, three = emptied(TWO), emptied(THREE)
     for each in (two, three):
         assert told_by(rescued(), each) == RejectionKind.OTHER_CLUSTER
-    refusal = dial(two, three)
-    assert refusal is not None
-    assert refusal.kind == RejectionKind.DISOWNED
-    assert "already belongs to cluster cluster-new" in refusal.text
-    assert f"run `kvorum member add {THREE}`" in refusal.text
+    rejection = dial(two, three)
+    assert rejection is not None
+    assert rejection.kind == RejectionKind.DISOWNED
+    assert "already belongs to cluster cluster-new" in rejection.text
+    assert f"run `kvorum member add {THREE}`" in rejection.text
 
 
-def test_one_that_was_told_lets_nobody_in_who_was_not() -> None:
+def test_an_excluded_node_rejects_other_empty_nodes() -> None:
     two, three = emptied(TWO), emptied(THREE)
     told_by(rescued(), two)
     assert kind_of(dial(three, two)) == RejectionKind.DISOWNED
     assert not three.known.exclusion, "it may reach others, and has heard nothing of itself"
 
 
-def test_new_nodes_that_were_started_before_they_were_added_form_none() -> None:
+def test_nodes_started_before_being_added_form_no_cluster() -> None:
     one = Party(ONE, (ONE,), commit=9, cluster_id="cluster-of-one", uids={ONE: "uid-1"})
     two, three = emptied(TWO), emptied(THREE)
     assert told_by(one, two) == told_by(one, three) == RejectionKind.OTHER_CLUSTER
     assert kind_of(dial(two, three)) == RejectionKind.DISOWNED
 
 
-def test_a_node_that_is_joining_takes_no_new_one_for_a_stranger() -> None:
+def test_a_joining_node_defers_other_joining_nodes() -> None:
     """Both were added; the other one has yet to be told."""
     two = Party(NodeId(f"{TWO}#5"), founders=(), is_loaded=False, has_empty_log=True)
     three = Party(THREE, has_empty_log=True, cluster_id="cluster-b")
@@ -227,7 +227,7 @@ def test_a_node_that_is_joining_takes_no_new_one_for_a_stranger() -> None:
     assert three.own_node.refused == []
 
 
-def test_they_join_as_soon_as_they_are_added() -> None:
+def test_excluded_nodes_join_once_added() -> None:
     one, two, added = rescued(), emptied(TWO), NodeId(f"{TWO}#1a")
     told_by(one, two)
     one.known.set(Index(0x1A), (RESCUED, added))
@@ -236,16 +236,16 @@ def test_they_join_as_soon_as_they_are_added() -> None:
     assert two.own_node.assigned == [Assignment(added, "cluster-new")]
 
 
-def test_one_that_was_left_out_of_a_restore_is_removed_before_it_is_added() -> None:
+def test_a_node_left_out_of_a_restore_must_be_removed_first() -> None:
     """Its address is a member's already, so `kvorum member add` alone would be refused."""
     uids = {ONE: "uid-1", TWO: "uid-2"}
     one = Party(ONE, FIRST, commit=9, cluster_id="cluster-restored", uids=uids, voters=FIRST)
     three = emptied(THREE)
-    refusal = three.handshake.check_reply(ONE, one.answer(three.hello(ONE)))
-    assert refusal is not None
-    assert refusal.kind == RejectionKind.OTHER_CLUSTER
+    rejection = three.handshake.check_reply(ONE, one.answer(three.hello(ONE)))
+    assert rejection is not None
+    assert rejection.kind == RejectionKind.OTHER_CLUSTER
     (told,) = three.own_node.refused
-    for text in (refusal.text, told, three.known.exclusion):
+    for text in (rejection.text, told, three.known.exclusion):
         assert f"run `kvorum member remove {THREE}`, then `kvorum member add {THREE}`" in text
         assert "with the same `--restore-id`" in text
     one.known.set(Index(0xA), (ONE, TWO))
@@ -254,7 +254,7 @@ def test_one_that_was_left_out_of_a_restore_is_removed_before_it_is_added() -> N
     assert told_by(one, three) == RejectionKind.ASSIGNED
 
 
-def test_two_first_members_that_lost_their_disks_hear_of_it_from_who_calls_them() -> None:
+def test_callers_reveal_lost_disks_to_initial_members() -> None:
     """They know only one another, while the majority that goes on was added later."""
     founders, one_18, three_9 = (ONE, TWO), NodeId(f"{ONE}#18"), NodeId(f"{THREE}#9")
     later = (TWO, three_9, one_18)
@@ -267,7 +267,7 @@ def test_two_first_members_that_lost_their_disks_hear_of_it_from_who_calls_them(
     assert kind_of(dial(two, one)) == RejectionKind.DISOWNED
 
 
-def test_one_that_was_called_by_a_name_that_was_never_decided_goes_on() -> None:
+def test_a_node_resumes_if_its_new_id_is_never_committed() -> None:
     """Its removal was undone: a member with data lets it in as who it is."""
     one = Party(ONE, FIRST, has_empty_log=True)
     two = Party(TWO, (TWO, THREE, NodeId(f"{ONE}#5")), index=5, commit=3)
@@ -278,7 +278,7 @@ def test_one_that_was_called_by_a_name_that_was_never_decided_goes_on() -> None:
     assert not one.own_node.is_excluded
 
 
-def test_a_lost_disk_stays_the_reason() -> None:
+def test_a_lost_disk_remains_the_reason_for_exclusion() -> None:
     two = emptied(TWO)
     told_by(Party(ONE, FIRST, commit=9, uids={TWO: "uid-2"}), two)
     assert "has lost its data" in two.known.exclusion
@@ -303,7 +303,7 @@ def test_a_lost_disk_stays_the_reason() -> None:
     ],
     ids=lambda value: value.replace(" ", "-") if isinstance(value, str) else "",
 )
-def test_not_every_other_cluster_keeps_one_from_forming(
+def test_an_unrelated_cluster_does_not_prevent_bootstrap(
     what: str, two: Party, other: Party
 ) -> None:
     assert kind_of(dial(two, other)) == RejectionKind.OTHER_CLUSTER
@@ -330,16 +330,16 @@ def replica(*, asks_to_join: bool = True) -> Party:
     )
 
 
-def is_joining(refusal: Rejection | None) -> bool:
+def is_joining(rejection: Rejection | None) -> bool:
     """Whether it is a part of joining, and no reason for a warning."""
-    return refusal is not None and refusal.is_joining
+    return rejection is not None and rejection.is_joining
 
 
-def test_it_is_added_by_whom_it_asks() -> None:
+def test_a_read_replica_is_added_by_the_peer_it_calls() -> None:
     one, four = member(), replica()
-    refusal = dial(four, one)
-    assert kind_of(refusal) == RejectionKind.OTHER_CLUSTER
-    assert is_joining(refusal)
+    rejection = dial(four, one)
+    assert kind_of(rejection) == RejectionKind.OTHER_CLUSTER
+    assert is_joining(rejection)
     assert is_joining(one.check(four.hello(ONE)))
     assert is_joining(four.check(one.hello(FOUR))), "it is called before it has its new id"
     assert set(one.own_node.asked_to_join) == {address_of(FOUR)}
@@ -355,7 +355,7 @@ def test_other_nodes_wait_for_an_operator() -> None:
     assert one.own_node.asked_to_join == []
 
 
-def test_nobody_is_asked_twice_once_it_is_added() -> None:
+def test_an_added_read_replica_is_not_added_again() -> None:
     one, four = member(), replica()
     one.known.set(Index(9), (*FIRST, ADDED))
     one.own_node.commit = 9
@@ -363,12 +363,12 @@ def test_nobody_is_asked_twice_once_it_is_added() -> None:
     assert one.own_node.asked_to_join == []
 
 
-def test_data_of_another_cluster_do_not_join() -> None:
+def test_a_replica_with_another_clusters_data_cannot_join() -> None:
     one = member()
     four = Party(FOUR, (*FIRST, FOUR), cluster_id="cluster-b", asks_to_join=True)
-    refusal = dial(four, one)
-    assert kind_of(refusal) == RejectionKind.OTHER_CLUSTER
-    assert not is_joining(refusal)
+    rejection = dial(four, one)
+    assert kind_of(rejection) == RejectionKind.OTHER_CLUSTER
+    assert not is_joining(rejection)
     assert not is_joining(one.check(four.hello(ONE)))
     assert one.own_node.asked_to_join == []
 
@@ -388,7 +388,7 @@ def remove_replica(one: Party) -> None:
     one.known.release(60.0)
 
 
-def test_one_that_was_removed_comes_back_only_after_a_restart() -> None:
+def test_a_removed_replica_rejoins_only_after_a_restart() -> None:
     """Otherwise nobody could remove it while it runs."""
     one, running = with_replica(), started_again()
     assert dial(running, one) is None
@@ -400,7 +400,7 @@ def test_one_that_was_removed_comes_back_only_after_a_restart() -> None:
     assert one.own_node.asked_to_join == [address_of(FOUR)]
 
 
-def test_a_member_that_has_yet_to_hear_of_the_removal_does_not_stop_it() -> None:
+def test_a_lagging_member_does_not_stop_a_replica_rejoining() -> None:
     one, replica = with_replica(), started_again()
     assert dial(replica, one) is None
     remove_replica(one)
@@ -408,7 +408,7 @@ def test_a_member_that_has_yet_to_hear_of_the_removal_does_not_stop_it() -> None
     assert one.own_node.asked_to_join == [address_of(FOUR)]
 
 
-def test_the_wish_survives_the_wire() -> None:
+def test_asks_to_join_survives_the_wire() -> None:
     hello = replica().hello(ONE)
     assert hello.asks_to_join
     assert decode_hello(encode_hello(hello)) == hello

@@ -13,7 +13,7 @@ def certificate(*names: str) -> PeerCertificate:
     return PeerCertificate("node", 0.0, names)
 
 
-def test_without_settings_everybody_is_heard() -> None:
+def test_any_caller_is_accepted_by_default() -> None:
     authenticator = PeerAuthenticator()
     assert authenticator.check(None, {}, ADDRESS) is None
     assert authenticator.metadata == ()
@@ -23,20 +23,20 @@ def test_a_certificate_is_for_one_host() -> None:
     authenticator = PeerAuthenticator(needs_certificate=True)
     assert authenticator.check(certificate("a.example", "*.pods.example"), {}, ADDRESS) is None
     for wrong in (certificate("kv-2.pods.example"), certificate(), None):
-        refusal = authenticator.check(wrong, {}, ADDRESS)
-        assert refusal is not None
-        assert refusal.kind is RejectionKind.BAD_CERTIFICATE
+        rejection = authenticator.check(wrong, {}, ADDRESS)
+        assert rejection is not None
+        assert rejection.kind is RejectionKind.BAD_CERTIFICATE
     assert authenticator.check(certificate("a.example"), {}, "nonsense") is not None
 
 
-def test_one_for_another_host_counts_as_none_while_none_is_needed() -> None:
+def test_an_optional_certificate_for_another_host_is_ignored() -> None:
     wrong = certificate("kv-2.pods.example")
     assert PeerAuthenticator().check(wrong, {}, ADDRESS) is None
     guarded = PeerAuthenticator((OURS,))
     assert guarded.check(wrong, {SECRET_METADATA: OURS}, ADDRESS) is None
-    refusal = guarded.check(wrong, {}, ADDRESS)
-    assert refusal is not None
-    assert refusal.kind is RejectionKind.BAD_SECRET
+    rejection = guarded.check(wrong, {}, ADDRESS)
+    assert rejection is not None
+    assert rejection.kind is RejectionKind.BAD_SECRET
 
 
 @pytest.mark.parametrize(
@@ -54,7 +54,7 @@ def test_one_for_another_host_counts_as_none_while_none_is_needed() -> None:
         (PeerAuthenticator(), certificate("billing.example"), True),
     ],
 )
-def test_a_node_of_the_cluster_has_a_certificate_for_its_other_nodes_too(
+def test_a_verified_node_has_a_certificate_for_this_host_too(
     authenticator: PeerAuthenticator, shown: PeerCertificate | None, is_proven: bool
 ) -> None:
     """Unless everybody is let in anyway, or it knows the secret."""
@@ -72,11 +72,11 @@ def test_a_node_of_the_cluster_has_a_certificate_for_its_other_nodes_too(
         ((OURS, "-"), OLD, False),
     ],
 )
-def test_a_secret_is_known(secrets: tuple[str, ...], sent: str | None, is_heard: bool) -> None:
+def test_secrets_are_checked(secrets: tuple[str, ...], sent: str | None, is_heard: bool) -> None:
     metadata = {} if sent is None else {SECRET_METADATA: sent}
-    refusal = PeerAuthenticator(secrets).check(None, metadata, ADDRESS)
-    assert (refusal is None) is is_heard
-    assert refusal is None or refusal.kind is RejectionKind.BAD_SECRET
+    rejection = PeerAuthenticator(secrets).check(None, metadata, ADDRESS)
+    assert (rejection is None) is is_heard
+    assert rejection is None or rejection.kind is RejectionKind.BAD_SECRET
 
 
 def test_the_first_secret_is_sent() -> None:
@@ -93,7 +93,7 @@ def test_the_first_secret_is_sent() -> None:
         (PeerAuthenticator((OURS, "-"), needs_certificate=True), False),
     ],
 )
-def test_it_is_known_whether_strangers_are_let_in(
+def test_is_open_matches_unauthenticated_access(
     authenticator: PeerAuthenticator, is_open: bool
 ) -> None:
     assert authenticator.is_open is is_open

@@ -66,7 +66,7 @@ async def bench() -> AsyncIterator[Bench]:
     await asyncio.gather(running, return_exceptions=True)
 
 
-async def test_only_what_changed_is_touched(bench: Bench) -> None:
+async def test_unchanged_links_are_kept(bench: Bench) -> None:
     bench.links.keep([TWO, THREE])
     await bench.until(f"run {THREE}")
     bench.links.keep([THREE])
@@ -74,7 +74,7 @@ async def test_only_what_changed_is_touched(bench: Bench) -> None:
     assert list(bench.links.by_member) == [THREE]
 
 
-async def test_a_link_that_is_up_may_finish_in_peace_but_not_for_ever(bench: Bench) -> None:
+async def test_a_retired_link_gets_a_bounded_time_to_finish(bench: Bench) -> None:
     bench.links.keep([TWO, THREE])
     await bench.until(f"run {THREE}")
     two, three = bench.made

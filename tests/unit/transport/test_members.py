@@ -25,7 +25,7 @@ from tests.unit.transport.parties import (
 )
 
 
-def test_the_entry_in_an_id() -> None:
+def test_generation_is_the_index_in_a_member_id() -> None:
     assert generation(ONE) == 0
     assert generation(FOUR_17) == 0x17
 
@@ -105,12 +105,12 @@ def test_the_entry_in_an_id() -> None:
 def test_a_caller_with_an_empty_log(
     what: str, receiver: Party, caller: Party, kind: str | None
 ) -> None:
-    refusal = receiver.check(caller.hello(ONE))
-    assert kind_of(refusal) == kind, what
+    rejection = receiver.check(caller.hello(ONE))
+    assert kind_of(rejection) == kind, what
 
 
 @pytest.mark.parametrize("caller", [fresh(TWO), fresh(FOUR), fresh(FOUR_17)])
-def test_nobody_judges_an_empty_directory_before_it_applied_what_is_decided(caller: Party) -> None:
+def test_an_empty_caller_waits_until_committed_entries_are_applied(caller: Party) -> None:
     """The introduction of the one that was lost may be among that."""
     one = member_one(members=FIVE, index=0x17, uids={})
     one.own_node.caught_up = False
@@ -122,7 +122,7 @@ def test_nobody_judges_an_empty_directory_before_it_applied_what_is_decided(call
     assert kind_of(one.check(caller.hello(ONE))) != RejectionKind.NOT_READY
 
 
-def test_nor_while_another_introduction_is_undecided() -> None:
+def test_an_empty_caller_waits_while_another_registration_is_pending() -> None:
     """Let in, it would get entries, and once the other is decided, be neither new nor known."""
     one, two = member_one(uids={}), fresh(TWO)
     one.own_node.undecided[TWO] = ["lost"]
@@ -133,7 +133,7 @@ def test_nor_while_another_introduction_is_undecided() -> None:
     assert dial(one, two) is None
 
 
-def test_nor_does_it_talk_to_one_that_it_dialled() -> None:
+def test_an_empty_receiver_waits_like_an_empty_caller() -> None:
     """What it says would give that one a past, and nobody would replace it any more."""
     one, two = member_one(uids={}), fresh(TWO)
     assert dial(one, two) is None
@@ -141,7 +141,7 @@ def test_nor_does_it_talk_to_one_that_it_dialled() -> None:
     assert kind_of(dial(one, two)) == RejectionKind.NOT_READY
 
 
-def test_nor_before_it_knows_what_its_own_disk_remembers() -> None:
+def test_an_empty_caller_waits_until_the_membership_is_loaded() -> None:
     one = Party(ONE, commit=99, is_loaded=False)
     assert kind_of(one.check(fresh(TWO).hello(ONE))) == RejectionKind.NOT_READY
     empty = Party(ONE, has_empty_log=True, is_loaded=False)
@@ -151,10 +151,10 @@ def test_nor_before_it_knows_what_its_own_disk_remembers() -> None:
 def test_an_assignment_reaches_the_newcomer() -> None:
     one = member_one(members=FIVE, index=0x17)
     four = fresh(FOUR, cluster_id="cluster-b")
-    refusal = dial(four, one)
-    assert refusal is not None
-    assert refusal.kind == RejectionKind.ASSIGNED
-    assert f"{FOUR} is member {FOUR_17} of cluster cluster-a" in refusal.text
+    rejection = dial(four, one)
+    assert rejection is not None
+    assert rejection.kind == RejectionKind.ASSIGNED
+    assert f"{FOUR} is member {FOUR_17} of cluster cluster-a" in rejection.text
     assert four.own_node.assigned == [Assignment(FOUR_17, "cluster-a")]
     assert not four.own_node.removed
     assert four.own_node.is_excluded, "it has yet to stop, and must not elect itself meanwhile"
@@ -168,7 +168,7 @@ def test_only_an_id_at_its_own_address_is_taken(assigned: str) -> None:
     assert not four.own_node.assigned
 
 
-def test_nobody_with_a_past_takes_another_id() -> None:
+def test_a_node_with_entries_keeps_its_id() -> None:
     one, four = member_one(members=FIVE, index=0x17), fresh(FOUR)
     reply = one.answer(four.hello(ONE))
     four.own_node.log_is_empty = False
@@ -181,52 +181,52 @@ def test_a_newcomer_without_peers_learns_its_later_id_from_a_call() -> None:
     four = fresh(FOUR_17, members=())
     later = NodeId(f"{FOUR}#2a")
     one = member_one(members=(*FIRST, later), index=0x2A)
-    refusal = four.check(one.hello(later))
-    assert refusal is not None
-    assert refusal.kind == RejectionKind.RENAMED
-    assert refusal.assigned == later
+    rejection = four.check(one.hello(later))
+    assert rejection is not None
+    assert rejection.kind == RejectionKind.RENAMED
+    assert rejection.assigned == later
     assert four.own_node.is_excluded, "before the answer has left"
-    told = one.handshake.check_reply(later, four.handshake.reply(refusal))
+    told = one.handshake.check_reply(later, four.handshake.reply(rejection))
     assert told is not None
     assert told.kind == RejectionKind.RENAMED
-    four.handshake.take_id(one.hello(later), refusal)
+    four.handshake.take_id(one.hello(later), rejection)
     assert four.own_node.assigned == [Assignment(later, "cluster-a")]
     assert four.own_node.is_excluded
 
 
-def test_who_got_an_entry_while_it_answered_keeps_its_id() -> None:
+def test_a_node_that_gets_an_entry_while_replying_keeps_its_id() -> None:
     four, later = fresh(FOUR_17, members=()), NodeId(f"{FOUR}#2a")
     hello = member_one(members=(*FIRST, later), index=0x2A).hello(later)
-    refusal = four.check(hello)
-    assert refusal is not None
+    rejection = four.check(hello)
+    assert rejection is not None
     four.own_node.log_is_empty = False
-    four.handshake.take_id(hello, refusal)
+    four.handshake.take_id(hello, rejection)
     assert not four.own_node.assigned
     assert not four.own_node.is_excluded
 
 
-def test_one_that_knows_only_its_first_configuration_joins_whoever_added_it() -> None:
+def test_a_new_node_joins_the_cluster_that_added_it() -> None:
     """After `kvorum recover` the cluster has an id, and members, that OTHER_NODES never told."""
     two, later = fresh(TWO), NodeId(f"{TWO}#2a")
     added = (NodeId(f"{FOUR}#18"), later, NodeId(f"{THREE}#2b"))
     four = Party(added[0], added, index=0x2B, commit=99, cluster_id="cluster-recovered")
-    refusal = two.check(four.hello(later))
-    assert refusal is not None
-    assert refusal.kind == RejectionKind.RENAMED
-    assert refusal.assigned == later
+    rejection = two.check(four.hello(later))
+    assert rejection is not None
+    assert rejection.kind == RejectionKind.RENAMED
+    assert rejection.assigned == later
 
 
-def test_nobody_joins_a_caller_that_proves_no_more_than_its_address() -> None:
+def test_an_unverified_caller_cannot_assign_an_id() -> None:
     two, later = fresh(TWO), NodeId(f"{TWO}#2a")
     four = Party(FOUR_17, (FOUR_17, later), index=0x2A, commit=99)
     hello = four.hello(later)
-    refusal = two.handshake.check_unverified_caller(hello, streaming_as=None)
-    assert refusal.kind == RejectionKind.WRONG_RECEIVER
-    assert refusal.assigned is None
+    rejection = two.handshake.check_unverified_caller(hello, streaming_as=None)
+    assert rejection.kind == RejectionKind.WRONG_RECEIVER
+    assert rejection.assigned is None
     assert kind_of(two.check(hello)) == RejectionKind.RENAMED
 
 
-def test_one_that_is_about_to_form_a_cluster_joins_no_other_that_was_given_its_address() -> None:
+def test_a_bootstrapping_node_ignores_an_unrelated_cluster() -> None:
     two, later = fresh(TWO), NodeId(f"{TWO}#2a")
     strange = NodeId("staging:8001")
     other = Party(strange, (strange, later), index=0x2A, commit=99, cluster_id="cluster-staging")
@@ -235,7 +235,7 @@ def test_one_that_is_about_to_form_a_cluster_joins_no_other_that_was_given_its_a
     assert kind_of(two.check(other.hello(later))) == RejectionKind.RENAMED
 
 
-def test_one_that_founded_its_cluster_alone_joins_at_once() -> None:
+def test_an_empty_single_node_joins_at_once() -> None:
     """It would elect itself."""
     two, later = fresh(TWO, founders=(TWO,)), NodeId(f"{TWO}#2a")
     four = Party(NodeId(f"{FOUR}#18"), (NodeId(f"{FOUR}#18"), later), index=0x2A, commit=99)
@@ -243,7 +243,7 @@ def test_one_that_founded_its_cluster_alone_joins_at_once() -> None:
     assert kind_of(two.check(hello)) == RejectionKind.RENAMED
 
 
-def test_one_that_another_cluster_looks_for_says_so() -> None:
+def test_a_call_from_another_cluster_is_reported() -> None:
     """Its disk was lost, and everybody in OTHER_NODES has left: it hears of nobody else."""
     four, lost = fresh(FOUR), NodeId(f"{FOUR}#2a")
     one = member_one(
@@ -270,9 +270,9 @@ def test_no_other_call_renames_a_newcomer(what: str, changes: dict[str, object])
     later = NodeId(f"{FOUR}#2a")
     one = member_one(members=(*FIRST, later), index=0x2A)
     hello = one.hello(later, **changes)
-    refusal = fresh(FOUR_17, members=()).check(hello)
-    assert refusal is not None
-    assert refusal.kind in {RejectionKind.WRONG_RECEIVER, RejectionKind.OTHER_CLUSTER}, what
+    rejection = fresh(FOUR_17, members=()).check(hello)
+    assert rejection is not None
+    assert rejection.kind in {RejectionKind.WRONG_RECEIVER, RejectionKind.OTHER_CLUSTER}, what
     old = Party(FOUR_17, members=())
     assert kind_of(old.check(one.hello(later))) == RejectionKind.WRONG_RECEIVER
 
@@ -284,51 +284,49 @@ def test_no_other_call_renames_a_newcomer(what: str, changes: dict[str, object])
         ("somebody introduced himself with it", {"uids": {NodeId(f"{FOUR}#2a"): "uid-4"}}),
     ],
 )
-def test_nobody_takes_an_id_that_is_not_vacant_because_it_is_called_so(
-    what: str, state: dict[str, object]
-) -> None:
+def test_an_id_that_is_not_vacant_is_not_taken(what: str, state: dict[str, object]) -> None:
     """Its disk was lost, and the empty one was started as if it were the first."""
     later = NodeId(f"{FOUR}#2a")
     one = member_one(members=(*FIRST, later), index=0x2A, **state)
     four = fresh(FOUR_17, members=())
-    refusal = four.check(one.hello(later))
-    assert refusal is not None
-    assert refusal.kind == RejectionKind.WRONG_RECEIVER, what
+    rejection = four.check(one.hello(later))
+    assert rejection is not None
+    assert rejection.kind == RejectionKind.WRONG_RECEIVER, what
 
 
-def test_a_newcomer_listens_to_whoever_leads_it() -> None:
+def test_a_joining_node_accepts_an_unknown_leader() -> None:
     """It knows nobody; those who call it know the entry that added it."""
     four = fresh(FOUR_17, members=())
     assert four.check(member_one(members=FIVE, index=0x17).hello(FOUR_17)) is None
 
 
-def test_a_newcomer_that_has_yet_to_take_its_id_is_no_refusal_to_worry_about() -> None:
+def test_a_pending_id_change_is_a_transient_rejection() -> None:
     one = member_one(members=FIVE, index=0x17)
     four = fresh(FOUR, cluster_id="cluster-b")
     reply = four.answer(one.hello(FOUR_17))
     assert not reply.accepted
-    refusal = one.handshake.check_reply(FOUR_17, reply)
-    assert refusal is not None
-    assert refusal.kind == RejectionKind.RENAMED
+    rejection = one.handshake.check_reply(FOUR_17, reply)
+    assert rejection is not None
+    assert rejection.kind == RejectionKind.RENAMED
     settled = Party(FOUR, cluster_id="cluster-b")
     assert kind_of(dial(one, settled)) == RejectionKind.OTHER_CLUSTER
 
 
-def test_nor_is_a_member_that_was_replaced() -> None:
+def test_a_replaced_member_is_a_transient_rejection() -> None:
     """Its successor answers, until the change is complete and the old link ends."""
     one = member_one(members=(*FIRST, TWO_1E), index=0x1E)
     successor = Party(TWO_1E, members=(*FIRST, TWO_1E), index=0x1E)
     reply = successor.answer(one.hello(TWO))
     assert reply.refusal == RejectionKind.WRONG_RECEIVER
     assert "has not learned" in reply.reason
-    refusal = one.handshake.check_reply(TWO, reply)
-    assert refusal is not None
-    assert (refusal.kind, refusal.text) == (RejectionKind.RENAMED, f"{TWO_1E} has replaced it")
+    rejection = one.handshake.check_reply(TWO, reply)
+    assert rejection is not None
+    assert (rejection.kind, rejection.text) == (RejectionKind.RENAMED, f"{TWO_1E} has replaced it")
     elsewhere = msgspec.structs.replace(reply, cluster_id="cluster-b")
     assert kind_of(one.handshake.check_reply(TWO, elsewhere)) == RejectionKind.WRONG_RECEIVER
 
 
-def test_who_is_looked_for_in_vain_says_what_to_do() -> None:
+def test_a_wrong_receiver_rejection_includes_advice() -> None:
     one = member_one(members=(*FIRST, TWO_1E), index=0x1E, commit=0x1D)
     hello = one.hello(TWO_1E)
     assert "once that is committed" in fresh(TWO).answer(hello).reason
@@ -338,17 +336,17 @@ def test_who_is_looked_for_in_vain_says_what_to_do() -> None:
 # --- lost disks ------------------------------------------------------------------------
 
 
-def test_a_lost_disk_is_told_by_whoever_dials_its_place() -> None:
+def test_a_lost_disk_is_reported_by_the_dialling_node() -> None:
     one, two = member_one(), fresh(TWO)
-    refusal = dial(one, two)
-    assert refusal is not None
-    assert refusal.kind == RejectionKind.LOST_DISK
+    rejection = dial(one, two)
+    assert rejection is not None
+    assert rejection.kind == RejectionKind.LOST_DISK
     assert one.own_node.lost == [TWO]
-    assert "`kvorum recover`" in refusal.text
-    assert "`kvorum recover`" in refusal.text
+    assert "`kvorum recover`" in rejection.text
+    assert "`kvorum recover`" in rejection.text
 
 
-def test_what_a_caller_says_of_itself_costs_no_member_its_place() -> None:
+def test_a_callers_hello_never_gets_a_member_replaced() -> None:
     """Somebody's SELF_ADDRESS may be wrong: only what answers at the address counts."""
     one = member_one()
     assert kind_of(one.check(fresh(TWO).hello(ONE))) == RejectionKind.LOST_DISK
@@ -383,7 +381,7 @@ def test_a_member_that_was_added_later_notices_a_lost_disk_too() -> None:
     assert four.own_node.lost == [TWO]
 
 
-def test_a_node_with_an_empty_log_judges_nobodys_disk() -> None:
+def test_a_node_with_an_empty_log_reports_no_lost_disk() -> None:
     one = Party(ONE, has_empty_log=True, uids=KNOWN)
     dial(one, fresh(TWO))
     assert not one.own_node.lost
@@ -395,7 +393,7 @@ def test_a_replaced_member_is_not_lost_again() -> None:
     assert not one.own_node.lost
 
 
-def test_who_lost_its_disk_takes_no_part_until_it_is_replaced() -> None:
+def test_a_node_that_lost_its_disk_is_excluded_until_replaced() -> None:
     """Others, who do not know it yet, might believe its votes (§3.8)."""
     one, two = member_one(), fresh(TWO)
     assert two.check(Party(THREE).hello(TWO)) is None
@@ -407,7 +405,7 @@ def test_who_lost_its_disk_takes_no_part_until_it_is_replaced() -> None:
     assert kind_of(two.check(replaced.hello(TWO_1E))) == RejectionKind.RENAMED
 
 
-def test_that_somebody_takes_no_part_says_nothing_of_its_callers() -> None:
+def test_an_excluded_receiver_does_not_exclude_its_caller() -> None:
     """One that starts for the first time is not to blame for another's lost disk."""
     two, three = fresh(TWO), fresh(THREE, uid="uid-3")
     dial(two, member_one())
@@ -416,19 +414,19 @@ def test_that_somebody_takes_no_part_says_nothing_of_its_callers() -> None:
     assert not three.known.exclusion
 
 
-def test_a_disk_with_a_past_under_the_wrong_id() -> None:
+def test_a_non_empty_directory_with_the_wrong_uid() -> None:
     one, two = member_one(), Party(TWO, uid="uid-9")
-    refusal = one.check(two.hello(ONE))
-    assert refusal is not None
-    assert refusal.kind == RejectionKind.OTHER_DATA
-    assert "two processes" in refusal.text
+    rejection = one.check(two.hello(ONE))
+    assert rejection is not None
+    assert rejection.kind == RejectionKind.OTHER_DATA
+    assert "two processes" in rejection.text
     assert kind_of(dial(one, two)) == RejectionKind.OTHER_DATA
 
 
 # --- known members ----------------------------------------------------------------------
 
 
-def test_who_leaves_stays_in_touch_until_that_is_decided_and_a_moment_longer() -> None:
+def test_a_removed_member_stays_a_peer_until_commit_plus_grace() -> None:
     one = member_one(commit=0x10)
     one.known.set(Index(0x20), (ONE, THREE))
     one.known.release(now_s=1000.0)
@@ -444,7 +442,7 @@ def test_who_leaves_stays_in_touch_until_that_is_decided_and_a_moment_longer() -
     assert one.known.peers == (THREE,)
 
 
-def test_a_membership_that_is_undone_brings_back_who_left() -> None:
+def test_a_rolled_back_removal_restores_the_member() -> None:
     one = member_one(commit=0x10)
     one.known.set(Index(0x20), (ONE, THREE))
     one.known.set(Index(0), FIRST)
@@ -453,7 +451,7 @@ def test_a_membership_that_is_undone_brings_back_who_left() -> None:
     assert one.known.peers == (TWO, THREE)
 
 
-def test_nobody_leaves_by_what_the_disk_remembers() -> None:
+def test_the_recovered_membership_marks_no_member_as_leaving() -> None:
     """The first members of long ago are not dialled again at every start."""
     one = Party(ONE, members=(ONE, FOUR_17), index=0x20)
     assert one.known.peers == (FOUR_17,)
@@ -515,12 +513,12 @@ def test_a_caller_that_is_no_member(
     assert kind_of(receiver.check(caller.hello(ONE))) == kind, what
 
 
-def test_a_removed_node_is_told() -> None:
+def test_a_removed_node_is_notified() -> None:
     one = member_one(members=(ONE, THREE), index=0x20)
     two = Party(TWO, index=0x10)
-    refusal = dial(two, one)
-    assert refusal is not None
-    assert refusal.kind == RejectionKind.REMOVED
+    rejection = dial(two, one)
+    assert rejection is not None
+    assert rejection.kind == RejectionKind.REMOVED
     (why,) = two.own_node.removed
     assert f"member {TWO} is not among {ONE}, {THREE}, the members since entry 32" in why
     assert f"`kvorum member add {TWO}`" in why
@@ -533,18 +531,18 @@ def test_a_removed_node_hears_that_its_place_is_taken() -> None:
     """To add its address again would be refused."""
     two = Party(TWO, commit=0x0F)
     check = member_one(members=READDED, index=0x1E, uids=KNOWN | {TWO_1E: "uid-other"})
-    refusal = dial(two, check)
-    assert refusal is not None
-    assert f"Another data directory has taken its place, as member {TWO_1E}" in refusal.text
-    assert "kvorum member add" not in refusal.text
+    rejection = dial(two, check)
+    assert rejection is not None
+    assert f"Another data directory has taken its place, as member {TWO_1E}" in rejection.text
+    assert "kvorum member add" not in rejection.text
 
 
-def test_a_removed_node_whose_address_was_added_again_begins_anew() -> None:
+def test_a_removed_node_whose_address_was_added_again_starts_over() -> None:
     two = Party(TWO, commit=0x0F)
-    refusal = dial(two, member_one(members=READDED, index=0x1E))
-    assert refusal is not None
-    assert refusal.kind == RejectionKind.REMOVED
-    assert f"added again, as member {TWO_1E}" in refusal.text
+    rejection = dial(two, member_one(members=READDED, index=0x1E))
+    assert rejection is not None
+    assert rejection.kind == RejectionKind.REMOVED
+    assert f"added again, as member {TWO_1E}" in rejection.text
     assert two.own_node.assigned == [Assignment(TWO_1E, "cluster-a", begins_anew=True)]
     assert not two.own_node.removed
 
@@ -567,7 +565,7 @@ def test_a_removed_node_whose_address_was_added_again_begins_anew() -> None:
         ("another cluster", {"members": READDED, "index": 0x1E, "cluster_id": "cluster-b"}),
     ],
 )
-def test_no_other_removed_node_does(what: str, one: dict[str, object]) -> None:
+def test_other_removed_nodes_do_not_start_over(what: str, one: dict[str, object]) -> None:
     undecided, caught_up = one.pop("undecided", {}), one.pop("caught_up", True)
     check, two = member_one(**one), Party(TWO, commit=0x0F)
     check.own_node.undecided.update(undecided)  # type: ignore[call-overload]  # as written above
@@ -577,7 +575,7 @@ def test_no_other_removed_node_does(what: str, one: dict[str, object]) -> None:
 
 
 @pytest.mark.parametrize("assigned", ["", TWO, FOUR_17, "localhost:8002#f", "nonsense#"])
-def test_only_a_later_id_at_its_own_address_makes_a_node_begin_anew(assigned: str) -> None:
+def test_only_a_later_id_at_its_own_address_makes_a_node_start_over(assigned: str) -> None:
     """Whatever a peer says; without one it has only been removed."""
     two = Party(NodeId(f"{TWO}#10"), members=(ONE, THREE), index=0x17, commit=0x17)
     reply = member_one(members=READDED, index=0x1E).answer(two.hello(ONE))
@@ -586,14 +584,14 @@ def test_only_a_later_id_at_its_own_address_makes_a_node_begin_anew(assigned: st
     assert two.own_node.removed
 
 
-def test_who_knows_itself_for_a_member_behind_that_entry_does_not() -> None:
+def test_a_member_in_a_later_entry_does_not_start_over() -> None:
     two = Party(TWO, members=FIRST, index=0x1F, commit=0x1F)
     reply = member_one(members=READDED, index=0x1E).answer(Party(TWO).hello(ONE))
     two.handshake.check_reply(ONE, reply)
     assert (two.own_node.assigned, two.own_node.removed) == ([], [])
 
 
-def test_a_removed_first_member_with_an_empty_directory_founds_nothing_again() -> None:
+def test_an_emptied_removed_member_does_not_bootstrap_again() -> None:
     """Two of three first members, emptied, would be a majority beside the third."""
     one = member_one(members=(ONE,), index=0x0A, commit=0x0A)
     two, three = fresh(TWO), fresh(THREE)
@@ -606,21 +604,21 @@ def test_a_removed_first_member_with_an_empty_directory_founds_nothing_again() -
     assert two.own_node.assigned == [Assignment(TWO_1E, "cluster-a")]
 
 
-def test_nor_if_the_member_that_it_meets_has_taken_another_id_since() -> None:
+def test_an_emptied_removed_member_is_excluded_by_a_renamed_peer() -> None:
     one = Party(ONE_A, members=(ONE_A,), index=0x20, commit=0x20, voters=(ONE_A,))
     two = fresh(TWO)
     two.handshake.check_reply(ONE, one.answer(two.hello(ONE)))
     assert two.known.exclusion
 
 
-def test_a_removed_node_begins_anew_though_all_members_that_it_knows_have_other_ids() -> None:
+def test_a_removed_node_starts_over_after_all_its_peers_changed_ids() -> None:
     one = Party(ONE_A, members=(ONE_A, TWO_1E), index=0x1E, commit=0x20, voters=(ONE_A,))
     two = Party(TWO, commit=0x0F)
     two.handshake.check_reply(ONE, one.answer(two.hello(ONE)))
     assert two.own_node.assigned == [Assignment(TWO_1E, "cluster-a", begins_anew=True)]
 
 
-def test_it_takes_part_if_its_removal_is_undone() -> None:
+def test_a_node_resumes_if_its_removal_is_rolled_back() -> None:
     """A peer that has just started knows no more of a removal than that its log has it."""
     one, two = member_one(members=(ONE, THREE), index=0x0A, commit=0x09), fresh(TWO, uid="uid-2")
     assert kind_of(dial(two, one)) == RejectionKind.STRANGER
@@ -631,7 +629,7 @@ def test_it_takes_part_if_its_removal_is_undone() -> None:
 
 
 @pytest.mark.parametrize("commits", [(0x0A,), (0x09, 0x0A)], ids=["at-once", "learned-later"])
-def test_a_peer_that_is_behind_lets_nobody_in_whose_removal_is_decided(
+def test_a_lagging_peer_cannot_undo_a_committed_removal(
     commits: tuple[int, ...],
 ) -> None:
     """It would be the third of five, with two first members that were removed and emptied."""
@@ -646,13 +644,13 @@ def test_a_peer_that_is_behind_lets_nobody_in_whose_removal_is_decided(
     assert kind_of(two.check(behind.hello(TWO))) == RejectionKind.DISOWNED
 
 
-def test_a_peer_with_an_empty_log_pauses_nobody() -> None:
+def test_a_peer_with_an_empty_log_causes_no_pause() -> None:
     four = fresh(FOUR, cluster_id="cluster-a")
     assert kind_of(dial(four, fresh(ONE))) == RejectionKind.STRANGER
     assert four.known.exclusion == ""
 
 
-def test_who_was_not_added_is_told_so() -> None:
+def test_a_node_that_was_not_added_is_notified() -> None:
     four = fresh(FOUR)
     dial(four, member_one())
     why = f"has not been added to the cluster of {ONE}; run `kvorum member add {FOUR}`"
@@ -662,14 +660,14 @@ def test_who_was_not_added_is_told_so() -> None:
     assert elsewhere.own_node.refused == four.own_node.refused
 
 
-def test_other_lasting_refusals_are_told_in_the_words_of_the_peer() -> None:
+def test_persistent_rejections_are_reported_with_the_peers_reason() -> None:
     two = Party(TWO, commit=0x0F, executed_commands_key="other")
     dial(two, member_one())
     assert len(two.own_node.refused) == 1
     assert two.own_node.refused[0].startswith(f"{ONE} refuses this node: EXECUTED_COMMANDS_KEY")
 
 
-def test_passing_refusals_are_no_news() -> None:
+def test_transient_rejections_are_not_reported() -> None:
     four, one = fresh(FOUR), member_one(members=FIVE, index=0x17)
     dial(four, one)
     one.own_node.caught_up = False
@@ -677,13 +675,13 @@ def test_passing_refusals_are_no_news() -> None:
     assert four.own_node.refused == []
 
 
-def test_a_peer_that_has_yet_to_hear_of_this_node_is_news_if_that_lasts() -> None:
+def test_not_ready_is_reported_if_it_persists() -> None:
     """Where certificates prove no more than an address; nobody leads either of them."""
     four, one = Party(FOUR_17, FIVE, index=0x17, commit=0x18), member_one()
     for waited_s, told in ((1.0, 0), (11.0, 1)):
         four.own_node.has_waited_s = waited_s
-        refusal = one.handshake.check_unverified_caller(four.hello(ONE), streaming_as=None)
-        four.handshake.check_reply(ONE, one.handshake.reply(refusal))
+        rejection = one.handshake.check_unverified_caller(four.hello(ONE), streaming_as=None)
+        four.handshake.check_reply(ONE, one.handshake.reply(rejection))
         assert len(four.own_node.refused) == told
     assert "its OTHER_NODES" in four.own_node.refused[0]
 
@@ -699,7 +697,7 @@ def test_a_caller_whose_log_was_empty_once_is_removed_like_any_other() -> None:
     assert kind_of(one.handshake.recheck(hello)) == RejectionKind.REMOVED
 
 
-def test_another_cluster_removes_nobody() -> None:
+def test_another_cluster_cannot_remove_a_node() -> None:
     one = member_one(members=(ONE, THREE), index=0x20)
     two = Party(TWO, index=0x10)
     reply = one.answer(two.hello(ONE))

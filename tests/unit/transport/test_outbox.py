@@ -51,7 +51,7 @@ async def test_bounded_in_bytes(outbox: Outbox) -> None:
     assert outbox.offer(propose(6_000)) is None
 
 
-async def test_a_message_no_receiver_would_take_is_refused(outbox: Outbox) -> None:
+async def test_an_oversized_message_is_dropped(outbox: Outbox) -> None:
     assert outbox.offer(propose(8_000)) is DropReason.TOO_LARGE
     assert len(outbox) == 0
 
@@ -85,7 +85,7 @@ def chunk(size: int, offset: int = 0) -> InstallSnapshot:
     )
 
 
-async def test_bytes_of_a_snapshot_take_turns_with_everything_else(outbox: Outbox) -> None:
+async def test_snapshot_chunks_alternate_with_other_frames(outbox: Outbox) -> None:
     """A heartbeat waits for one frame of them at most, and they wait for one frame of others."""
     assert outbox.offer(chunk(4_000)) is None
     for ticket in range(3):
@@ -95,7 +95,7 @@ async def test_bytes_of_a_snapshot_take_turns_with_everything_else(outbox: Outbo
     assert frames == [[read(0)], [chunk(4_000)], [read(1)], [read(2)], []]
 
 
-async def test_bytes_of_a_snapshot_leave_at_once_if_nothing_else_waits(outbox: Outbox) -> None:
+async def test_a_snapshot_chunk_is_sent_at_once_if_the_queue_is_empty(outbox: Outbox) -> None:
     assert outbox.offer(chunk(4_000)) is None
     async with asyncio.timeout(5):
         await outbox.wait()
@@ -104,7 +104,7 @@ async def test_bytes_of_a_snapshot_leave_at_once_if_nothing_else_waits(outbox: O
     assert outbox.take(1) == [chunk(4_000, 4_000)]
 
 
-async def test_of_snapshots_only_the_newest_bytes_wait(outbox: Outbox) -> None:
+async def test_only_the_newest_snapshot_chunk_is_kept(outbox: Outbox) -> None:
     assert outbox.offer(chunk(4_000)) is None
     assert outbox.offer(chunk(4_000, 4_000)) is DropReason.QUEUE_FULL
     assert len(outbox) == 1
@@ -112,7 +112,7 @@ async def test_of_snapshots_only_the_newest_bytes_wait(outbox: Outbox) -> None:
     assert outbox.offer(chunk(8_000)) is DropReason.TOO_LARGE
 
 
-async def test_bytes_of_a_snapshot_neither_fill_the_queue_nor_survive_it(outbox: Outbox) -> None:
+async def test_snapshot_chunks_neither_fill_the_queue_nor_survive_close(outbox: Outbox) -> None:
     assert outbox.offer(chunk(7_000)) is None
     assert outbox.offer(propose(7_000)) is None
     assert outbox.close() == 2

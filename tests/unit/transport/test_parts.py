@@ -43,7 +43,7 @@ def complainer(caplog: pytest.LogCaptureFixture) -> Complainer:
     return Complainer(caplog)
 
 
-def test_a_lasting_problem_is_repeated_seldom(complainer: Complainer) -> None:
+def test_repeated_warnings_are_rate_limited(complainer: Complainer) -> None:
     warn = complainer.warnings.warn
     for second in range(61):
         complainer.now_s = second
@@ -53,7 +53,7 @@ def test_a_lasting_problem_is_repeated_seldom(complainer: Complainer) -> None:
     assert complainer.said() == ["trouble elsewhere"]
 
 
-def test_a_changed_text_is_news_unless_a_stranger_may_change_it(complainer: Complainer) -> None:
+def test_a_changed_text_is_logged_unless_a_caller_controls_it(complainer: Complainer) -> None:
     warn = complainer.warnings.warn
     warn("a", "one")
     warn("a", "two")
@@ -62,7 +62,7 @@ def test_a_changed_text_is_news_unless_a_stranger_may_change_it(complainer: Comp
     assert complainer.said() == ["one", "two", "one"]
 
 
-def test_a_settled_problem_is_news_again(complainer: Complainer) -> None:
+def test_a_cleared_warning_is_logged_again(complainer: Complainer) -> None:
     complainer.warnings.warn("a", "trouble")
     complainer.warnings.clear("a")
     complainer.warnings.clear("never said")
@@ -70,7 +70,7 @@ def test_a_settled_problem_is_news_again(complainer: Complainer) -> None:
     assert complainer.said() == ["trouble"] * 2
 
 
-def test_the_directory_knows_itself_first() -> None:
+def test_known_names_start_with_this_node() -> None:
     names = KnownNames(ONE, "Node-1")
     assert names.id_of(ONE) == "Node-1"
     assert names.id_of(TWO) is None
@@ -94,7 +94,7 @@ def test_an_id_moves_to_the_next_member_at_its_address() -> None:
     assert names.member_of("Node-2") == successor
 
 
-def test_the_replaced_may_leave_after_whoever_replaced_it() -> None:
+def test_a_replaced_member_may_leave_after_its_replacement() -> None:
     names = KnownNames(ONE, "Node-1")
     names.learn(TWO, "Node-2")
     names.learn(NodeId(f"{TWO}#1f"), "Node-2")
@@ -104,7 +104,7 @@ def test_the_replaced_may_leave_after_whoever_replaced_it() -> None:
     assert names.member_of("Node-2") is None
 
 
-def test_the_id_of_somebody_who_left_is_free_again() -> None:
+def test_a_removed_members_id_is_free_again() -> None:
     names = KnownNames(ONE, "Node-1")
     names.learn(TWO, "Node-2")
     names.keep([THREE])
@@ -129,7 +129,7 @@ def ack() -> AppendResponse:
     return AppendResponse(to=TWO, sender=ONE, term=Term(3), success=True)
 
 
-async def test_a_call_gets_only_the_kind_of_answer_it_waits_for() -> None:
+async def test_a_call_gets_only_its_own_kind_of_response() -> None:
     calls = UnaryCalls(calls_max=8)
     real, pre, append = vote_request(), vote_request(pre=True), append_request()
     answers = {id(each): calls.expect(each) for each in (real, pre, append)}
@@ -144,7 +144,7 @@ async def test_a_call_gets_only_the_kind_of_answer_it_waits_for() -> None:
     assert first.result() == vote()
 
 
-async def test_calls_are_answered_oldest_first_and_once() -> None:
+async def test_calls_complete_oldest_first_and_once() -> None:
     calls = UnaryCalls(calls_max=8)
     request = vote_request()
     first, second = calls.expect(request), calls.expect(request)

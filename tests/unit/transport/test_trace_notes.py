@@ -51,7 +51,7 @@ def test_a_frame_without_notes_is_what_it_always_was() -> None:
     assert not taken.calls
 
 
-def test_who_does_not_trace_ignores_notes() -> None:
+def test_notes_are_ignored_without_tracing() -> None:
     assert decode_batch(encode_batch(MESSAGES, NOTES), SENDER, TO) == MESSAGES
 
 
@@ -67,9 +67,7 @@ def test_who_does_not_trace_ignores_notes() -> None:
         (1, 1, NUMBER_MAX + 1, CONTEXT.traceparent),
     ],
 )
-def test_what_cannot_be_understood_is_left_out(
-    subject: int, number: int, term: int, traceparent: str
-) -> None:
+def test_invalid_notes_are_skipped(subject: int, number: int, term: int, traceparent: str) -> None:
     frame = pb.PeerFrame.FromString(encode_batch(MESSAGES, NOTES[:1]))
     frame.batch.traces.add(
         subject=pb.TraceNote.Subject.ValueType(subject),

@@ -27,7 +27,7 @@ def decoded(raw: bytes) -> pb.WatchChange:
     return pb.WatchResponse.FromString(raw).change
 
 
-def test_everything_of_a_record_is_told() -> None:
+def test_all_record_fields_are_encoded() -> None:
     (raw,) = encode_change(change(), previous=True)
     put, delete = decoded(raw).events
     assert put.record == pb.Record(
@@ -52,7 +52,7 @@ def test_everything_of_a_record_is_told() -> None:
         ([PART_BYTES // 2 - 10] * 4, [2, 2]),
     ],
 )
-def test_large_changes_are_parted_between_events(sizes: list[int], parts: list[int]) -> None:
+def test_large_changes_are_split_between_events(sizes: list[int], parts: list[int]) -> None:
     events = tuple(Event(7, b"%d" % at, record(b"x" * size), None) for at, size in enumerate(sizes))
     told = [decoded(raw) for raw in encode_change(Change(7, events), previous=False)]
     assert [len(part.events) for part in told] == parts
@@ -73,9 +73,7 @@ class TestChangeEncoder:
         assert list(plain) == list(encode_change(told, previous=False))
         assert list(full) == list(encode_change(told, previous=True))
 
-    def test_makes_the_parts_of_a_large_one_when_they_are_asked_for(
-        self, monkeypatch: pytest.MonkeyPatch
-    ) -> None:
+    def test_encodes_a_large_change_lazily(self, monkeypatch: pytest.MonkeyPatch) -> None:
         made = 0
 
         def encode_part(*_: object, **__: object) -> bytes:
