@@ -15,17 +15,17 @@ from kvorum.rest.asgi import ASGIApp, HTTPScope, Receive, Scope, Send, UnreadRes
 
 # --- Connection limit -----------------------------------------------------------------------------
 
-LATE_MAX: Final = 16
+RESERVED_MAX: Final = 16
 """The connections reserved for clients above the limit, which get only a 503 or a probe."""
 _WARNING_INTERVAL_S: Final = 30.0
 PROBES: Final = frozenset({"/livez", "/readyz", "/metrics"})
-_REFUSAL: Final = (
+_LIMIT_PROBLEM: Final = (
     b'{"type":"urn:kvorum:problem:rejected","title":"Rejected","status":503,'
     b'"detail":"this node has as many clients as it can serve; use another node or retry later"}'
 )
 _HEADERS: Final = [
     (b"content-type", b"application/problem+json"),
-    (b"content-length", b"%d" % len(_REFUSAL)),
+    (b"content-length", b"%d" % len(_LIMIT_PROBLEM)),
     (b"cache-control", b"no-store"),
     (b"retry-after", b"1"),
     (b"connection", b"close"),
@@ -38,7 +38,7 @@ class Connection(Protocol):
     transport: Transport
 
 
-class Room:
+class ConnectionLimiter:
     """A limit on open connections, which keeps file descriptors free for the log and peers.
 
     A connection that is accepted below the limit is served until it closes. Above the limit only
@@ -49,8 +49,8 @@ class Room:
         self.connections_max = connections_max
         self.refused = 0
         self.unread = UnreadResponses()
-        self._late_max = min(LATE_MAX, connections_max // 4)
-        self._late: dict[Connection, None] = {}
+        self._reserved_max = min(RESERVED_MAX, connections_max // 4)
+        self._over_limit: dict[Connection, None] = {}
         self._warned_s = -_WARNING_INTERVAL_S
 
     def enter(self, connection: Connection, connected: int) -> bool:
@@ -58,20 +58,20 @@ class Room:
 
         ``connected`` is the number of open connections, including this one.
         """
-        if connected - len(self._late) <= self.connections_max - self._late_max:
+        if connected - len(self._over_limit) <= self.connections_max - self._reserved_max:
             return True
-        if self._late and len(self._late) >= self._late_max:
-            oldest = next(iter(self._late))
+        if self._over_limit and len(self._over_limit) >= self._reserved_max:
+            oldest = next(iter(self._over_limit))
             self.leave(oldest)
             oldest.transport.close()
-        self._late[connection] = None
+        self._over_limit[connection] = None
         self._warn()
         return False
 
     def leave(self, connection: Connection) -> None:
-        self._late.pop(connection, None)
+        self._over_limit.pop(connection, None)
 
-    def for_late(self, app: ASGIApp) -> ASGIApp:
+    def restrict(self, app: ASGIApp) -> ASGIApp:
         """Restrict ``app`` to probes and metrics. All other requests get 503."""
 
         async def serve(scope: Scope, receive: Receive, send: Send) -> None:
@@ -80,7 +80,7 @@ class Room:
                 return
             self.refused += 1
             await send({"type": "http.response.start", "status": 503, "headers": _HEADERS})
-            await send({"type": "http.response.body", "body": _REFUSAL, "more_body": False})
+            await send({"type": "http.response.body", "body": _LIMIT_PROBLEM, "more_body": False})
 
         return serve
 
@@ -103,7 +103,7 @@ _AFTER_URL = "Expected HTTP/"
 """The parser's error message for a URL that contains a space."""
 
 
-def refusal(status: HTTPStatus, why: str) -> bytes:
+def error_response(status: HTTPStatus, why: str) -> bytes:
     """Build a plain-text HTTP error response that closes the connection."""
     body = f"{why}\n".encode("ascii", "backslashreplace")
     return (
@@ -126,23 +126,25 @@ class ExplainingProtocol(HttpToolsProtocol):
 
 def _parse_error_response(error: BaseException | None, url_bytes: int, otherwise: str) -> bytes:
     if isinstance(error, HttpParserInvalidMethodError):
-        return refusal(
+        return error_response(
             HTTPStatus.NOT_IMPLEMENTED,
             "Unknown HTTP method. Methods are upper case: GET, PUT, POST, PATCH, DELETE, HEAD, "
             "OPTIONS.",
         )
     if url_bytes > URL_BYTES_MAX:
-        return refusal(
+        return error_response(
             HTTPStatus.REQUEST_URI_TOO_LONG,
             f"The URL has {url_bytes} bytes; the limit is {URL_BYTES_MAX}.",
         )
     if isinstance(error, HttpParserInvalidURLError) or _AFTER_URL in str(error):
-        return refusal(
+        return error_response(
             HTTPStatus.BAD_REQUEST,
             "The URL has a character that must be percent-encoded, such as a space (%20) or a "
             "non-ASCII letter (prefix=f%C3%BCr). With curl, use -G --data-urlencode.",
         )
-    return refusal(HTTPStatus.BAD_REQUEST, f"Invalid HTTP/1.1 request: {error or otherwise}.")
+    return error_response(
+        HTTPStatus.BAD_REQUEST, f"Invalid HTTP/1.1 request: {error or otherwise}."
+    )
 
 
 # --- Upgrade headers ------------------------------------------------------------------------------

@@ -14,7 +14,12 @@ from msgspec.structs import replace
 from uvicorn.protocols.http.flow_control import FlowControl
 from uvicorn.protocols.http.httptools_impl import RequestResponseCycle
 
-from kvorum.app.http_limits import ExplainingProtocol, Room, UpgradeOffers, refusal
+from kvorum.app.http_limits import (
+    ConnectionLimiter,
+    ExplainingProtocol,
+    UpgradeOffers,
+    error_response,
+)
 from kvorum.app.security import without_certificate
 from kvorum.compiling import mypyc_attr
 from kvorum.node.auth.login import Caller
@@ -28,11 +33,13 @@ HEAD_BYTES_MAX = 128 << 10
 PIECE_BYTES = 16 << 10
 """The most that is parsed at once. A queued request takes many times the memory of its bytes."""
 _WITH_BODY = frozenset((b"content-length", b"transfer-encoding"))
-_HEAD_TOO_LARGE = refusal(
+_HEAD_TOO_LARGE = error_response(
     HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE,
     f"The request line and headers have more than {HEAD_BYTES_MAX} bytes.",
 )
-_TIMED_OUT = refusal(HTTPStatus.REQUEST_TIMEOUT, "The request was not received completely in time.")
+_TIMED_OUT = error_response(
+    HTTPStatus.REQUEST_TIMEOUT, "The request was not received completely in time."
+)
 _USER_TIMEOUT: int | None = getattr(socket, "TCP_USER_TIMEOUT", None)
 
 
@@ -110,7 +117,7 @@ class HttpProtocol(ExplainingProtocol):
         is_draining: Callable[[], bool] = bool,
         is_owners: bool = False,
         requires_certificate: bool = False,
-        room: Room,
+        limiter: ConnectionLimiter,
         **options: Any,
     ) -> None:
         """Create the protocol for one connection.
@@ -120,9 +127,9 @@ class HttpProtocol(ExplainingProtocol):
         only probes and metrics.
         """
         super().__init__(*arguments, **options)
-        self._room = room
+        self._limiter = limiter
         self._requires_certificate = requires_certificate and not is_owners
-        self.unread = room.unread
+        self.unread = limiter.unread
         self._is_late = False  # Accepted above the connection limit.
         self._fast_path = fast_path
         self._is_draining = is_draining
@@ -145,9 +152,9 @@ class HttpProtocol(ExplainingProtocol):
         super().connection_made(transport)
         self._responded_s = self.loop.time()
         self._watch_idleness(self.timeout_keep_alive)
-        if not self._origin.is_owner and not self._room.enter(self, len(self.connections)):
+        if not self._origin.is_owner and not self._limiter.enter(self, len(self.connections)):
             self._is_late = True
-            self.app = cast("Any", self._room.for_late(cast("ASGIApp", self.app)))
+            self.app = cast("Any", self._limiter.restrict(cast("ASGIApp", self.app)))
         self.flow = PipelineFlow(transport, self.pipeline, self.unread)
         self._origin = replace(
             self._origin,
@@ -189,7 +196,7 @@ class HttpProtocol(ExplainingProtocol):
         super().on_message_complete()
 
     def connection_lost(self, exc: Exception | None) -> None:
-        self._room.leave(self)
+        self._limiter.leave(self)
         self._cancel_deadline()
         if self._idle_timer is not None:
             self._idle_timer.cancel()

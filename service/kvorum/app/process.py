@@ -44,10 +44,11 @@ from kvorum.app.security import (
     warn_of_open_peers,
 )
 from kvorum.app.signals import Terminal
-from kvorum.app.web import WebServer, allow_descriptors, bind
+from kvorum.app.web import WebServer, allow_descriptors
 from kvorum.compiling import is_compiled
 from kvorum.errors import StartError
 from kvorum.etcd.metrics import EtcdAliasRegistry
+from kvorum.listen import bind
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.audit import Audit
 from kvorum.node.ports import HostSample, Origin, origin_of

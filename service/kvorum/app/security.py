@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any, Final, Literal, cast
 
 from kvorum.addresses import ADMIN_SOCKET, socket_path, split_address
-from kvorum.app.http_limits import PROBES, refusal
+from kvorum.app.http_limits import PROBES, error_response
 from kvorum.errors import (
     Conflict,
     InvalidRequest,
@@ -48,8 +48,10 @@ from kvorum.transport.hello import WITHOUT_SECRET, PeerAuthenticator
 _REST, _ETCD = ("http/1.1",), ("http/1.1", "h2")
 """The ALPN protocols. gRPC clients offer only h2; clients that offer both want the gateway."""
 _PEERS = ("h2",)
-_SPEAKS_HTTPS = refusal(HTTPStatus.BAD_REQUEST, "This port requires HTTPS. Use an https:// URL.")
-_SPEAKS_TLS = refusal(
+_REQUIRES_HTTPS = error_response(
+    HTTPStatus.BAD_REQUEST, "This port requires HTTPS. Use an https:// URL."
+)
+_REQUIRES_TLS = error_response(
     HTTPStatus.BAD_REQUEST, "This port is for cluster peers and requires TLS with a certificate."
 )
 _SECRET: Final = re.compile(r"[!-~]{16,4096}")
@@ -111,7 +113,7 @@ class NodeTls:
 
         rules = Rules(
             context=context,
-            plaintext_response=_SPEAKS_HTTPS if self._settings.tls_mode == "required" else None,
+            plaintext_response=_REQUIRES_HTTPS if self._settings.tls_mode == "required" else None,
             counted=self._metrics.connections(port),
             close_on_expiry=True,
         )
@@ -126,7 +128,7 @@ class NodeTls:
         is_required = self._settings.peer_tls_mode == "required"
         rules = Rules(
             context=lambda: certificates.context(0),
-            plaintext_response=_SPEAKS_TLS if is_required else None,
+            plaintext_response=_REQUIRES_TLS if is_required else None,
             counted=lambda _: None,
         )
         return PeerConnector(PeerTls(certificates, Gate(rules, _handshakes()), is_required))

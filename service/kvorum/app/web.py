@@ -1,7 +1,6 @@
 """The HTTP server: uvicorn, running in the node's event loop on sockets that the node has bound."""
 
 import asyncio
-import errno
 import resource
 import socket
 from collections.abc import Callable, Generator
@@ -11,9 +10,8 @@ from typing import Any, cast
 
 import uvicorn
 
-from kvorum.app.http_limits import Room
+from kvorum.app.http_limits import ConnectionLimiter
 from kvorum.app.http_protocol import HttpProtocol
-from kvorum.errors import StartError
 from kvorum.rest.asgi import ASGIApp
 from kvorum.rest.fastpath import FastPath
 from kvorum.telemetry.metrics.requests import ClientSample
@@ -56,12 +54,12 @@ class WebServer(uvicorn.Server):
         The other arguments are passed to the :class:`HttpProtocol` of each connection.
         """
         self._exit = asyncio.Event()
-        self.room = Room(connections_max)
+        self.limiter = ConnectionLimiter(connections_max)
         self._make = partial(
             protocol,
             fast_path=fast_path,
             is_draining=is_draining,
-            room=self.room,
+            limiter=self.limiter,
             requires_certificate=requires_certificate,
         )
         config = uvicorn.Config(
@@ -110,14 +108,14 @@ class WebServer(uvicorn.Server):
 
     def free(self) -> int:
         """Return how many more connections can be served."""
-        return self.room.connections_max - self.connected()
+        return self.limiter.connections_max - self.connected()
 
     def connected(self) -> int:
         """Return the number of open connections."""
         return len(self.server_state.connections)
 
     def sample(self) -> ClientSample:
-        return ClientSample(self.connected(), self.room.connections_max, self.room.refused)
+        return ClientSample(self.connected(), self.limiter.connections_max, self.limiter.refused)
 
     @contextmanager
     def capture_signals(self) -> Generator[None]:
@@ -166,60 +164,3 @@ def allow_descriptors() -> int:
         return _CONNECTIONS_MAX if soft == hard else max(1, soft - _DESCRIPTORS_RESERVED)
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
     return max(1, hard - _DESCRIPTORS_RESERVED)
-
-
-def bind(host: str, port: int, variable: str = "REST_ADDRESS") -> list[socket.socket]:
-    """Bind a socket to every address of ``host``, without listening yet.
-
-    A port conflict is thus detected at once, but no client connects while the log is recovered.
-    ``variable`` names the setting in errors. Raises ``StartError``.
-    """
-    address = f"{variable} {host}:{port}"
-    try:
-        found = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)
-    except OSError as error:
-        raise StartError(f"{address} cannot be resolved: {error.strerror}") from error
-    sockets: list[socket.socket] = []
-    try:
-        for family, _, _, _, target in dict.fromkeys(found):
-            listening = _listen(family, target)
-            if listening is not None:
-                sockets.append(listening)
-    except OSError as error:
-        for bound in sockets:
-            bound.close()
-        raise StartError(_bind_problem(address, error)) from error
-    if not sockets:
-        raise StartError(f"{address} is not an address of this machine")
-    return sockets
-
-
-def _listen(family: int, target: tuple[Any, ...]) -> socket.socket | None:
-    """Return a bound socket, or None if this machine lacks the address or its family (IPv6)."""
-    try:
-        listening = socket.socket(family, socket.SOCK_STREAM)
-    except OSError as error:
-        if error.errno == errno.EAFNOSUPPORT:
-            return None
-        raise
-    try:
-        listening.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        if family == socket.AF_INET6:
-            listening.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
-        listening.bind(target)
-        listening.setblocking(False)
-    except OSError as error:
-        listening.close()
-        if error.errno == errno.EADDRNOTAVAIL:
-            return None
-        raise
-    return listening
-
-
-def _bind_problem(address: str, error: OSError) -> str:
-    if error.errno == errno.EADDRINUSE:
-        return (
-            f"{address} is already in use: another process (perhaps this node, "
-            "started before) listens there. Stop it or choose another port"
-        )
-    return f"{address} cannot be bound: {error.strerror}"

@@ -59,7 +59,7 @@ _PERSISTENT = frozenset(
         RejectionKind.PROTOCOL_VERSION,
         RejectionKind.BAD_IDENTITY,
         RejectionKind.OTHER_CLUSTER,
-        RejectionKind.STRANGER,
+        RejectionKind.NOT_A_MEMBER,
         RejectionKind.REMOVED,
         RejectionKind.LOST_DISK,
         RejectionKind.OTHER_DATA,
@@ -68,7 +68,7 @@ _PERSISTENT = frozenset(
     }
 )
 """Rejections that are reported to operators if they leave this node without a leader."""
-_NOT_ADDED = (RejectionKind.STRANGER, RejectionKind.OTHER_CLUSTER)
+_NOT_ADDED = (RejectionKind.NOT_A_MEMBER, RejectionKind.OTHER_CLUSTER)
 _REPORT_NOT_READY_AFTER_S = 10.0
 """After this long without a leader, NOT_READY is reported too."""
 
@@ -112,7 +112,7 @@ class ReplyEffects:
                 self._prevent_second_cluster(peer, reply)
             case RejectionKind.REMOVED if is_ours and not has_empty_log:
                 self._handle_removal(reply)
-            case RejectionKind.STRANGER | RejectionKind.REMOVED if is_ours and has_empty_log:
+            case RejectionKind.NOT_A_MEMBER | RejectionKind.REMOVED if is_ours and has_empty_log:
                 self._pause_until_added(peer, reply)
 
     def apply_call(self, hello: Hello, rejection: Rejection) -> None:
@@ -271,7 +271,7 @@ def _assigned(reply: HelloReply) -> NodeId | None:
         return None
 
 
-_MAY_JOIN = (RejectionKind.OTHER_CLUSTER, RejectionKind.STRANGER, RejectionKind.REMOVED)
+_MAY_JOIN = (RejectionKind.OTHER_CLUSTER, RejectionKind.NOT_A_MEMBER, RejectionKind.REMOVED)
 """Rejections that stop once the caller has been added to the cluster."""
 _LEFT_OVER = (
     "if a node predates `kvorum recover` or a restore, empty its DATA_DIR (on Kubernetes, delete "
@@ -447,7 +447,7 @@ class Handshake:
         try:
             kind = RejectionKind(reply.refusal)
         except ValueError:
-            kind = RejectionKind.STRANGER  # a kind from a later release
+            kind = RejectionKind.NOT_A_MEMBER  # a kind from a later release
         may_join = kind in _MAY_JOIN and (is_ours or self.own_node.has_empty_log())
         return Rejection(
             kind,
@@ -513,7 +513,7 @@ class Handshake:
             )
         if hello.sender_address == ours.self_address:
             return Rejection(
-                RejectionKind.STRANGER,
+                RejectionKind.NOT_A_MEMBER,
                 f"the caller {shown(hello.node_id)} claims the address {ours.self_address}, "
                 f"which is that of {ours.node_id} itself; give each node its own SELF_ADDRESS",
             )

@@ -87,7 +87,7 @@ class RejectionKind(StrEnum):
     OTHER_CLUSTER = "other-cluster"
     NOT_READY = "not-ready"  # the receiver has not applied all committed entries
     WRONG_RECEIVER = "wrong-receiver"
-    STRANGER = "stranger"
+    NOT_A_MEMBER = "stranger"
     REMOVED = "removed"
     ASSIGNED = "assigned"  # the caller must take another member id
     RENAMED = "renamed"  # the receiver must take another member id

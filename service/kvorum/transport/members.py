@@ -393,7 +393,7 @@ class MemberRules:
                 "OTHER_NODES on both"
             )
         return Rejection(
-            RejectionKind.STRANGER,
+            RejectionKind.NOT_A_MEMBER,
             f"{name(hello)} is not a member of the cluster of {self._options.node_id} "
             f"(members {', '.join(self._known.members)}); {advice}",
         )

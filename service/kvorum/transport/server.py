@@ -433,7 +433,7 @@ class UnaryService:
         if sender in known.peers:
             return None
         text = f"{shown(sender)} is not one of this node's peers ({', '.join(known.peers)})"
-        return Rejection(RejectionKind.STRANGER, text)
+        return Rejection(RejectionKind.NOT_A_MEMBER, text)
 
     async def _reject(
         self, context: Context, code: grpc.StatusCode, kind: str, text: str

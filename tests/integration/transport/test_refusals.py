@@ -54,7 +54,7 @@ async def test_a_node_of_another_cluster(
 async def test_a_stranger(cluster: Cluster, caplog: pytest.LogCaptureFixture) -> None:
     addresses = free_addresses(3)
     one, _ = await cluster.start(node_options(addresses[:2], 1), node_options(addresses, 3))
-    await refused(one, RejectionKind.STRANGER)
+    await refused(one, RejectionKind.NOT_A_MEMBER)
     (here,) = warnings_of(caplog, "Node-1")
     (there,) = warnings_of(caplog, "Node-3")
     expected = f"Node-3 ({addresses[2]}) is not a member of the cluster of Node-1"
@@ -194,7 +194,7 @@ async def test_a_refusal_ends_the_stream_not_the_node(cluster: Cluster) -> None:
     one, two = await cluster.start_linked(2)
     stranger = free_addresses(1)[0]
     await cluster.start(node_options([one.address, two.address, stranger], 3))
-    await refused(one, RejectionKind.STRANGER)
+    await refused(one, RejectionKind.NOT_A_MEMBER)
     one.transport.send([ack(one.address, two.address, 5)])
     await eventually(lambda: two.inbox)
     assert not [t for t in asyncio.all_tasks() if t.done() and t.exception()]

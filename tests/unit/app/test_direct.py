@@ -11,8 +11,9 @@ from litestar.types import ASGIApp
 from prometheus_client import CollectorRegistry
 
 from kvorum.app.http_protocol import HttpProtocol
-from kvorum.app.web import WebServer, bind
+from kvorum.app.web import WebServer
 from kvorum.errors import Rejected
+from kvorum.listen import bind
 from kvorum.mvcc.commands import Compact, Put
 from kvorum.rest.app import create_app
 from kvorum.rest.fastpath import Connection, FastPath

@@ -30,7 +30,7 @@ JOINED = Assignment(NodeId(f"{ADDRESS}#1f"), "cluster")
 
 
 def recorded(path: Path) -> Identity:
-    """What the data directory says of itself."""
+    """Read the identity that is stored in the data directory."""
     directory = DataDirectory.open(
         OsFileSystem(),
         path,
@@ -48,7 +48,7 @@ def recorded(path: Path) -> Identity:
 def test_a_stop_signal_cancels_the_restart(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_told: bool
 ) -> None:
-    """A pod that is to go would start anew, and be killed in the end."""
+    """Otherwise a terminating pod would restart, and eventually be killed."""
 
     async def run(self: process._Process) -> int:
         self._on_assigned(JOINED)
@@ -73,7 +73,7 @@ def test_a_stop_signal_cancels_the_restart(
 
 
 def test_nothing_of_a_former_node_stays_in_memory(monkeypatch: pytest.MonkeyPatch) -> None:
-    """What exists when a node is ready is kept from the collector."""
+    """Objects that exist when a node becomes ready are frozen, and must be unfrozen."""
     assignments = [JOINED, None]
     frozen: list[int] = []
 
@@ -96,7 +96,7 @@ def test_nothing_of_a_former_node_stays_in_memory(monkeypatch: pytest.MonkeyPatc
 
 
 class Recorder:
-    """Node, member, transport and web server at once: notes who was called, and when."""
+    """A fake node, member, transport and web server that records the order of calls."""
 
     def __init__(self) -> None:
         self.calls: list[str] = []
@@ -134,7 +134,7 @@ class EtcdRecorder:
 
 
 async def test_shutdown_reports_not_ready_first() -> None:
-    """Those who probe must send nobody here while leadership moves."""
+    """Load balancers must not route clients here during the leadership transfer."""
     recorder = Recorder()
     serving: asyncio.Task[Any] = asyncio.create_task(recorder.exit.wait())
     node = cast("Any", recorder)

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from kvorum.app.http_limits import Room
+from kvorum.app.http_limits import ConnectionLimiter
 from kvorum.app.http_protocol import HttpProtocol
 from kvorum.errors import Overloaded
 from kvorum.mvcc.commands import Put
@@ -103,15 +103,15 @@ class Behind(MemoryTransport):
 
 @pytest.mark.parametrize("is_direct", [True, False])
 async def test_a_long_answer_is_refused_while_too_much_waits(*, is_direct: bool) -> None:
-    service, room = FakeService(), Room(100)
-    unread = room.unread = UnreadResponses(3 * LARGE_BYTES)
+    service, limiter = FakeService(), ConnectionLimiter(100)
+    unread = limiter.unread = UnreadResponses(3 * LARGE_BYTES)
     service.append(Put("p", b"colour", b'"%b"' % bytes(2 * LARGE_BYTES).replace(b"\0", b"x")))
     call_soon = asyncio.get_running_loop().call_soon
     direct = FastPath(guarding(service), OPTIONS, Requests(), call_soon) if is_direct else None
 
     async def answer(request: bytes) -> tuple[bytes, HttpProtocol]:
         transport = Behind()
-        protocol, _ = connected(general(service), direct, room=room, transport=transport)
+        protocol, _ = connected(general(service), direct, limiter=limiter, transport=transport)
         transport.protocol = protocol
         protocol.data_received(request)
         await soon(lambda: b"\r\n\r\n" in transport.written)
@@ -131,9 +131,9 @@ async def test_a_long_answer_is_refused_while_too_much_waits(*, is_direct: bool)
 
 @in_virtual_time
 async def test_a_watch_that_waits_for_its_turn_gets_signs_of_life() -> None:
-    service, room, transport = FakeService(), Room(100), Behind()
-    unread = room.unread = UnreadResponses(100, lambda: 0.0)
-    protocol, _ = connected(general(service), None, room=room, transport=transport)
+    service, limiter, transport = FakeService(), ConnectionLimiter(100), Behind()
+    unread = limiter.unread = UnreadResponses(100, lambda: 0.0)
+    protocol, _ = connected(general(service), None, limiter=limiter, transport=transport)
     transport.protocol = protocol
     protocol.data_received(b"GET /watch?prefix=&heartbeatSeconds=1 HTTP/1.1\r\nhost: k\r\n\r\n")
     await soon(lambda: b"event: opened" in transport.written)
@@ -149,13 +149,13 @@ async def test_a_watch_that_waits_for_its_turn_gets_signs_of_life() -> None:
 
 @in_virtual_time
 async def test_a_watch_keeps_its_place_from_heartbeat_to_heartbeat() -> None:
-    service, room = FakeService(), Room(100)
-    unread = room.unread = UnreadResponses(100, lambda: 0.0)
+    service, limiter = FakeService(), ConnectionLimiter(100)
+    unread = limiter.unread = UnreadResponses(100, lambda: 0.0)
     reading = Unread(60)
     unread.fell_behind(reading)
     clients = [Behind() for _ in range(4)]
     for heartbeat_s, each in zip((300, 1, 1, 300), clients, strict=True):
-        each.protocol, _ = connected(general(service), None, room=room, transport=each)
+        each.protocol, _ = connected(general(service), None, limiter=limiter, transport=each)
         target = b"/watch?prefix=&heartbeatSeconds=%d" % heartbeat_s
         each.protocol.data_received(b"GET %b HTTP/1.1\r\nhost: k\r\n\r\n" % target)
     await soon(lambda: all(b"event: opened" in each.written for each in clients))
@@ -173,11 +173,11 @@ async def test_a_watch_keeps_its_place_from_heartbeat_to_heartbeat() -> None:
 
 async def test_a_long_change_reaches_all_who_watch_it_in_turn() -> None:
     bytes_max = 8 * LARGE_BYTES
-    service, room = FakeService(), Room(100)
-    unread = room.unread = UnreadResponses(bytes_max)
+    service, limiter = FakeService(), ConnectionLimiter(100)
+    unread = limiter.unread = UnreadResponses(bytes_max)
     clients = [Behind() for _ in range(20)]
     for each in clients:
-        each.protocol, _ = connected(general(service), None, room=room, transport=each)
+        each.protocol, _ = connected(general(service), None, limiter=limiter, transport=each)
         each.protocol.data_received(b"GET /watch?prefix= HTTP/1.1\r\nhost: k\r\n\r\n")
     await soon(lambda: all(b"event: opened" in each.written for each in clients))
     for each in clients:

@@ -6,7 +6,7 @@ from typing import Any
 import uvicorn
 from uvicorn.server import ServerState
 
-from kvorum.app.http_limits import Room
+from kvorum.app.http_limits import ConnectionLimiter
 from kvorum.app.http_protocol import HttpProtocol
 from kvorum.rest.fastpath import FastPath
 
@@ -43,7 +43,7 @@ def connected(
     app: Any,
     direct: FastPath | None,
     *,
-    room: Room | None = None,
+    limiter: ConnectionLimiter | None = None,
     transport: MemoryTransport | None = None,
 ) -> tuple[HttpProtocol, MemoryTransport]:
     """A client that just came; feed the protocol with ``data_received``."""
@@ -55,7 +55,7 @@ def connected(
         app_state={},
         _loop=asyncio.get_running_loop(),
         fast_path=direct,
-        room=room or Room(100),
+        limiter=limiter or ConnectionLimiter(100),
     )
     transport = transport or MemoryTransport()
     protocol.connection_made(transport)

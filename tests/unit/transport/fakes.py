@@ -7,7 +7,7 @@ from kvorum.transport.members import generation
 
 
 class FakeOwnFacts(OwnFacts):
-    """Says what it is set to, and keeps what it is told."""
+    """Node state that the test sets, with a record of every notification."""
 
     def __init__(self, *, has_empty_log: bool = False, commit: int = 0) -> None:
         self.log_is_empty = has_empty_log

@@ -30,11 +30,12 @@ def options_of(member: NodeId, members: Iterable[NodeId] = FIRST) -> TransportOp
 
 
 class Party:
-    """The rules of one node, in a state that the test chooses.
+    """One node's side of the handshake, in a state that the test chooses.
 
-    ``members`` are those of the log's entry ``index``; ``uids`` is what the log tells of them.
-    Those who were added later are learners unless they are among ``voters``. With ``is_loaded``
-    its driver has begun. ``founders`` are those of OTHER_NODES and itself.
+    ``members`` is the membership in log entry ``index``, and ``uids`` their registered data
+    directories. Members that were added later are learners unless they are in ``voters``.
+    ``is_loaded`` means that the recovered membership was reported. ``founders`` are the initial
+    members.
     """
 
     def __init__(
@@ -61,7 +62,7 @@ class Party:
             self.known.set(Index(index), tuple(members))
 
     def hello(self, receiver: NodeId, **changes: object) -> Hello:
-        """What it says when it dials ``receiver``."""
+        """Build the hello that this node sends to ``receiver``."""
         hello = self.handshake.hello(receiver, address_of(receiver))
         return msgspec.structs.replace(hello, **changes)
 
@@ -73,7 +74,7 @@ class Party:
 
 
 def dial(caller: Party, receiver: Party) -> Rejection | None:
-    """A whole handshake, as the caller sees it; None: both agree."""
+    """Run a whole handshake. Return the rejection that the caller sees, or None."""
     target = receiver.options.member_id
     return caller.handshake.check_reply(target, receiver.answer(caller.hello(target)))
 
@@ -91,10 +92,10 @@ FIVE = (*FIRST, FOUR_17)
 
 
 def member_one(**state: object) -> Party:
-    """Node 1 of a cluster that runs: everybody has introduced himself."""
+    """Return node 1 of a running cluster whose members have all registered."""
     return Party(ONE, **{"commit": 99, "uids": KNOWN, **state})  # type: ignore[arg-type] # keywords
 
 
 def fresh(member: NodeId, **state: object) -> Party:
-    """A node with an empty data directory."""
+    """Return a node with an empty data directory."""
     return Party(member, **{"has_empty_log": True, "uid": "uid-new", **state})  # type: ignore[arg-type]

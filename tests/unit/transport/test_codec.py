@@ -196,9 +196,7 @@ notes = st.builds(StatusNote, term=terms, report=st.binary(max_size=200), **ends
 
 
 @given(st.lists(messages, max_size=3), st.lists(notes, min_size=1, max_size=3))
-def test_status_notes_are_a_separate_field(
-    batch: list[Message], told: list[Message]
-) -> None:
+def test_status_notes_are_a_separate_field(batch: list[Message], told: list[Message]) -> None:
     """Releases that do not know them see the messages alone."""
     raw = encode_batch([*told, *batch])
     assert decode_batch(raw, SENDER, TO) == [*batch, *told]

@@ -20,7 +20,7 @@ def one() -> Party:
 
 @pytest.fixture
 def hello() -> Hello:
-    """What node 2 says when it dials node 1."""
+    """Build the hello that node 2 sends to node 1."""
     return Party(TWO).hello(ONE)
 
 
@@ -39,8 +39,8 @@ def test_a_member_is_accepted(one: Party, hello: Hello) -> None:
         ({"cluster_id": ""}, RejectionKind.OTHER_CLUSTER),
         ({"receiver_address": "127.0.0.1:8001"}, RejectionKind.WRONG_RECEIVER),
         ({"receiver_member": f"{ONE}#7"}, RejectionKind.WRONG_RECEIVER),
-        ({"sender_address": ONE, "member": ONE}, RejectionKind.STRANGER),
-        ({"sender_address": "localhost:9", "member": "localhost:9"}, RejectionKind.STRANGER),
+        ({"sender_address": ONE, "member": ONE}, RejectionKind.NOT_A_MEMBER),
+        ({"sender_address": "localhost:9", "member": "localhost:9"}, RejectionKind.NOT_A_MEMBER),
         ({"member": THREE}, RejectionKind.BAD_IDENTITY),
         ({"member": ""}, RejectionKind.BAD_IDENTITY),
         ({"member": f"{TWO}#first"}, RejectionKind.BAD_IDENTITY),
@@ -57,13 +57,13 @@ def test_each_rule_rejects_its_violation(
 
 
 def test_the_first_release_gets_a_version_error(one: Party) -> None:
-    """Its hello lacks what came later; that must not look like nonsense."""
+    """Its hello lacks the newer fields, which must not be reported as malformed."""
     old = Party(TWO).hello(ONE, protocol_version=1, member="", uid="", receiver_member="")
     assert kind_of(one.check(old)) == RejectionKind.PROTOCOL_VERSION
 
 
 def test_a_different_member_list_is_accepted(one: Party, hello: Hello) -> None:
-    """Membership has one source of truth, the log; lists only help people."""
+    """The log is the only source of membership. The lists in a hello need not match."""
     assert one.check(msgspec.structs.replace(hello, members=(ONE, TWO))) is None
 
 
@@ -101,7 +101,7 @@ def test_the_caller_checks_the_receiver(one: Party) -> None:
     ],
 )
 def test_a_cluster_mismatch_includes_advice(is_new: tuple[bool, bool], advice: str) -> None:
-    """New ones keep the OTHER_NODES of their first start, also if they were wrong."""
+    """New nodes keep the OTHER_NODES of their first start, even if it was wrong."""
     caller, receiver = is_new
     one = Party(ONE, has_empty_log=caller, cluster_id="cluster-b")
     rejection = dial(one, Party(TWO, has_empty_log=receiver))
@@ -151,7 +151,7 @@ def test_text_from_the_wire_is_bounded_and_printable(one: Party, hello: Hello) -
 
 
 def test_a_release_without_the_clusters_format_is_rejected(one: Party) -> None:
-    """By whoever is called, by whoever calls, and while a stream is open."""
+    """The receiver checks it, the caller checks it, and open streams are checked again."""
     old = Party(TWO, level_max=FIRST_LEVEL)
     hello = old.hello(ONE)
     assert one.check(hello) is None
@@ -171,7 +171,7 @@ RESCUED = NodeId(f"{ONE}#18")
 
 
 def rescued() -> Party:
-    """Node 1 after `kvorum recover`."""
+    """Return node 1 after `kvorum recover`."""
     return Party(
         RESCUED,
         (RESCUED,),
@@ -184,17 +184,17 @@ def rescued() -> Party:
 
 
 def emptied(member: NodeId) -> Party:
-    """Its variables are still those of the old cluster."""
+    """Return an emptied node that still has the old cluster's settings."""
     return Party(member, FIRST, has_empty_log=True, uid=f"uid-new-{member}")
 
 
 def told_by(one: Party, caller: Party) -> str | None:
-    """What a node hears that looks for the first member at the address where ``one`` is."""
+    """Return the result of dialling the initial member at the address of ``one``."""
     return kind_of(caller.handshake.check_reply(ONE, one.answer(caller.hello(ONE))))
 
 
 def test_emptied_nodes_form_no_cluster_beside_a_recovered_one() -> None:
-    """They are two of the three that OTHER_NODES names, under the id of the old cluster."""
+    """They would be a majority of the three initial members, under the old cluster id."""
     two, three = emptied(TWO), emptied(THREE)
     for each in (two, three):
         assert told_by(rescued(), each) == RejectionKind.OTHER_CLUSTER
@@ -220,7 +220,7 @@ def test_nodes_started_before_being_added_form_no_cluster() -> None:
 
 
 def test_a_joining_node_defers_other_joining_nodes() -> None:
-    """Both were added; the other one has yet to be told."""
+    """Both were added, but the other one does not know yet."""
     two = Party(NodeId(f"{TWO}#5"), founders=(), is_loaded=False, has_empty_log=True)
     three = Party(THREE, has_empty_log=True, cluster_id="cluster-b")
     assert kind_of(dial(three, two)) == RejectionKind.NOT_READY
@@ -255,7 +255,7 @@ def test_a_node_left_out_of_a_restore_must_be_removed_first() -> None:
 
 
 def test_callers_reveal_lost_disks_to_initial_members() -> None:
-    """They know only one another, while the majority that goes on was added later."""
+    """They know only each other, while the surviving majority was added later."""
     founders, one_18, three_9 = (ONE, TWO), NodeId(f"{ONE}#18"), NodeId(f"{THREE}#9")
     later = (TWO, three_9, one_18)
     three = Party(three_9, later, index=0x18, commit=0x20, uids={one_18: "uid-1", TWO: "uid-2"})
@@ -268,7 +268,7 @@ def test_callers_reveal_lost_disks_to_initial_members() -> None:
 
 
 def test_a_node_resumes_if_its_new_id_is_never_committed() -> None:
-    """Its removal was undone: a member with data lets it in as who it is."""
+    """Its removal was rolled back, so a member with data accepts it under its old id."""
     one = Party(ONE, FIRST, has_empty_log=True)
     two = Party(TWO, (TWO, THREE, NodeId(f"{ONE}#5")), index=5, commit=3)
     one.answer(two.hello(NodeId(f"{ONE}#5")))
@@ -320,7 +320,7 @@ def member() -> Party:
 
 
 def replica(*, asks_to_join: bool = True) -> Party:
-    """Its variables name itself and the others: that alone makes it a stranger."""
+    """Its initial members include itself, which gives it a different cluster id."""
     return Party(
         FOUR,
         (*FIRST, FOUR),
@@ -331,7 +331,7 @@ def replica(*, asks_to_join: bool = True) -> Party:
 
 
 def is_joining(rejection: Rejection | None) -> bool:
-    """Whether it is a part of joining, and no reason for a warning."""
+    """Return whether the rejection is a normal step of joining."""
     return rejection is not None and rejection.is_joining
 
 
@@ -389,7 +389,7 @@ def remove_replica(one: Party) -> None:
 
 
 def test_a_removed_replica_rejoins_only_after_a_restart() -> None:
-    """Otherwise nobody could remove it while it runs."""
+    """Otherwise it could not be removed while it is running."""
     one, running = with_replica(), started_again()
     assert dial(running, one) is None
     running.own_node.has_leader = True

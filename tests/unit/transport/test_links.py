@@ -15,7 +15,7 @@ FAREWELL_S = 0.05
 
 
 class FakeLink:
-    """Runs until it is retired and has nothing left to say, or is cancelled."""
+    """A link that runs until it is cancelled, or is retired and has an empty queue."""
 
     def __init__(self, member: NodeId, log: list[str]) -> None:
         self._member = member
@@ -36,7 +36,7 @@ class FakeLink:
 
 
 class Bench:
-    """Links that run, with all they did."""
+    """A running link set, with a log of its links' events."""
 
     def __init__(self) -> None:
         self.log: list[str] = []
@@ -91,7 +91,7 @@ async def test_a_retired_link_gets_a_bounded_time_to_finish(bench: Bench) -> Non
 
 
 async def test_a_second_link_to_a_member_waits_for_the_end_of_the_first(bench: Bench) -> None:
-    """Otherwise two streams, and two ends to be counted, of one and the same."""
+    """Otherwise one member would have two streams, and be reported as removed twice."""
     bench.made[0].is_up = True
     bench.links.keep([])
     bench.links.keep([TWO])

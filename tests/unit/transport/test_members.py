@@ -40,7 +40,7 @@ def test_generation_is_the_index_in_a_member_id() -> None:
         ("no uid means anything yet", Party(ONE, has_empty_log=True, uids=KNOWN), fresh(TWO), None),
         ("first start, the others are ahead", member_one(uids={}), fresh(TWO), None),
         ("back before its first entry", member_one(), fresh(TWO, uid="uid-2"), None),
-        ("nobody's address", member_one(), fresh(FOUR), RejectionKind.STRANGER),
+        ("nobody's address", member_one(), fresh(FOUR), RejectionKind.NOT_A_MEMBER),
         (
             "nobody's address, configured as if it were a member",
             member_one(),
@@ -63,7 +63,7 @@ def test_generation_is_the_index_in_a_member_id() -> None:
             "added, but that may yet be undone",
             member_one(members=FIVE, index=0x17, commit=0x16),
             fresh(FOUR),
-            RejectionKind.STRANGER,
+            RejectionKind.NOT_A_MEMBER,
         ),
         ("it has taken the id", member_one(members=FIVE, index=0x17), fresh(FOUR_17), None),
         ("it knows an entry that we do not", member_one(commit=0x16), fresh(FOUR_17), None),
@@ -111,7 +111,7 @@ def test_a_caller_with_an_empty_log(
 
 @pytest.mark.parametrize("caller", [fresh(TWO), fresh(FOUR), fresh(FOUR_17)])
 def test_an_empty_caller_waits_until_committed_entries_are_applied(caller: Party) -> None:
-    """The introduction of the one that was lost may be among that."""
+    """The lost disk's registration may be among them."""
     one = member_one(members=FIVE, index=0x17, uids={})
     one.own_node.caught_up = False
     assert kind_of(one.check(caller.hello(ONE))) == RejectionKind.NOT_READY
@@ -123,7 +123,7 @@ def test_an_empty_caller_waits_until_committed_entries_are_applied(caller: Party
 
 
 def test_an_empty_caller_waits_while_another_registration_is_pending() -> None:
-    """Let in, it would get entries, and once the other is decided, be neither new nor known."""
+    """If accepted it would get entries, and later be neither new nor registered."""
     one, two = member_one(uids={}), fresh(TWO)
     one.own_node.undecided[TWO] = ["lost"]
     assert kind_of(one.check(two.hello(ONE))) == RejectionKind.NOT_READY
@@ -134,7 +134,7 @@ def test_an_empty_caller_waits_while_another_registration_is_pending() -> None:
 
 
 def test_an_empty_receiver_waits_like_an_empty_caller() -> None:
-    """What it says would give that one a past, and nobody would replace it any more."""
+    """Entries would make its log non-empty, and it would never be replaced."""
     one, two = member_one(uids={}), fresh(TWO)
     assert dial(one, two) is None
     one.own_node.caught_up = False
@@ -177,7 +177,7 @@ def test_a_node_with_entries_keeps_its_id() -> None:
 
 
 def test_a_newcomer_without_peers_learns_its_later_id_from_a_call() -> None:
-    """Added, removed and added again before anybody reached it."""
+    """It was added, removed and added again before any member reached it."""
     four = fresh(FOUR_17, members=())
     later = NodeId(f"{FOUR}#2a")
     one = member_one(members=(*FIRST, later), index=0x2A)
@@ -206,7 +206,7 @@ def test_a_node_that_gets_an_entry_while_replying_keeps_its_id() -> None:
 
 
 def test_a_new_node_joins_the_cluster_that_added_it() -> None:
-    """After `kvorum recover` the cluster has an id, and members, that OTHER_NODES never told."""
+    """After `kvorum recover`, the cluster id and members do not follow from OTHER_NODES."""
     two, later = fresh(TWO), NodeId(f"{TWO}#2a")
     added = (NodeId(f"{FOUR}#18"), later, NodeId(f"{THREE}#2b"))
     four = Party(added[0], added, index=0x2B, commit=99, cluster_id="cluster-recovered")
@@ -244,7 +244,7 @@ def test_an_empty_single_node_joins_at_once() -> None:
 
 
 def test_a_call_from_another_cluster_is_reported() -> None:
-    """Its disk was lost, and everybody in OTHER_NODES has left: it hears of nobody else."""
+    """Its disk was lost and all of its OTHER_NODES have left, so only callers can inform it."""
     four, lost = fresh(FOUR), NodeId(f"{FOUR}#2a")
     one = member_one(
         members=(ONE, lost), index=0x2A, cluster_id="cluster-b", uids={lost: "uid-4"}, voters=[lost]
@@ -285,7 +285,7 @@ def test_no_other_call_renames_a_newcomer(what: str, changes: dict[str, object])
     ],
 )
 def test_an_id_that_is_not_vacant_is_not_taken(what: str, state: dict[str, object]) -> None:
-    """Its disk was lost, and the empty one was started as if it were the first."""
+    """Its disk was lost, and the empty node was started as an initial member."""
     later = NodeId(f"{FOUR}#2a")
     one = member_one(members=(*FIRST, later), index=0x2A, **state)
     four = fresh(FOUR_17, members=())
@@ -295,7 +295,7 @@ def test_an_id_that_is_not_vacant_is_not_taken(what: str, state: dict[str, objec
 
 
 def test_a_joining_node_accepts_an_unknown_leader() -> None:
-    """It knows nobody; those who call it know the entry that added it."""
+    """It knows no members, but its callers know the entry that added it."""
     four = fresh(FOUR_17, members=())
     assert four.check(member_one(members=FIVE, index=0x17).hello(FOUR_17)) is None
 
@@ -313,7 +313,7 @@ def test_a_pending_id_change_is_a_transient_rejection() -> None:
 
 
 def test_a_replaced_member_is_a_transient_rejection() -> None:
-    """Its successor answers, until the change is complete and the old link ends."""
+    """Its successor responds until the change is complete and the old link closes."""
     one = member_one(members=(*FIRST, TWO_1E), index=0x1E)
     successor = Party(TWO_1E, members=(*FIRST, TWO_1E), index=0x1E)
     reply = successor.answer(one.hello(TWO))
@@ -347,7 +347,7 @@ def test_a_lost_disk_is_reported_by_the_dialling_node() -> None:
 
 
 def test_a_callers_hello_never_gets_a_member_replaced() -> None:
-    """Somebody's SELF_ADDRESS may be wrong: only what answers at the address counts."""
+    """A caller's SELF_ADDRESS may be wrong, so only replies from that address count."""
     one = member_one()
     assert kind_of(one.check(fresh(TWO).hello(ONE))) == RejectionKind.LOST_DISK
     assert not one.own_node.lost
@@ -374,7 +374,7 @@ def test_what_counts_as_a_lost_disk(what: str, two: Party, is_lost: bool) -> Non
 
 
 def test_a_member_that_was_added_later_notices_a_lost_disk_too() -> None:
-    """It may lead, and those who were first do not name it."""
+    """It may be the leader, although the initial members do not list it."""
     five = (*FIRST, FOUR_17)
     four = Party(FOUR_17, members=five, index=0x17, commit=0x17, uids=KNOWN, cluster_id="cluster-b")
     dial(four, fresh(TWO))
@@ -394,7 +394,7 @@ def test_a_replaced_member_is_not_lost_again() -> None:
 
 
 def test_a_node_that_lost_its_disk_is_excluded_until_replaced() -> None:
-    """Others, who do not know it yet, might believe its votes (§3.8)."""
+    """Otherwise members that do not know of the loss might count its votes (§3.8)."""
     one, two = member_one(), fresh(TWO)
     assert two.check(Party(THREE).hello(TWO)) is None
     dial(two, one)
@@ -406,7 +406,7 @@ def test_a_node_that_lost_its_disk_is_excluded_until_replaced() -> None:
 
 
 def test_an_excluded_receiver_does_not_exclude_its_caller() -> None:
-    """One that starts for the first time is not to blame for another's lost disk."""
+    """A new node must not be excluded because another one lost its disk."""
     two, three = fresh(TWO), fresh(THREE, uid="uid-3")
     dial(two, member_one())
     assert two.known.exclusion
@@ -452,7 +452,7 @@ def test_a_rolled_back_removal_restores_the_member() -> None:
 
 
 def test_the_recovered_membership_marks_no_member_as_leaving() -> None:
-    """The first members of long ago are not dialled again at every start."""
+    """Initial members that were removed long ago are not dialled at every start."""
     one = Party(ONE, members=(ONE, FOUR_17), index=0x20)
     assert one.known.peers == (FOUR_17,)
     assert not one.known.knows(TWO)
@@ -503,7 +503,7 @@ ONE_A = NodeId(f"{ONE}#a")
             None,
         ),
         ("we know nobody, and it is behind, too", Party(ONE, members=()), Party(TWO), None),
-        ("never a member", member_one(), Party(FOUR), RejectionKind.STRANGER),
+        ("never a member", member_one(), Party(FOUR), RejectionKind.NOT_A_MEMBER),
     ],
     ids=lambda value: value.replace(" ", "-") if isinstance(value, str) else "",
 )
@@ -528,7 +528,7 @@ READDED = (ONE, THREE, TWO_1E)
 
 
 def test_a_removed_node_hears_that_its_place_is_taken() -> None:
-    """To add its address again would be refused."""
+    """Adding its address again would fail."""
     two = Party(TWO, commit=0x0F)
     check = member_one(members=READDED, index=0x1E, uids=KNOWN | {TWO_1E: "uid-other"})
     rejection = dial(two, check)
@@ -576,7 +576,7 @@ def test_other_removed_nodes_do_not_start_over(what: str, one: dict[str, object]
 
 @pytest.mark.parametrize("assigned", ["", TWO, FOUR_17, "localhost:8002#f", "nonsense#"])
 def test_only_a_later_id_at_its_own_address_makes_a_node_start_over(assigned: str) -> None:
-    """Whatever a peer says; without one it has only been removed."""
+    """Without such an id the node is only removed, whatever the peer sends."""
     two = Party(NodeId(f"{TWO}#10"), members=(ONE, THREE), index=0x17, commit=0x17)
     reply = member_one(members=READDED, index=0x1E).answer(two.hello(ONE))
     two.handshake.check_reply(ONE, msgspec.structs.replace(reply, assigned=assigned))
@@ -619,9 +619,9 @@ def test_a_removed_node_starts_over_after_all_its_peers_changed_ids() -> None:
 
 
 def test_a_node_resumes_if_its_removal_is_rolled_back() -> None:
-    """A peer that has just started knows no more of a removal than that its log has it."""
+    """A peer that has just started does not know yet that the removal is committed."""
     one, two = member_one(members=(ONE, THREE), index=0x0A, commit=0x09), fresh(TWO, uid="uid-2")
-    assert kind_of(dial(two, one)) == RejectionKind.STRANGER
+    assert kind_of(dial(two, one)) == RejectionKind.NOT_A_MEMBER
     assert two.known.exclusion
     one.known.set(Index(0), FIRST)
     assert dial(two, one) is None
@@ -646,7 +646,7 @@ def test_a_lagging_peer_cannot_undo_a_committed_removal(
 
 def test_a_peer_with_an_empty_log_causes_no_pause() -> None:
     four = fresh(FOUR, cluster_id="cluster-a")
-    assert kind_of(dial(four, fresh(ONE))) == RejectionKind.STRANGER
+    assert kind_of(dial(four, fresh(ONE))) == RejectionKind.NOT_A_MEMBER
     assert four.known.exclusion == ""
 
 
@@ -676,7 +676,7 @@ def test_transient_rejections_are_not_reported() -> None:
 
 
 def test_not_ready_is_reported_if_it_persists() -> None:
-    """Where certificates prove no more than an address; nobody leads either of them."""
+    """Certificates prove only an address here, and neither node has a leader."""
     four, one = Party(FOUR_17, FIVE, index=0x17, commit=0x18), member_one()
     for waited_s, told in ((1.0, 0), (11.0, 1)):
         four.own_node.has_waited_s = waited_s
