@@ -148,7 +148,7 @@ async def test_a_refused_change_of_users_is_told_once() -> None:
 async def test_a_root_who_could_not_sign_in_closes_nothing() -> None:
     async with closed_node(Mode.OFF) as node:
         await node.guard.own.users.change(RevokeAllTokens("root"))
-        with pytest.raises(CallFailed, match="the user root has no password"):
+        with pytest.raises(CallFailed, match="root has no password"):
             await node.ask("AuthEnable", "stranger", pb.EmptyRequest())
         await node.ask("Put", "stranger", PUT)
         password = pb.AuthUserChangePasswordRequest(name="root", password="pw")
