@@ -44,7 +44,14 @@ from kvorum.rest.asgi import (
     encode_json,
 )
 from kvorum.rest.errors import ErrorContext, problem_response
-from kvorum.rest.headers import REVISION_MAX, parse_idempotency_key, preconditions
+from kvorum.rest.headers import (
+    REVISION_MAX,
+    check_json_type,
+    is_raw,
+    parse_idempotency_key,
+    parse_media_type,
+    preconditions,
+)
 from kvorum.rest.json_body import decode_body
 from kvorum.rest.keys import (
     authorize_write,
@@ -66,14 +73,24 @@ from kvorum.rest.ranges import (
 )
 from kvorum.rest.schemas import PAGE_LIMIT, BatchBody, NodeResponse, PutBody, SwapBody, TxnBody
 from kvorum.rest.txn import BRANCH_RAN, batch_response, parse_batch, parse_txn, txn_response
-from kvorum.rest.types import KeyWrite, Listing, ListQuery, ParsedRequest, RestOptions, TxnRequest
-from kvorum.rest.urls import KEY_ROUTE, Query, percent_decode, select
+from kvorum.rest.types import (
+    KeyWrite,
+    Listing,
+    ListQuery,
+    NewValue,
+    ParsedHead,
+    ParsedRequest,
+    RestOptions,
+    TxnRequest,
+)
+from kvorum.rest.urls import KEY_ROUTE, Query, check_length, percent_decode, select
 from kvorum.telemetry.spans import Admission, RequestSpans
 
 HEADS_MAX: Final = 1024
 """The number of cached header blocks. Each Content-Length makes a different block."""
 HEAD_BYTES_MAX: Final = 1024
-"""The size limit of a header block, without credentials, request id and preconditions."""
+"""The size limit of a header block, without its variable headers."""
+_BLOCK_BYTES_MAX: Final = 8 * HEAD_BYTES_MAX
 SPLIT_BODY_BYTES_MAX: Final = 64 << 10
 """The largest body that is awaited if it does not arrive together with the headers."""
 
@@ -87,26 +104,23 @@ _OTHER_LINE: Final = re.compile(
 _METHODS: Final = {name.encode(): name for name in ("GET", "PUT", "POST", "PATCH", "DELETE")}
 _HEADER: Final = re.compile(rb"([A-Za-z-]+): ?([\x21-\x7e](?:[\x20-\x7e]*[\x21-\x7e])?)")
 _VARIABLE_HEADER: Final = re.compile(
-    rb"\n(authorization|idempotency-key|if-match|if-none-match): ?"
+    rb"\n(authorization|idempotency-key|if-match|if-none-match"
+    rb"|x-[a-z0-9-]+|forwarded|via|traceparent|tracestate): ?"
     rb"([\x21-\x7e][\x20-\x7e]*+)(?<! )\r(?=\n)",
     re.IGNORECASE,
 )
-"""Headers that differ between users or requests. They are removed before the cache lookup."""
+"""Headers that differ between users or requests, which are removed before the cache lookup.
+
+The second group is added by proxies and tracing libraries, and means nothing to this API.
+"""
 _UNCACHEABLE: Final = re.compile(rb"authorization|idempotency-key|traceparent", re.IGNORECASE)
 _LENGTH: Final = re.compile(rb"0|[1-9][0-9]{0,8}")
-_ACCEPTED_VALUES: Final = {
-    b"accept": frozenset({b"*/*", b"application/json"}),
-    b"connection": frozenset({b"keep-alive", b"Keep-Alive"}),
-    b"content-type": frozenset({b"application/json"}),
-}
-_IGNORED_HEADERS: Final = frozenset(
-    {b"accept-encoding", b"accept-language", b"cache-control", b"pragma", b"user-agent"}
+_CONSTANT_HEADERS: Final = frozenset(
+    b"accept accept-encoding accept-language cache-control connection content-length content-type "
+    b"host pragma user-agent".split()
 )
-_UNSUPPORTED: Final = -1
+_UNSUPPORTED: Final = ParsedHead(-1)
 _SUCCESS: Final = Status.SUCCESS
-
-_Head = tuple[int, bytes, bytes, bytes, bytes]
-"""Content-Length (or ``_UNSUPPORTED``), Authorization, Idempotency-Key, If-Match, If-None-Match."""
 
 
 class Connection(Protocol):
@@ -137,11 +151,15 @@ class Connection(Protocol):
 class RequestParser:
     """A parser for the subset of HTTP/1.1 that the fast path serves."""
 
-    def __init__(self, serves_host: Callable[[bytes], bool] = bool) -> None:
+    def __init__(
+        self, serves_host: Callable[[bytes], bool] = bool, *, is_tracing: bool = True
+    ) -> None:
+        """Create a parser. With ``is_tracing``, it declines requests that have a trace context."""
         self.missing_bytes = 0
         """If :meth:`parse` returned None only because the body is incomplete, what it lacks."""
         self._serves_host = serves_host
-        self._heads: dict[bytes, _Head] = {}
+        self._is_tracing = is_tracing
+        self._heads: dict[bytes, ParsedHead] = {}
 
     def parse(self, data: bytes) -> ParsedRequest | None:
         """Return the request if ``data`` is exactly one complete, supported request."""
@@ -150,79 +168,80 @@ class RequestParser:
         if line is None:
             return None
         head_start = line.end() - 1  # The block starts with a line feed, as each header does.
-        body_start = data.find(b"\r\n\r\n", head_start - 1, head_start + 8 * HEAD_BYTES_MAX) + 4
+        body_start = data.find(b"\r\n\r\n", head_start - 1, head_start + _BLOCK_BYTES_MAX) + 4
         if body_start < 4:
             return None
         block = data[head_start:body_start]
-        length, authorization, request_id, if_match, if_none_match = self._heads.get(
-            block
-        ) or self._parse_head(block)
-        if length != len(data) - body_start:
-            self.missing_bytes = max(0, length - (len(data) - body_start))
+        head = self._heads.get(block) or self._parse_head(block)
+        if head.length != len(data) - body_start:
+            self.missing_bytes = max(0, head.length - (len(data) - body_start))
             return None
         if line.re is _KEY_LINE:
-            verb, key, query = line.groups(b"")
-            method, route = _METHODS[verb], KEY_ROUTE
-        else:
-            path, query = line.groups(b"")
-            method, route, key = "POST" if path else "GET", path.decode() or "/keys", b""
-        body = data[body_start:]
-        return ParsedRequest(
-            method, route, body, key, query, authorization, request_id, if_match, if_none_match
-        )
+            method, key, query = line.groups(b"")
+            return ParsedRequest(_METHODS[method], KEY_ROUTE, head, data[body_start:], key, query)
+        path, query = line.groups(b"")
+        if path:
+            return ParsedRequest("POST", path.decode(), head, data[body_start:])
+        return ParsedRequest("GET", "/keys", head, data[body_start:], b"", query)
 
-    def _parse_head(self, block: bytes) -> _Head:
+    def _parse_head(self, block: bytes) -> ParsedHead:
         parts = _VARIABLE_HEADER.split(block)
         constant = b"".join(parts[::3])
-        known = self._heads.get(constant)
-        if known is not None and not any(known[1:]):
-            length = known[0]
-        elif len(constant) > HEAD_BYTES_MAX or _UNCACHEABLE.search(constant):
-            length = _UNSUPPORTED
-        else:
-            length = self._body_length(constant)
-            self._cache(constant, (length, b"", b"", b"", b""))
+        head = self._heads.get(constant)
+        if head is None or head.authorization:
+            if len(constant) > HEAD_BYTES_MAX or _UNCACHEABLE.search(constant):
+                return _UNSUPPORTED
+            head = self._cache(constant, self._parse_constant(constant))
         values = {parts[at].lower(): parts[at + 1] for at in range(1, len(parts), 3)}
-        authorization = values.get(b"authorization", b"")
-        head = (
-            length if len(values) == len(parts) // 3 else _UNSUPPORTED,
-            authorization,
+        is_repeated = len(values) < len(parts) // 3
+        if head is _UNSUPPORTED or is_repeated or (self._is_tracing and b"traceparent" in values):
+            return _UNSUPPORTED
+        head = ParsedHead(
+            head.length,
+            head.content_type,
+            head.accept,
+            values.get(b"authorization", b""),
             values.get(b"idempotency-key", b""),
             values.get(b"if-match", b""),
             values.get(b"if-none-match", b""),
         )
         # A token may be cached, but a password would stay in memory for as long as the node runs.
-        if head[0] >= 0 and len(values) == 1 and authorization.startswith(b"Bearer "):
+        if len(values) == 1 and head.authorization.startswith(b"Bearer "):
             self._cache(block, head)
         return head
 
-    def _cache(self, block: bytes, head: _Head) -> None:
+    def _cache(self, block: bytes, head: ParsedHead) -> ParsedHead:
         if len(self._heads) >= HEADS_MAX:
             self._heads.clear()
         self._heads[block] = head
+        return head
 
-    def _body_length(self, block: bytes) -> int:
-        """Validate a header block and return the body's length, or ``_UNSUPPORTED``.
+    def _parse_constant(self, block: bytes) -> ParsedHead:
+        """Validate the headers that a client repeats with every request.
 
         Transfer-Encoding is unsupported, so no Content-Length means no body (RFC 9112 §6.3).
         """
-        if not block.endswith(b"\r\n\r\n"):
-            return _UNSUPPORTED
-        length, seen = 0, set[bytes]()
-        for text in block[1:-4].split(b"\r\n"):
+        values: dict[bytes, bytes] = {}
+        for text in block.removesuffix(b"\r\n\r\n")[1:].split(b"\r\n"):
             header = _HEADER.fullmatch(text)
-            if header is None or header[1].lower() in seen:
+            if header is None or header[1].lower() in values:
                 return _UNSUPPORTED
-            name, value = header[1].lower(), header[2]
-            seen.add(name)
-            if name == b"content-length" and _LENGTH.fullmatch(value):
-                length = int(value)
-            elif name == b"host":
-                if not self._serves_host(value):
-                    return _UNSUPPORTED
-            elif name not in _IGNORED_HEADERS and value not in _ACCEPTED_VALUES.get(name, ()):
-                return _UNSUPPORTED
-        return length if b"host" in seen else _UNSUPPORTED
+            values[header[1].lower()] = header[2]
+        length = values.get(b"content-length", b"0")
+        if not (
+            values.keys() <= _CONSTANT_HEADERS
+            and _LENGTH.fullmatch(length)
+            and values.get(b"connection", b"keep-alive").lower() == b"keep-alive"
+            and b"host" in values
+            and self._serves_host(values[b"host"])
+        ):
+            return _UNSUPPORTED
+        content_type, accept = values.get(b"content-type", b""), values.get(b"accept", b"")
+        return ParsedHead(
+            int(length),
+            b"" if content_type == JSON_TYPE else content_type,
+            b"" if accept in (JSON_TYPE, b"*/*") else accept,
+        )
 
 
 # --- Formatting ------------------------------------------------------------------------
@@ -285,7 +304,7 @@ class ResponseTemplates:
 
     def format(self, response: EncodedResponse, *, last: bool) -> bytes:
         """Format any response. ``last`` adds ``Connection: close``."""
-        if response.status == 200 and not response.headers and not last:
+        if response.status == 200 and not response.headers and not last:  # Always JSON.
             return b"%s%d\r\n\r\n%s" % (self._head, len(response.body), response.body)
         headers = [*self._default_headers, *response.all_headers()]
         if last and CLOSE not in response.headers:
@@ -336,7 +355,7 @@ class FastRequest(ABC):
 
     def __init__(self, parsed: ParsedRequest) -> None:
         self.method, self.route, self.raw_key = parsed.method, parsed.route, parsed.key
-        key = parsed.idempotency_key
+        key = parsed.head.idempotency_key
         self.request_id = parse_idempotency_key(key) if key else ""
         self.result: Any = None
         self.error: Exception | None = None
@@ -394,12 +413,12 @@ class FastRequest(ABC):
 
 
 class _Read(FastRequest):
-    __slots__ = ("_if_none_match", "_is_stale", "_key")
+    __slots__ = ("_head", "_is_stale", "_key")
 
     def __init__(self, parsed: ParsedRequest, key: bytes) -> None:
         super().__init__(parsed)
         self._key, self._is_stale = key, parsed.query == b"consistency=stale"
-        self._if_none_match = parsed.if_none_match
+        self._head = parsed.head
 
     def _submit(self, kv: KvService, *, is_retryable: bool) -> None:  # noqa: ARG002
         if self._is_stale:
@@ -408,10 +427,11 @@ class _Read(FastRequest):
             kv.get_for(self, self.request_id, self._key)
 
     def from_template(self, templates: ResponseTemplates) -> bytes:
-        return b"" if self._if_none_match else templates.read(self.result)
+        return b"" if self._head.accept or self._head.if_none_match else templates.read(self.result)
 
     def response(self) -> EncodedResponse:
-        return read_response(self.kv, self._key, self.result, b"", self._if_none_match)
+        head = self._head
+        return read_response(self.kv, self._key, self.result, head.accept, head.if_none_match)
 
 
 class _Write(FastRequest):
@@ -496,6 +516,9 @@ class _Txn(FastRequest):
 
 def prepare_request(parsed: ParsedRequest, options: RestOptions) -> FastRequest | None:
     """Validate a request. Return None or raise to leave it to Litestar."""
+    content_type = parsed.head.content_type
+    if content_type and not (parsed.method == "PUT" and is_raw(content_type)):
+        check_json_type(content_type)
     if parsed.key:
         key = percent_decode(parsed.key, "key")
         if len(key) > options.key_bytes_max:
@@ -512,17 +535,17 @@ def prepare_request(parsed: ParsedRequest, options: RestOptions) -> FastRequest 
 def _prepare_write(parsed: ParsedRequest, key: bytes, value_bytes_max: int) -> FastRequest | None:
     method, body, new, expected = parsed.method, parsed.body, None, None
     if method == "PATCH":
-        is_conditional = parsed.if_match or parsed.if_none_match  # That needs a read first.
+        is_conditional = (
+            parsed.head.if_match or parsed.head.if_none_match
+        )  # That needs a read first.
         if is_conditional or len(body) > SwapBody.bytes_max(value_bytes_max):
             return None
         new, expected = swap_values(decode_body(body, SwapBody), value_bytes_max)
     elif method != "DELETE":
-        if len(body) > value_bytes_max and len(body) > PutBody.bytes_max(value_bytes_max):
-            return None
-        new = parse_put(body, value_bytes_max)
+        new = _new_value(body, parsed.head.content_type, value_bytes_max)
     elif body:
         return None
-    if not (parsed.query or parsed.if_match or parsed.if_none_match):
+    if not (parsed.query or parsed.head.if_match or parsed.head.if_none_match):
         return _Write(parsed, KeyWrite(key, new, expected))
     query = Query(parsed.query)
     previous = query.flag("previous")
@@ -531,9 +554,18 @@ def _prepare_write(parsed: ParsedRequest, key: bytes, value_bytes_max: int) -> F
         new = with_lifetime(
             new, None if lease is None else lease.decode(), query.seconds("ttlSeconds")
         )
-    conditions = preconditions(key, parsed.if_match, parsed.if_none_match)
+    conditions = preconditions(key, parsed.head.if_match, parsed.head.if_none_match)
     write = KeyWrite(key, new, expected, conditions, previous)
     return None if query.unread else _Write(parsed, write)
+
+
+def _new_value(body: bytes, content_type: bytes, value_bytes_max: int) -> NewValue:
+    if content_type and is_raw(content_type):
+        check_length(body, "the body", value_bytes_max)
+        return NewValue(body, parse_media_type(content_type, "Content-Type"))
+    if len(body) > value_bytes_max:
+        check_length(body, "the body", PutBody.bytes_max(value_bytes_max))
+    return parse_put(body, value_bytes_max)
 
 
 def _prepare_page(parsed: ParsedRequest, key_bytes_max: int) -> FastRequest | None:
@@ -568,7 +600,7 @@ def _prepare_page(parsed: ParsedRequest, key_bytes_max: int) -> FastRequest | No
 def _prepare_txn(parsed: ParsedRequest, options: RestOptions) -> FastRequest | None:
     body = parsed.body
     is_too_large = len(body) > TxnBody.bytes_max(options.value_bytes_max)
-    if is_too_large or parsed.if_match or parsed.if_none_match:
+    if is_too_large or parsed.head.if_match or parsed.head.if_none_match:
         return None
     if parsed.route == "/batch":
         return _Txn(parsed, TxnRequest((), parse_batch(decode_body(body, BatchBody), options), ()))
@@ -597,7 +629,7 @@ class FastPath:
         self._observer = observer
         self._call_soon = call_soon
         self._spans = spans
-        self._parser = RequestParser(options.browsers.serves)
+        self._parser = RequestParser(options.browsers.serves, is_tracing=spans is not None)
         self._split_bytes_max = min(SPLIT_BODY_BYTES_MAX, options.value_bytes_max)
         self._templates = ResponseTemplates()
         self._finished: list[FastRequest] = []
@@ -615,8 +647,8 @@ class FastPath:
         if request is None:
             return False
         caller = connection.caller
-        if caller.authorization != parsed.authorization:
-            caller = connection.caller = replace(caller, authorization=parsed.authorization)
+        if caller.authorization != parsed.head.authorization:
+            caller = connection.caller = replace(caller, authorization=parsed.head.authorization)
         if self._spans is not None:
             connection.admission = self._spans.admit(())  # There is no traceparent header.
             if connection.admission is not None:

@@ -26,18 +26,27 @@ class RestOptions(Struct, frozen=True, kw_only=True):
     """Whether the peer port accepts unauthenticated connections."""
 
 
+class ParsedHead(Struct, frozen=True, gc=False):
+    """The headers that the fast path uses. ``content_type`` and ``accept`` are empty if usual."""
+
+    length: int
+    content_type: bytes = b""
+    accept: bytes = b""
+    authorization: bytes = b""
+    idempotency_key: bytes = b""
+    if_match: bytes = b""
+    if_none_match: bytes = b""
+
+
 class ParsedRequest(Struct, frozen=True, gc=False):
     """A request that the fast path has parsed. ``key`` and ``query`` are still percent-encoded."""
 
     method: str
     route: str
+    head: ParsedHead
     body: bytes
     key: bytes = b""
     query: bytes = b""
-    authorization: bytes = b""
-    idempotency_key: bytes = b""
-    if_match: bytes = b""
-    if_none_match: bytes = b""
 
 
 class NewValue(Struct, frozen=True, gc=False):

@@ -6,7 +6,7 @@ from kvorum.errors import OutcomeUnknown
 from kvorum.mvcc.types import Status
 from kvorum.node.service import KvService
 from kvorum.rest.fastpath import Connection, FastRequest, prepare_request
-from kvorum.rest.types import ParsedRequest
+from kvorum.rest.types import ParsedHead, ParsedRequest
 from kvorum.rest.urls import KEY_ROUTE
 from tests.unit.node.fakes import STAMP, Bench, batch, entry, outcome, put_command
 from tests.unit.rest.conftest import OPTIONS
@@ -23,7 +23,9 @@ class SilentService:
 
 
 def waiting_at(answers: list[FastRequest]) -> FastRequest:
-    request = prepare_request(ParsedRequest("PUT", KEY_ROUTE, b'{"value":1}', b"k"), OPTIONS)
+    request = prepare_request(
+        ParsedRequest("PUT", KEY_ROUTE, ParsedHead(11), b'{"value":1}', b"k"), OPTIONS
+    )
     assert request is not None
     connection = cast("Connection", cast("Any", None))
     request.start(cast("KvService", SilentService()), connection, answers.append)

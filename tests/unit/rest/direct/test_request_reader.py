@@ -6,10 +6,9 @@ import httptools
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from msgspec.structs import replace
 
 from kvorum.rest.fastpath import HEAD_BYTES_MAX, HEADS_MAX, RequestParser
-from kvorum.rest.types import ParsedRequest
+from kvorum.rest.types import ParsedHead, ParsedRequest
 
 HOST = b"Host: k\r\n"
 CURL = b"Host: localhost:8081\r\nUser-Agent: curl/8.5.0\r\nAccept: */*\r\n"
@@ -24,8 +23,10 @@ def request(
     return b"%s %s HTTP/1.1\r\n%s\r\n%s" % (method, target, head, body)
 
 
-def of_key(method: str, key: bytes, body: bytes = b"", query: bytes = b"") -> ParsedRequest:
-    return ParsedRequest(method, "/key/{key}", body, key, query)
+def of_key(
+    method: str, key: bytes, body: bytes = b"", query: bytes = b"", **head: bytes
+) -> ParsedRequest:
+    return ParsedRequest(method, "/key/{key}", ParsedHead(len(body), **head), body, key, query)
 
 
 @pytest.mark.parametrize(
@@ -46,11 +47,17 @@ def of_key(method: str, key: bytes, body: bytes = b"", query: bytes = b"") -> Pa
         ),
         (
             request(b"Idempotency-Key: a\r\n" + HOST + b'if-match:"1"\r\n' + LENGTH, body=BODY),
-            replace(of_key("PUT", b"colour", BODY), idempotency_key=b"a", if_match=b'"1"'),
+            of_key("PUT", b"colour", BODY, idempotency_key=b"a", if_match=b'"1"'),
         ),
         (
             request(HOST + b"Authorization: Bearer t\r\nIf-None-Match: *\r\n", method=b"GET"),
-            replace(of_key("GET", b"colour"), authorization=b"Bearer t", if_none_match=b"*"),
+            of_key("GET", b"colour", authorization=b"Bearer t", if_none_match=b"*"),
+        ),
+        (
+            request(
+                HOST + b"X-Forwarded-For: ::1\r\nAccept: image/png\r\nVia: 1.1 a\r\n", method=b"GET"
+            ),
+            of_key("GET", b"colour", accept=b"image/png"),
         ),
         (request(HOST, method=b"DELETE"), of_key("DELETE", b"colour")),
         (request(HOST + LENGTH, body=BODY, method=b"PATCH"), of_key("PATCH", b"colour", BODY)),
@@ -60,17 +67,25 @@ def of_key(method: str, key: bytes, body: bytes = b"", query: bytes = b"") -> Pa
         ),
         (
             request(HOST + LENGTH, body=BODY, method=b"POST", target=b"/txn"),
-            ParsedRequest("POST", "/txn", BODY),
+            ParsedRequest("POST", "/txn", ParsedHead(len(BODY)), BODY),
         ),
         (
             request(CURL + JSON + LENGTH, body=BODY, method=b"POST", target=b"/batch"),
-            ParsedRequest("POST", "/batch", BODY),
+            ParsedRequest("POST", "/batch", ParsedHead(len(BODY)), BODY),
         ),
-        (request(HOST, method=b"GET", target=b"/keys"), ParsedRequest("GET", "/keys", b"")),
-        (request(HOST, method=b"GET", target=b"/keys?"), ParsedRequest("GET", "/keys", b"")),
+        (
+            request(HOST, method=b"GET", target=b"/keys"),
+            ParsedRequest("GET", "/keys", ParsedHead(0), b""),
+        ),
+        (
+            request(HOST, method=b"GET", target=b"/keys?"),
+            ParsedRequest("GET", "/keys", ParsedHead(0), b""),
+        ),
         (
             request(HOST, method=b"GET", target=b"/keys?prefix=a%2Fb/c&limit=3&reverse"),
-            ParsedRequest("GET", "/keys", b"", query=b"prefix=a%2Fb/c&limit=3&reverse"),
+            ParsedRequest(
+                "GET", "/keys", ParsedHead(0), b"", query=b"prefix=a%2Fb/c&limit=3&reverse"
+            ),
         ),
     ],
 )
@@ -111,9 +126,8 @@ def test_plain_requests_are_read_also_when_their_head_is_known(
         pytest.param(request(HOST + b"Idempotency-Key:\r\n"), id="an empty id"),
         pytest.param(request(b"Host: k\nIf-Match: *\r\n"), id="a condition after a bare line feed"),
         pytest.param(request(HOST + b"Prefer: respond-async\r\n", method=b"GET"), id="a wish"),
-        pytest.param(request(HOST + b"Accept: image/png\r\n", method=b"GET"), id="another type"),
         pytest.param(request(HOST + b"Traceparent: 00\r\n", method=b"GET"), id="a trace"),
-        pytest.param(request(HOST + b"X-What: ever\r\n", method=b"GET"), id="who knows"),
+        pytest.param(request(HOST + b"What: ever\r\n", method=b"GET"), id="who knows"),
         pytest.param(request(HOST + b" folded: 1\r\n", method=b"GET"), id="a folded line"),
         pytest.param(request(HOST + b"Pragma : x\r\n", method=b"GET"), id="blank before the colon"),
         pytest.param(request(HOST + b"Pragma: a\x00b\r\n", method=b"GET"), id="a NUL"),
@@ -130,6 +144,11 @@ def test_whatever_is_special_is_left_to_others(data: bytes) -> None:
     requests = RequestParser()
     assert requests.parse(data) is None
     assert requests.parse(data) is None
+
+
+def test_a_trace_context_is_ignored_without_tracing() -> None:
+    data = request(HOST + b"Traceparent: 00\r\n", method=b"GET")
+    assert RequestParser(is_tracing=False).parse(data) == of_key("GET", b"colour")
 
 
 def test_more_heads_than_are_remembered_do_no_harm() -> None:
@@ -209,7 +228,7 @@ def test_a_parser_agrees(
     url: Any = httptools.parse_url(seen.url)
     assert (parser.get_method().decode(), url.path, seen.body) == (plain.method, path, plain.body)
     assert (url.query or b"", url.fragment) == (plain.query, None)
-    variable = {b"idempotency-key": plain.idempotency_key, b"if-match": plain.if_match}
+    variable = {b"idempotency-key": plain.head.idempotency_key, b"if-match": plain.head.if_match}
     allowed = {b"host", b"content-length", b"accept", b"connection", b"pragma", b"cache-control"}
     assert seen.headers.keys() <= allowed | {b"user-agent", b"content-type", *variable}
     assert {name: seen.headers.get(name, b"") for name in variable} == variable
