@@ -1,18 +1,18 @@
-# One kvorum node, and the command line. `make image` builds it with Docker (BuildKit), Podman or
-# Buildah. Behind a proxy with a package index or certificates of its own, hand pip's settings in
-# as secrets, which stay out of the image:
+# The kvorum server and command line. `make image` builds it with Docker (BuildKit), Podman or
+# Buildah. To use a private package index or CA, pass pip's settings as build secrets, which are
+# not stored in the image:
 #   deploy/image/build.sh --secret id=pip.conf,src=/etc/pip.conf --secret id=ca.crt,src=…
 #
-# Debian and its own Python: small, and security updates come from one place. Pin the digest of
-# BASE where builds must repeat themselves: --build-arg BASE=debian:trixie-slim@sha256:…
+# The image uses Debian's Python, so it is small and gets security updates from one source. For
+# reproducible builds, pin the base image: --build-arg BASE=debian:trixie-slim@sha256:…
 ARG BASE=debian:trixie-slim
 
-# What builds and what runs share, so that the environment fits in both.
+# The base of both the builder and the final image, so that the virtual environment works in both.
 FROM ${BASE} AS python
 ARG DEBIAN_FRONTEND=noninteractive
-# The standard library is compiled anew because Debian's bytecode is valid by time of change, and
-# reproducible builds set that. Caches, logs and backups of lists hold times as well.
-# hadolint ignore=DL3008 # security updates shall come in; the base's digest decides the rest
+# Recompile the standard library: Debian's bytecode is validated by modification time, which
+# reproducible builds reset. Remove caches, logs and list backups, which also contain timestamps.
+# hadolint ignore=DL3008 # unpinned to get security updates
 RUN apt-get update \
     && apt-get install --yes --no-install-recommends ca-certificates python3 tini \
     && PYTHONHASHSEED=0 python3 -m compileall -q -f --invalidation-mode unchecked-hash \
@@ -24,7 +24,7 @@ RUN apt-get update \
 FROM python AS builder
 ARG DEBIAN_FRONTEND=noninteractive
 WORKDIR /build
-# hadolint ignore=DL3008 # as above; nothing of this stage but /opt/kvorum is kept
+# hadolint ignore=DL3008 # as above; only /opt/kvorum is copied from this stage
 RUN apt-get update \
     && apt-get install --yes --no-install-recommends binutils python3-venv \
     && rm -rf /var/lib/apt/lists/* \
@@ -32,8 +32,9 @@ RUN apt-get update \
     && python3 -m venv --without-pip /opt/kvorum
 ENV PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_NO_CACHE_DIR=1 PIP_NO_INPUT=1 PIP_NO_COMPILE=1
 
-# Wheels only: where one is missing for a platform the build fails instead of calling a compiler.
-# The lock is complete, so nothing is resolved: an old pip would look for what is newer today.
+# Install only wheels, so that a missing one fails the build instead of invoking a compiler. The
+# lock file is complete, so skip dependency resolution, in which an old pip would look for newer
+# releases.
 COPY requirements-runtime.lock requirements.lock ./
 RUN --mount=type=secret,id=pip.conf,target=/etc/pip.conf \
     --mount=type=secret,id=ca.crt,target=/run/secrets/ca.crt \
@@ -42,7 +43,7 @@ RUN --mount=type=secret,id=pip.conf,target=/etc/pip.conf \
     && venv/bin/pip --python /opt/kvorum/bin/python install --quiet --no-deps --only-binary :all: \
         --require-hashes -r requirements-runtime.lock
 
-# COMPILED=1 makes nodes faster, and the build some minutes longer: docs/install.md.
+# COMPILED=1 makes nodes faster and adds a few minutes to the build. See docs/install.md.
 ARG COMPILED=0
 # hadolint ignore=DL3008 # as above
 RUN --mount=type=secret,id=pip.conf,target=/etc/pip.conf \
@@ -59,14 +60,13 @@ RUN --mount=type=secret,id=pip.conf,target=/etc/pip.conf \
 COPY pyproject.toml setup.py README.md LICENSE ./
 COPY service service
 ARG SOURCE_DATE_EPOCH=0
-# By name and from a directory, so that no path of this stage is noted.
+# Install by name from a directory, so that the metadata records no path of this stage.
 RUN KVORUM_COMPILE=$COMPILED KVORUM_COMPILE_FOR=/opt/kvorum/bin/python \
     venv/bin/pip wheel --quiet --no-index --no-deps --no-build-isolation --wheel-dir dist . \
     && venv/bin/pip --python /opt/kvorum/bin/python install --quiet --no-index --no-deps \
         --find-links dist kvorum
-# Only what a node runs with: one command; no type stubs, sources of extensions, source maps,
-# debug information or tests. Bytecode is never checked against its source, so that it is valid
-# whatever times the files get.
+# Keep only what a node needs at run time: remove other commands, type stubs, extension sources,
+# source maps, debug symbols and tests. The bytecode is unchecked, so file timestamps do not matter.
 WORKDIR /opt/kvorum
 RUN find bin -mindepth 1 ! -name 'python*' ! -name kvorum -delete \
     && find lib -type f -regextype posix-extended -regex '.*\.(pyi|pyx|pxd|pxi|c|h|cc|hpp|map)' \
@@ -97,8 +97,8 @@ VOLUME ["/var/lib/kvorum"]
 WORKDIR /
 USER 10001:10001
 STOPSIGNAL SIGTERM
-# Liveness: what runs containers may restart an unhealthy one, and a node without a quorum must
-# not be. Kubernetes has probes of its own and ignores this.
+# Check liveness only: a runtime may restart unhealthy containers, and a node without a quorum must
+# not be restarted. Kubernetes ignores this and uses its own probes.
 HEALTHCHECK --interval=10s --timeout=3s --start-period=120s --retries=3 \
     CMD ["kvorum-healthcheck"]
 ENTRYPOINT ["/usr/bin/tini", "--", "kvorum"]

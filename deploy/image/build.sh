@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Build the image with docker, podman or buildah, whichever is there (ENGINE=… chooses), as
-# IMAGE (default: kvorum:<version>). Further arguments go to the engine's build command.
+# Build the image with docker, podman or buildah, whichever is found first (override with ENGINE),
+# and tag it as IMAGE (default: kvorum:<version>). Arguments are passed to the build command.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -31,18 +31,18 @@ options=(
 )
 case ${engine##*/} in
   docker) command=(docker build) ;;
-  # Docker's format, for OCI's knows no health check; all files get one time of change.
+  # Use Docker's format, because OCI has no health check. Give all files the same timestamp.
   podman) command=(podman build --format docker --timestamp "$epoch") ;;
   buildah) command=(buildah build --layers --format docker --timestamp "$epoch") ;;
   '')
-    echo "image: docker, podman or buildah is needed, and none is on the PATH" >&2
+    echo "image: no container engine found on the PATH; install docker, podman or buildah" >&2
     exit 1
     ;;
   *)
-    echo "image: ENGINE=$engine is none of docker, podman, buildah" >&2
+    echo "image: ENGINE=$engine is not supported; use docker, podman or buildah" >&2
     exit 1
     ;;
 esac
 
-echo "image: $image with ${command[*]}" >&2
+echo "image: building $image with ${command[*]}" >&2
 "${command[@]}" "${options[@]}" "$@" .

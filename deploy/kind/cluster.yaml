@@ -1,4 +1,4 @@
-# Three workers in three zones, so that the chart spreads its pods as it would in a data centre.
+# Three workers in three zones, so that the chart spreads its pods as it would in production.
 kind: Cluster
 apiVersion: kind.x-k8s.io/v1alpha4
 nodes:

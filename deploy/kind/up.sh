@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# From nothing to three kvorum nodes with Prometheus and Grafana on kind. May be run again: it keeps
-# what is there and brings it up to date. Needs kind, kubectl, helm, and docker or podman.
+# Deploy three kvorum nodes with Prometheus and Grafana on kind. Running it again updates the
+# existing cluster. Requires kind, kubectl, helm, and docker or podman.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)
@@ -17,11 +17,11 @@ step() {
 on_exit() {
   local code=$?
   [ -z "$archive" ] || rm -f "$archive"
-  [ "$code" -eq 0 ] || echo "kind: FAILED: $current (see above; run it again when that is mended)" >&2
+  [ "$code" -eq 0 ] || echo "kind: FAILED: $current (fix the error above and run this again)" >&2
 }
 trap on_exit EXIT
 
-# Never another cluster than this one, whatever the current context is.
+# Always use the kind cluster, regardless of the current context.
 kubectl_here() { kubectl --context "kind-$cluster" "$@"; }
 helm_here() { helm --kube-context "kind-$cluster" --namespace kvorum "$@"; }
 
@@ -42,7 +42,7 @@ check_programs() {
   need "${engine:-docker}" "https://docs.docker.com/get-docker/, or podman"
   [ "$missing" -eq 0 ] || exit 1
   "$engine" info >/dev/null 2>&1 || {
-    echo "  $engine does not answer: is it running, and may you use it? Try: $engine info" >&2
+    echo "  $engine is not responding. Check that it is running and that you have permission to use it: $engine info" >&2
     exit 1
   }
   [ "$engine" != podman ] || export KIND_EXPERIMENTAL_PROVIDER=podman
@@ -52,13 +52,13 @@ create_cluster() {
   local clusters
   clusters=$(kind get clusters)
   if grep -qx "$cluster" <<<"$clusters"; then
-    echo "  $cluster is there already" >&2
+    echo "  $cluster already exists" >&2
     return
   fi
   kind create cluster --name "$cluster" --config "$here/cluster.yaml" --wait "$wait"
 }
 
-# Tagged by its contents, so that a new build makes new pods and the same one does not.
+# Tag the image by its content, so that pods are replaced only if it has changed.
 build_image() {
   IMAGE=localhost/kvorum:kind ENGINE=$engine "$root/deploy/image/build.sh"
   local id
@@ -79,7 +79,7 @@ install_chart() {
     --set-string "image.tag=$tag" --wait --timeout "$wait"
 }
 
-# Server-side: dashboards are too large for the annotation that a client-side apply leaves behind.
+# Apply server-side: the dashboards are too large for the last-applied-configuration annotation.
 apply() { kubectl_here apply --server-side --force-conflicts --filename "${1:--}"; }
 
 configmap() {
@@ -106,43 +106,43 @@ wait_for_monitoring() {
   done
 }
 
-step "1/8 looking for kind, kubectl, helm, docker or podman"
+step "1/8 checking for kind, kubectl, helm, docker or podman"
 check_programs
-step "2/8 the Kubernetes cluster $cluster: one control plane, three workers (a minute or two)"
+step "2/8 creating the Kubernetes cluster $cluster: one control plane, three workers (a minute or two)"
 create_cluster
 step "3/8 building the image with $engine"
 build_image
 step "4/8 loading localhost/kvorum:$tag into the cluster"
 load_image
-step "5/8 namespaces, with restricted pod security"
+step "5/8 creating namespaces with restricted pod security"
 apply "$here/namespaces.yaml"
 step "6/8 installing the chart: three nodes (waits until they are ready, at most $wait)"
 install_chart
 step "7/8 installing Prometheus and Grafana (at most $wait each)"
 install_monitoring
 wait_for_monitoring
-step "8/8 put, get, compare-and-set, watch, delete through the Service (helm test)"
+step "8/8 testing put, get, compare-and-set, watch, delete through the Service (helm test)"
 helm_here test kvorum --logs --timeout "$wait"
 
 cat <<END
 
-Three nodes run. Ways in, each in a terminal of its own:
+Three nodes are running. To connect, run each command in its own terminal:
 
   kubectl --context kind-$cluster --namespace kvorum port-forward service/kvorum 8081:8081
   kubectl --context kind-$cluster --namespace monitoring port-forward service/grafana 3000:3000
   kubectl --context kind-$cluster --namespace monitoring port-forward service/prometheus 9090:9090
 
   http://localhost:8081   the API and its documentation
-  http://localhost:3000   Grafana, at the overview
-  http://localhost:9090   Prometheus; /alerts has the rules
+  http://localhost:3000   Grafana, with the Overview dashboard
+  http://localhost:9090   Prometheus; alerts are at /alerts
 
-First commands:
+Try these commands:
 
   kubectl --context kind-$cluster --namespace kvorum exec kvorum-0 -- kvorum put greeting hello
   kubectl --context kind-$cluster --namespace kvorum exec kvorum-1 -- kvorum get greeting
   kubectl --context kind-$cluster --namespace kvorum exec kvorum-0 -- kvorum member list
-  kubectl --context kind-$cluster --namespace kvorum delete pod kvorum-0    # and look at Grafana
+  kubectl --context kind-$cluster --namespace kvorum delete pod kvorum-0    # then watch Grafana
   helm --kube-context kind-$cluster --namespace kvorum upgrade kvorum $chart --reuse-values --set replicaCount=5 --wait
 
-Away with it all: make kind-down
+To delete the cluster: make kind-down
 END

@@ -1,5 +1,4 @@
-# Values of the chart for a small cluster on one machine, without the Prometheus Operator. up.sh sets
-# the tag of the image.
+# Chart values for a small local cluster without the Prometheus Operator. up.sh sets the image tag.
 replicaCount: 3
 image:
   repository: localhost/kvorum
@@ -18,6 +17,6 @@ monitoring:
   serviceMonitor:
     enabled: false
   rules:
-    enabled: false # Prometheus reads the rule file itself
+    enabled: false # Prometheus loads the rule file directly
   dashboards:
-    enabled: false # Grafana reads the dashboard files itself
+    enabled: false # Grafana loads the dashboard files directly

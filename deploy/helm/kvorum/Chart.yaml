@@ -2,12 +2,12 @@ apiVersion: v2
 name: kvorum
 description: A Raft-replicated key-value store that keeps what it acknowledged.
 type: application
-# The chart's own version: it grows with every change of the chart.
+# The chart version. Increase it whenever the chart changes.
 version: 0.5.0
-# The version of the node, and the default of image.tag.
+# The kvorum version, and the default of image.tag.
 appVersion: "0.5.0"
 # 1.27: unhealthyPodEvictionPolicy and persistentVolumeClaimRetentionPolicy are on by default.
-# "-0" admits the version names of managed clusters, such as v1.30.4-eks-a1b2c3.
+# "-0" allows the pre-release versions of managed clusters, such as v1.30.4-eks-a1b2c3.
 kubeVersion: ">=1.27.0-0"
 keywords:
   - raft

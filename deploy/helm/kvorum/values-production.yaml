@@ -1,19 +1,19 @@
-# Values for an installation that strangers can reach: `helm install … --values values-production.yaml`.
-# Set image.repository on top of them.
+# Values for an installation that untrusted clients can reach. Use them with `helm install …
+# --values values-production.yaml`, and also set image.repository.
 
-# Clients and nodes speak TLS alone, with a certificate that Helm makes. Where another program installs the
-# chart, such as Argo CD, use cert-manager or existing. A release that runs without TLS gets there by way of
-# stage=optional and peers=optional.
+# Require TLS for clients and peers, with a certificate that Helm generates. With Argo CD and
+# similar tools, use mode cert-manager or existing. Upgrade a running release without TLS to
+# stage=optional and peers=optional first.
 tls:
   mode: generated
   stage: required
   peers: required
 
-# Users alone are served. Passwords are made, too: docs/kubernetes.md tells where they are, and how a release that
-# has clients already is closed.
+# Require authentication, with generated passwords. docs/kubernetes.md explains how to read them,
+# and how to secure a release that already has clients.
 auth:
   enabled: true
 
-# Who did what is told in the pods' logs, as lines of JSON that have a `kind`.
+# Write the audit log to the pods' logs, as JSON lines with a `kind` field.
 config:
   AUDIT_LOG: "-"

@@ -1,119 +1,121 @@
-# Values of the kvorum chart. Lines that begin with "# --" make the table in README.md.
+# Default values of the kvorum chart. Comments that start with "# --" generate the table in
+# README.md.
 
 # Names ------------------------------------------------------------------------------------------
 
-# -- Replaces the name of the chart in the names of objects.
+# -- Override the chart name in resource names.
 nameOverride: ""
-# -- Replaces the whole name of objects. A name of more than 45 characters is cut and ends in a hash.
+# -- Override the full resource name. Names longer than 45 characters are truncated and get a hash
+# suffix.
 fullnameOverride: ""
-# -- Labels for every object and pod. A change restarts the pods.
+# -- Labels for all resources and pods. Changing them restarts the pods.
 commonLabels: {}
-# -- Annotations for every object (for pods: podAnnotations).
+# -- Annotations for all resources except pods (see podAnnotations).
 commonAnnotations: {}
-# -- DNS domain of the Kubernetes cluster. You cannot change it after the install, because it is part of
-# the member addresses.
+# -- DNS domain of the Kubernetes cluster. It is part of the member addresses, so it cannot be
+# changed after installation.
 clusterDomain: cluster.local
 
 # Image ------------------------------------------------------------------------------------------
 
 image:
-  # -- Your image. There is no published one: build it with `make image` and push it.
+  # -- Image repository. No image is published: build one with `make image` and push it.
   repository: kvorum
-  # -- Tag; default: appVersion of the chart.
+  # -- Image tag. Defaults to the chart's appVersion.
   tag: ""
-  # -- Digest, such as sha256:…; used instead of the tag.
+  # -- Image digest (sha256:…). Takes precedence over the tag.
   digest: ""
-  # -- IfNotPresent, Always or Never.
+  # -- Image pull policy: IfNotPresent, Always or Never.
   pullPolicy: IfNotPresent
-# -- Secrets for a private registry, as `[{name: …}]`.
+# -- Pull secrets for a private registry, as `[{name: …}]`.
 imagePullSecrets: []
 
 # Cluster ----------------------------------------------------------------------------------------
 
-# -- Number of nodes. Use an odd number: 3 survive the loss of one, 5 the loss of two. `helm upgrade`
-# with another number scales the cluster: it adds new members, or removes members before their pods stop,
-# and restarts no other pod.
+# -- Number of voting nodes. Use an odd number: 3 tolerate one failure, and 5 tolerate two. To
+# scale, change it with `helm upgrade`, which adds members, or removes them before their pods stop.
+# The other pods are not restarted.
 replicaCount: 3
-# -- Number of read replicas: more nodes that hold all data, serve reads and watches, and have no vote.
-# They have a Service of their own, named like the client Service with `-read` at its end.
+# -- Number of read replicas: non-voting nodes that hold all data and serve reads and watches. Their
+# Service has the name of the client Service plus `-read`.
 readReplicas: 0
-# -- Number of nodes at the first install; null: read from the live StatefulSet, or replicaCount at the
-# first install. If charts are rendered without access to the cluster (Argo CD, `helm template`), set it
-# to the replicaCount of the first install, and never change it.
+# -- Number of nodes at the first installation. If null, it is read from the live StatefulSet, or is
+# replicaCount on a new installation. If you render without cluster access (Argo CD, `helm
+# template`), set it to the initial replicaCount and never change it.
 foundingReplicas: null
-# -- Allow an even number of nodes. It costs more and survives no more failures.
+# -- Allow an even number of nodes, which tolerates no more failures than one node fewer.
 allowEvenReplicas: false
-# -- Generate the Secrets of tls.mode=generated and auth.enabled even if the chart is rendered without access
-# to the cluster (`helm template`, Argo CD). Every rendering then has new ones, and applying them to a running
-# release locks out its clients.
+# -- Generate the Secrets for tls.mode=generated and auth.enabled even when rendering without
+# cluster access (`helm template`, Argo CD). Each render creates new ones, and applying them to a
+# running release locks out its clients.
 allowOfflineSecrets: false
 
-# -- Settings of the nodes, by the names that `kvorum variables` lists. The chart itself sets SELF_ID,
-# SELF_ADDRESS, OTHER_NODES, REST_ADDRESS, LISTEN_ADDRESS, DATA_DIR and READ_REPLICA. A change restarts the pods one at
-# a time, the leader last.
+# -- Node settings, by the names that `kvorum variables` lists. The chart sets SELF_ID,
+# SELF_ADDRESS, OTHER_NODES, REST_ADDRESS, LISTEN_ADDRESS, DATA_DIR and READ_REPLICA. A change
+# restarts the pods one at a time, with the leader last.
 config: {}
   # QUOTA_BYTES: 2147483648
   # HISTORY_REVISIONS_MAX: 100000
   # LOG_LEVEL: info
   # OTEL_EXPORTER_OTLP_ENDPOINT: http://otel-collector.observability:4317
   # REST_URL: https://$(POD_NAME).kv.example/
-# -- A Secret with more settings, for confidential ones. They override config. After a change run
-# `kubectl rollout restart`.
+# -- Name of a Secret with confidential node settings, which override config. After changing the
+# Secret, run `kubectl rollout restart`.
 existingSecret: ""
-# -- More environment variables for the nodes.
+# -- Extra environment variables for the nodes.
 extraEnv: []
-# -- More sources of environment variables for the nodes.
+# -- Extra envFrom sources for the nodes.
 extraEnvFrom: []
-# -- Address on which nodes listen: 0.0.0.0, or [::] if the first address of a pod is IPv6. Each accepts
-# connections of its own address family only.
+# -- Listen address of the nodes: 0.0.0.0, or [::] if the pods' primary address is IPv6. Each
+# accepts only its own address family.
 bindAddress: 0.0.0.0
 
 # Disk -------------------------------------------------------------------------------------------
 
 persistence:
-  # -- Give each node its own volume. Without volumes, data is lost with its pod, and all data if a
-  # majority of the pods is lost at once: for tests only.
+  # -- Give each node a persistent volume. Disable this only for tests: a node then loses its data
+  # with its pod, and all data is lost if a majority of the pods is lost at once.
   enabled: true
-  # -- Storage class; empty: the default of the cluster. The fsync latency of the volume determines write
+  # -- Storage class. Empty uses the cluster's default. The volume's fsync latency determines write
   # latency.
   storageClass: ""
-  # -- ReadWriteOncePod is stricter, if the driver supports it.
+  # -- Access modes of the PVCs. ReadWriteOncePod is stricter, if the driver supports it.
   accessModes: [ReadWriteOnce]
-  # -- At least six times QUOTA_BYTES (2 GiB) plus 256 MiB. You cannot change it after the install; if you
-  # try, the error explains how to enlarge the volumes.
+  # -- Volume size: at least six times QUOTA_BYTES (2 GiB) plus 256 MiB. It cannot be changed by a
+  # plain upgrade. If you try, the error explains how to expand the volumes.
   size: 20Gi
-  # -- Annotations of the claims. You cannot change them after the install.
+  # -- Annotations for the PVCs. Immutable after installation.
   annotations: {}
-  # -- Labels of the claims. You cannot change them after the install.
+  # -- Labels for the PVCs. Immutable after installation.
   labels: {}
-  # -- Whether to keep the claims when the StatefulSet is deleted or scaled down: Retain or Delete.
+  # -- Whether to Retain or Delete the PVCs when the StatefulSet is deleted or scaled down.
   retentionPolicy:
     whenDeleted: Retain
     whenScaled: Retain
 
 # Pods -------------------------------------------------------------------------------------------
 
-# -- Resources of a node. It needs most of one core. Set no CPU limit: a throttled node misses
-# heartbeats, which causes elections. Memory limit: 2.5 times QUOTA_BYTES plus 512 MiB, because a node
-# holds a second store while it loads a snapshot. Memory request: the value of `kvorum_store_bytes`; the
-# default fits some hundred thousand small keys.
+# -- Resources of each node. A node can use most of one core. Do not set a CPU limit: throttling
+# delays heartbeats and causes elections. Set the memory limit to 2.5 times QUOTA_BYTES plus 512
+# MiB, because a node holds a second copy of the store while it loads a snapshot. Set the memory
+# request to `kvorum_store_bytes`. The default fits a few hundred thousand small keys.
 resources:
   requests:
     cpu: 500m
     memory: 1Gi
   limits:
     memory: 6Gi
-# -- Annotations of the nodes' pods.
+# -- Annotations for the kvorum pods.
 podAnnotations: {}
-# -- Labels of the nodes' pods.
+# -- Labels for the kvorum pods.
 podLabels: {}
-# -- Annotations of the pods of Jobs: hooks, backups and the test.
+# -- Annotations for the hook, backup and test pods.
 jobPodAnnotations: {}
-# -- Labels of these pods. If a service mesh adds sidecars that do not end by themselves, exclude these
-# pods, for example with `sidecar.istio.io/inject: "false"`. Otherwise `helm upgrade` never ends.
+# -- Labels for the hook, backup and test pods. If a service mesh injects sidecars that never exit,
+# exclude these pods (for example, `sidecar.istio.io/inject: "false"`), or `helm upgrade` hangs.
 jobPodLabels: {}
-# -- Security context of every pod of this chart. It meets the restricted Pod Security Standard. On
-# OpenShift set runAsUser, runAsGroup and fsGroup to null.
+# -- Security context of all pods. The default meets the restricted Pod Security Standard. On
+# OpenShift, set runAsUser, runAsGroup and fsGroup to null.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 10001
@@ -122,273 +124,282 @@ podSecurityContext:
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile:
     type: RuntimeDefault
-# -- Security context of every container of this chart.
+# -- Security context of all containers.
 securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
   capabilities:
     drop: [ALL]
 serviceAccount:
-  # -- Create a ServiceAccount. It has no token, because nothing here uses the Kubernetes API.
+  # -- Create a ServiceAccount. No token is mounted, because kvorum does not use the Kubernetes API.
   create: true
-  # -- Its name; default: the full name, or `default` if none is created.
+  # -- ServiceAccount name. Defaults to the full name, or to `default` if create is false.
   name: ""
-  # -- Its annotations.
+  # -- Annotations for the ServiceAccount.
   annotations: {}
 
 probes:
-  # -- Waits in the container until the node listens. It has failureThreshold × periodSeconds, five minutes,
-  # to load its log and snapshot. Each minute without success is a warning event; timeoutSeconds, if it is more
-  # than 60, makes them rarer.
+  # -- Startup probe, which waits in the container until the node listens. The node has
+  # failureThreshold × periodSeconds (five minutes) to load its log and snapshot. Each minute of
+  # waiting emits a warning event. A timeoutSeconds above 60 makes these events less frequent.
   startup:
     periodSeconds: 1
     timeoutSeconds: 2
     failureThreshold: 300
-  # -- GET /livez: the event loop runs. It does not depend on a majority, because a restart would not
-  # help.
+  # -- Liveness probe (GET /livez), which checks that the event loop runs. It does not require a
+  # quorum, because a restart would not restore one.
   liveness:
     periodSeconds: 10
     timeoutSeconds: 5
     failureThreshold: 6
-  # -- GET /readyz: a leader is known and this node has caught up. Two failures are needed, so that a
-  # normal election removes no pod from the Service.
+  # -- Readiness probe (GET /readyz), which checks that the node has a leader and has caught up. It
+  # allows one failure, so that a normal election does not remove pods from the Service.
   readiness:
     periodSeconds: 2
     timeoutSeconds: 2
     failureThreshold: 2
-# -- How long a terminating pod still serves, until all proxies know. Then it gets SIGTERM, and a leader
-# hands over.
+# -- Seconds that a terminating pod keeps serving, so that proxies can stop routing to it. The node
+# then gets SIGTERM, and a leader transfers leadership.
 preStopSeconds: 5
-# -- Seconds until a terminating pod is killed; at least 10 more than preStopSeconds.
+# -- Seconds until a terminating pod is killed. Must be at least preStopSeconds plus 10.
 terminationGracePeriodSeconds: 30
 
-# -- RollingUpdate replaces one pod at a time, from the highest number to 0. Pods with a number below the
-# partition are not updated. With OnDelete you delete the pods yourself.
+# -- StatefulSet update strategy. RollingUpdate replaces one pod at a time, from the highest ordinal
+# down to the partition. With OnDelete, you delete the pods yourself.
 updateStrategy:
   type: RollingUpdate
   rollingUpdate:
     partition: 0
-# -- How long a pod must be ready before the next one is updated.
+# -- Seconds that a pod must be ready before the next one is updated.
 minReadySeconds: 5
-# -- How many old revisions of the pod template are kept.
+# -- Number of old StatefulSet revisions to keep.
 revisionHistoryLimit: 10
 
 podDisruptionBudget:
-  # -- Let drains of machines evict one node at a time.
+  # -- Create a PodDisruptionBudget, so that drains evict one pod at a time.
   enabled: true
-  # -- How many pods may be missing at once. With 2 of 3 missing there is no majority.
+  # -- Number of pods that may be unavailable at once. With 2 of 3 unavailable, quorum is lost.
   maxUnavailable: 1
-  # -- IfHealthyBudget: a broken pod can be evicted only while enough others are healthy. AlwaysAllow:
-  # always, which can evict all pods at once while the cluster has no leader.
+  # -- IfHealthyBudget evicts an unhealthy pod only while enough others are healthy. AlwaysAllow can
+  # evict all pods at once while the cluster has no leader.
   unhealthyPodEvictionPolicy: IfHealthyBudget
 
 topologySpread:
-  # -- Spread over zones, if the volumes allow it.
+  # -- Spread the pods across zones, if the volumes allow it.
   zone:
     enabled: true
     maxSkew: 1
     whenUnsatisfiable: ScheduleAnyway
-  # -- Spread over machines. This is strict, because two voters on one machine are lost together; with
-  # fewer machines than nodes the pods are spread evenly. A pod with a local volume can stay Pending
-  # after you add machines: see docs/kubernetes.md, or set ScheduleAnyway.
+  # -- Spread the pods across hosts. This is strict, because two voters on one host fail together.
+  # With fewer hosts than pods, the pods are spread evenly. A pod with a local volume can stay
+  # Pending after you add hosts: see docs/kubernetes.md, or set ScheduleAnyway.
   host:
     enabled: true
     maxSkew: 1
     whenUnsatisfiable: DoNotSchedule
-  # -- More topologySpreadConstraints.
+  # -- Extra topologySpreadConstraints.
   extra: []
-# -- Affinity of the nodes' pods.
+# -- Affinity of the kvorum pods.
 affinity: {}
-# -- Labels that a machine must have, for all pods of this chart.
+# -- Node selector of all pods.
 nodeSelector: {}
-# -- Tolerations of all pods of this chart.
+# -- Tolerations of all pods.
 tolerations: []
-# -- Priority class of the nodes' pods.
+# -- Priority class of the kvorum pods.
 priorityClassName: ""
-# -- Scheduler of the nodes' pods.
+# -- Scheduler of the kvorum pods.
 schedulerName: ""
-# -- Runtime class of every pod of this chart.
+# -- Runtime class of all pods.
 runtimeClassName: ""
-# -- DNS policy of every pod of this chart; empty: ClusterFirst.
+# -- DNS policy of all pods. Empty means ClusterFirst.
 dnsPolicy: ""
-# -- Additional name servers, search domains and resolver options for every pod of this chart. The nodes
-# find each other by the DNS of the cluster, so include it if dnsPolicy is None.
+# -- Extra name servers, search domains and resolver options for all pods. Nodes find each other
+# through the cluster DNS, so include it if dnsPolicy is None.
 dnsConfig: {}
-# -- Additional entries in /etc/hosts for every pod of this chart, as `[{ip: …, hostnames: […]}]`.
+# -- Extra /etc/hosts entries for all pods, as `[{ip: …, hostnames: […]}]`.
 hostAliases: []
-# -- Init containers of the nodes' pods.
+# -- Init containers for the kvorum pods.
 initContainers: []
-# -- More containers in the nodes' pods.
+# -- Extra containers for the kvorum pods.
 extraContainers: []
-# -- More volumes for the nodes' pods.
+# -- Extra volumes for the kvorum pods.
 extraVolumes: []
-# -- More mounts for the nodes' containers.
+# -- Extra volume mounts for the kvorum container.
 extraVolumeMounts: []
 
-# -- Seconds after which finished Jobs and their logs are deleted; null: failed hooks stay until the next
-# one, and backups as set by their history limits.
+# -- Seconds after which finished Jobs and their logs are deleted. If null, a failed hook is kept
+# until the next one runs, and backup Jobs follow their history limits.
 ttlSecondsAfterFinished: null
-# -- More objects for the release, as YAML or as text. Strings may contain template expressions.
+# -- Extra manifests to deploy with the release, as objects or strings. They may contain template
+# expressions.
 extraManifests: []
 
 # Network ----------------------------------------------------------------------------------------
 
 service:
-  # -- ClusterIP, NodePort or LoadBalancer. Without auth.enabled restrict access before you expose
-  # it.
+  # -- Type of the client Service: ClusterIP, NodePort or LoadBalancer. Before you expose it, set
+  # auth.enabled or restrict access.
   type: ClusterIP
   # -- Port of the client Service.
   port: 8081
-  # -- Node port, for NodePort and LoadBalancer; null: chosen by Kubernetes.
+  # -- Node port for NodePort and LoadBalancer. If null, Kubernetes assigns one.
   nodePort: null
-  # -- Annotations of the client Service. A load balancer of Azure (AKS) lets nobody through to a cluster with users
-  # unless `service.beta.kubernetes.io/azure-load-balancer-health-probe-request-path` is `/livez`.
+  # -- Annotations for the client Service. On Azure (AKS) with authentication enabled, set
+  # `service.beta.kubernetes.io/azure-load-balancer-health-probe-request-path` to `/livez`, or the
+  # load balancer forwards no traffic.
   annotations: {}
-  # -- Labels of the client Service.
+  # -- Labels for the client Service.
   labels: {}
-  # -- Cluster or Local, for NodePort and LoadBalancer.
+  # -- External traffic policy for NodePort and LoadBalancer: Cluster or Local.
   externalTrafficPolicy: ""
-  # -- Class of the load balancer.
+  # -- Load balancer class.
   loadBalancerClass: ""
-  # -- Client addresses that the load balancer accepts, as CIDRs.
+  # -- Client CIDRs that the load balancer accepts.
   loadBalancerSourceRanges: []
-  # -- PreferClose (Kubernetes 1.31), PreferSameZone or PreferSameNode (1.34); empty: evenly to all
-  # nodes. Every node serves reads and writes.
+  # -- Traffic distribution: PreferClose (Kubernetes 1.31), PreferSameZone or PreferSameNode (1.34).
+  # Empty spreads traffic evenly. Every node serves reads and writes.
   trafficDistribution: ""
-  # -- SingleStack, PreferDualStack or RequireDualStack, for both Services.
+  # -- IP family policy of all Services: SingleStack, PreferDualStack or RequireDualStack.
   ipFamilyPolicy: ""
-  # -- IP families of both Services.
+  # -- IP families of all Services.
   ipFamilies: []
 etcd:
-  # -- Serve programs that speak etcd's API, on port 2379 of the pods and of the client Service.
+  # -- Serve the etcd v3 API on port 2379 of the pods and the client Service.
   enabled: false
 headlessService:
-  # -- Annotations of the headless Service.
+  # -- Annotations for the headless Service.
   annotations: {}
 # -- Create a ClusterIP Service for each voter, at which the other nodes reach it. Without these, a cluster whose
 # pods are all replaced at once can be unavailable until DNS caches expire, usually for up to 30 s.
 peerServices: true
 
 networkPolicy:
-  # -- Restrict connections from and to the pods. It has no effect if the network plug-in does not
-  # support NetworkPolicies.
+  # -- Create NetworkPolicies that restrict traffic to and from the pods. They have no effect unless
+  # the network plugin supports them.
   enabled: true
   http:
-    # -- Clients that may use the API (port 8081), as a list of NetworkPolicyPeer. Empty: everybody who
-    # can reach the pods. Without auth.enabled list your clients and the ingress controller.
+    # -- Clients allowed to use the API (port 8081), as a list of NetworkPolicyPeer. Empty allows
+    # all sources. Without auth.enabled, list your clients and the ingress controller.
     from: []
   metrics:
-    # -- Who else may read /metrics, on the same port, such as Prometheus. Only needed if http.from is
-    # set.
+    # -- Extra sources allowed to reach the API port for /metrics, such as Prometheus. Needed only
+    # if http.from is set.
     from: []
   grpc:
-    # -- Who else may use port 8001, besides the nodes. Leave it empty: whoever reaches this port can act
-    # as a node.
+    # -- Extra sources allowed to reach the peer port (8001). Leave this empty: without peer
+    # authentication, any client of this port can act as a node.
     from: []
   egress:
-    # -- Allow connections only to the other pods, DNS, the trace collector and the object store.
+    # -- Allow egress only to the other pods, DNS, the trace collector and the object store.
     enabled: true
-    # -- Address of the trace collector; empty: any address. Open are port 4317 and that of its URL.
+    # -- Destinations of the trace collector. Empty allows any address. Port 4317 and the port in
+    # the collector's URL are allowed.
     otlpTo: []
-    # -- Address of the object store; empty: backups may connect to any address.
+    # -- Destinations of the object store. Empty lets backups connect to any address.
     s3To: []
-    # -- More egress rules for nodes and Jobs, such as for a proxy or a credentials service.
+    # -- Extra egress rules for nodes and Jobs, for example for a proxy or a credentials service.
     extra: []
 
 ingress:
-  # -- Create an Ingress. Watches stay open for hours, and locks can wait for a minute: disable buffering
-  # and set a long timeout.
+  # -- Create an Ingress. Disable buffering and set a long timeout, because watches stay open for
+  # hours and lock requests can wait for a minute.
   enabled: false
-  # -- Class of the ingress controller.
+  # -- Ingress class name.
   className: ""
-  # -- Annotations of the Ingress. The commented ones are for ingress-nginx: a watch sends a heartbeat
-  # every 15 seconds, and values can have 1.5 MiB. nginx repeats some writes: see "Retries and
-  # Idempotency-Key" in docs/rest.md.
+  # -- Annotations for the Ingress. The commented examples are for ingress-nginx: watches send a
+  # heartbeat every 15 seconds, and values can be up to 1.5 MiB. nginx retries some writes: see
+  # "Retries and Idempotency-Key" in docs/rest.md.
   annotations: {}
     # nginx.ingress.kubernetes.io/proxy-buffering: "off"
     # nginx.ingress.kubernetes.io/proxy-read-timeout: "3600"
     # nginx.ingress.kubernetes.io/proxy-send-timeout: "3600"
     # nginx.ingress.kubernetes.io/proxy-body-size: 16m
-  # -- Host names; at least one.
+  # -- Host names. At least one is required.
   hosts: []
-  # -- TLS of the Ingress, as `[{secretName: …, hosts: […]}]`.
+  # -- TLS configuration of the Ingress, as `[{secretName: …, hosts: […]}]`.
   tls: []
 
 httpRoute:
-  # -- Create an HTTPRoute of the Gateway API.
+  # -- Create a Gateway API HTTPRoute.
   enabled: false
-  # -- Annotations of the HTTPRoute.
+  # -- Annotations for the HTTPRoute.
   annotations: {}
-  # -- The Gateways, as `[{name: …, namespace: …, sectionName: …}]`.
+  # -- Gateways to attach to, as `[{name: …, namespace: …, sectionName: …}]`.
   parentRefs: []
-  # -- Host names; empty: those of the Gateway.
+  # -- Host names. Empty uses the Gateway's.
   hostnames: []
-  # -- Disable the timeout for watches, snapshots, locks and elections, which take long. Set it to false
-  # if the Gateway does not support timeouts.
+  # -- Disable the request timeout for watches, snapshots, locks and elections. Set it to false if
+  # the Gateway does not support timeouts.
   disableTimeouts: true
 
 # Monitoring -------------------------------------------------------------------------------------
 
 monitoring:
   serviceMonitor:
-    # -- Create a ServiceMonitor, so that the Prometheus Operator scrapes every pod, ready or not.
+    # -- Create a Prometheus Operator ServiceMonitor that scrapes all pods, including those that are
+    # not ready.
     enabled: false
-    # -- Namespace of the ServiceMonitor; empty: that of the release. Leave it empty with TLS or users: a
-    # ServiceMonitor finds the authority and the password in its own namespace alone.
+    # -- Namespace of the ServiceMonitor. Empty uses the release namespace. Leave it empty with TLS
+    # or authentication, because a ServiceMonitor can read the CA and password only from its own
+    # namespace.
     namespace: ""
-    # -- Time between two scrapes.
+    # -- Scrape interval.
     interval: 15s
-    # -- Timeout of a scrape; at most the interval. The default gives way to a shorter interval.
+    # -- Scrape timeout, at most the interval. The default is lowered automatically for a shorter
+    # interval.
     scrapeTimeout: 10s
-    # -- Labels by which your Prometheus selects it, such as `release: kube-prometheus-stack`.
+    # -- Labels that your Prometheus uses to select the ServiceMonitor, such as `release:
+    # kube-prometheus-stack`.
     labels: {}
-    # -- Annotations.
+    # -- Annotations for the ServiceMonitor.
     annotations: {}
-    # -- Relabelings of targets.
+    # -- Target relabelings.
     relabelings: []
-    # -- Relabelings of series.
+    # -- Metric relabelings.
     metricRelabelings: []
   rules:
-    # -- Create a PrometheusRule with the alerts of rules/kvorum.rules.yaml.
+    # -- Create a PrometheusRule with the alerts in rules/kvorum.rules.yaml.
     enabled: false
-    # -- Namespace of the PrometheusRule; empty: that of the release.
+    # -- Namespace of the PrometheusRule. Empty uses the release namespace.
     namespace: ""
-    # -- Labels by which your Prometheus selects it.
+    # -- Labels that your Prometheus uses to select the PrometheusRule.
     labels: {}
-    # -- Annotations.
+    # -- Annotations for the PrometheusRule.
     annotations: {}
-    # -- URL of your copy of docs/runbooks. The runbook_url of every alert starts with it.
+    # -- Base URL of your copy of docs/runbooks, used for each alert's runbook_url.
     runbookBaseUrl: docs/runbooks
-    # -- Age of the last backup, in hours, from which KvorumBackupTooOld fires: the longest time between two backups, and
-    # two hours. With the ServiceMonitor of this chart, the rules of other releases keep to it, too.
+    # -- Backup age, in hours, at which KvorumBackupTooOld fires. Use the longest interval between
+    # backups plus two. With this chart's ServiceMonitor, the rules of other releases also apply
+    # this value to this cluster.
     backupMaxAgeHours: 26
   dashboards:
-    # -- Create a ConfigMap for each Grafana dashboard, for the sidecar of Grafana.
+    # -- Create a ConfigMap for each dashboard, to be loaded by the Grafana sidecar.
     enabled: false
-    # -- Namespace of the ConfigMaps; empty: that of the release.
+    # -- Namespace of the ConfigMaps. Empty uses the release namespace.
     namespace: ""
-    # -- Labels by which the sidecar finds them.
+    # -- Labels that the sidecar uses to find the ConfigMaps.
     labels:
       grafana_dashboard: "1"
-    # -- Annotations, such as `grafana_folder: kvorum`.
+    # -- Annotations for the ConfigMaps, such as `grafana_folder: kvorum`.
     annotations: {}
 
 # Certificates -----------------------------------------------------------------------------------
 
 tls:
-  # -- Where the nodes' certificate comes from. "off": no TLS; existing: certificates.existingSecret;
-  # cert-manager: certificates.issuerRef; generated: Helm makes one for ten years and keeps it (only
-  # where Helm itself installs: others, such as Argo CD, would make a new one each time).
+  # -- Source of the nodes' certificate. "off" disables TLS, existing uses
+  # certificates.existingSecret, and cert-manager uses certificates.issuerRef. With generated, Helm
+  # creates a ten-year certificate and keeps it across upgrades. That needs cluster access: tools
+  # such as Argo CD would create a new one on every render.
   mode: "off"
-  # -- required: clients must use TLS; optional: plain HTTP as well, on the same port. A running release
-  # gets there by way of optional.
+  # -- Client TLS: required, or optional to also accept plain HTTP on the same port. A running
+  # release must be upgraded to optional before required.
   stage: required
-  # -- TLS between the nodes, with the same certificate: "off"; optional: with those that speak it; or
-  # required. A running release gets there by way of optional.
+  # -- Peer TLS, using the same certificate: "off", optional (used with peers that support it) or
+  # required. A running release must be upgraded to optional before required.
   peers: "off"
-  # -- Clients, and the commands in pods, trust the authority without ca.crt, because the trust store of the
-  # image has it: that of your company. Authorities on the internet do not sign the names that nodes have inside
-  # Kubernetes (localhost, *.svc): use their certificates at the Ingress or Gateway.
+  # -- Set this if the issuing CA, such as your company's, is in the trust store of the image and of
+  # your clients, so that ca.crt is not needed. Public internet CAs do not sign in-cluster names
+  # (localhost, *.svc): use their certificates on the Ingress or Gateway instead.
   publicAuthority: false
   # -- An existing Secret for client certificates. ca.crt is the CA that signs them. tls.crt and tls.key are a client
   # certificate for the chart's hooks, backups and `helm test`.
@@ -397,64 +408,67 @@ tls:
   requireClientCertificate: false
 
 certificates:
-  # -- Mount a certificate at /etc/kvorum/tls (tls.crt, tls.key, ca.crt) for other uses. Nodes use it
-  # if tls.mode says so, which mounts it as well.
+  # -- Mount a certificate at /etc/kvorum/tls (tls.crt, tls.key, ca.crt) without enabling TLS. Not
+  # needed with tls.mode, which also mounts it.
   enabled: false
-  # -- An existing Secret of type kubernetes.io/tls; empty: cert-manager issues a certificate.
+  # -- Name of an existing kubernetes.io/tls Secret. If empty, cert-manager issues the certificate.
   existingSecret: ""
-  # -- The issuer of cert-manager.
+  # -- The cert-manager issuer.
   issuerRef:
     group: cert-manager.io
     kind: Issuer
     name: ""
   # -- Lifetime of the certificate.
   duration: 2160h
-  # -- How long before its end the certificate is renewed. If the duration is less than 2160h, the default stands
-  # for a third of it.
+  # -- How long before expiry the certificate is renewed. If the duration is below 2160h, the
+  # default becomes a third of the duration.
   renewBefore: 720h
-  # -- More names in the certificate, besides those of the pods and Services. One that Helm has made
-  # (tls.mode=generated) is kept, without names that are added later: docs/kubernetes.md has the way to a new one.
+  # -- Extra DNS names for the certificate, besides those of the pods and Services. With
+  # tls.mode=generated, names added later have no effect until you replace the certificate (see
+  # docs/kubernetes.md).
   extraDnsNames: []
 
-# Users ------------------------------------------------------------------------------------------
+# Authentication ---------------------------------------------------------------------------------
 
 auth:
-  # -- Serve users only. A new cluster begins closed; in one that holds keys users are optional until you run
-  # `kvorum auth enable`. Later changes of passwords are made with `kvorum user`, not here.
+  # -- Enable authentication. A new cluster requires it from the start. In a cluster that already
+  # has keys, it is optional until you run `kvorum auth enable`. Change passwords later with `kvorum
+  # user`, not through the chart.
   enabled: false
-  # -- An existing Secret with a password for each user, under the user's name: root; jobs, for the hooks and
-  # backups of this chart; prometheus, for the ServiceMonitor. Empty: Helm makes one and keeps it (only where Helm
-  # itself installs).
+  # -- Name of an existing Secret that maps user names to passwords: root, jobs (for hooks and
+  # backups) and prometheus (for the ServiceMonitor). If empty, Helm generates one and keeps it
+  # across upgrades, which needs cluster access.
   existingSecret: ""
 
 # Backups ----------------------------------------------------------------------------------------
 
 backup:
-  # -- Make verified backups on a schedule, and delete old ones.
+  # -- Create a CronJob that takes verified backups and deletes old ones.
   enabled: false
-  # -- Schedule, in cron format. For backups less often than daily, raise `monitoring.rules.backupMaxAgeHours`.
+  # -- Cron schedule. If it is less frequent than daily, raise `monitoring.rules.backupMaxAgeHours`.
   schedule: "17 3 * * *"
-  # -- Time zone of the schedule; empty: that of the Kubernetes controller, usually UTC. A run is skipped
-  # if summer time leaves out its hour, as it does 3:17 in Athens, Helsinki and Kyiv: choose 4:17 there.
+  # -- Time zone of the schedule. Empty uses the Kubernetes controller's, usually UTC. A run is
+  # skipped if daylight saving time skips its hour, as for 3:17 in Athens, Helsinki and Kyiv. Use
+  # 4:17 there.
   timeZone: ""
-  # -- Pause the schedule.
+  # -- Suspend the schedule.
   suspend: false
   # -- Number of backups to keep.
   keep: 14
-  # -- Prefix of the file names; empty: the full name of the release. With `keep`, old files with this prefix
-  # are deleted: clusters that share a volume need one each.
+  # -- File name prefix. Empty uses the release's full name. `keep` deletes old files with this
+  # prefix, so clusters that share a volume need different prefixes.
   prefix: ""
-  # -- Longest time for one backup, in seconds.
+  # -- Timeout of one backup, in seconds.
   timeoutSeconds: 3600
   # -- How many seconds late a backup may start.
   startingDeadlineSeconds: 1800
-  # -- How often a failed backup is repeated.
+  # -- Number of retries of a failed backup.
   backoffLimit: 2
-  # -- How many successful Jobs are kept.
+  # -- Number of successful Jobs to keep.
   successfulJobsHistoryLimit: 3
-  # -- How many failed Jobs are kept.
+  # -- Number of failed Jobs to keep.
   failedJobsHistoryLimit: 3
-  # -- Resources. A backup is loaded to verify it, and needs as much memory as the store on a node. Memory limit:
+  # -- Resources of the backup pod. Verification loads the whole store, so set the memory limit to
   # QUOTA_BYTES plus 512 MiB.
   resources:
     requests:
@@ -462,49 +476,51 @@ backup:
       memory: 256Mi
     limits:
       memory: 3Gi
-  # -- More arguments for `kvorum backup`.
+  # -- Extra arguments for `kvorum backup`.
   extraArgs: []
-  # -- More environment variables, such as SSL_CERT_FILE.
+  # -- Extra environment variables, such as SSL_CERT_FILE.
   extraEnv: []
-  # -- More volumes, such as a private certificate authority.
+  # -- Extra volumes, for example for a private CA.
   extraVolumes: []
-  # -- Mounts of these volumes.
+  # -- Extra volume mounts.
   extraVolumeMounts: []
-  # -- Annotations of the backup's pods.
+  # -- Annotations for the backup pods.
   podAnnotations: {}
-  # -- Service account of the backup's pods, for workload identity; empty: that of the nodes.
+  # -- Service account of the backup pods, for workload identity. Empty uses the nodes' service
+  # account.
   serviceAccountName: ""
   persistence:
     # -- Write backups to a volume.
     enabled: false
-    # -- An existing claim; empty: the chart creates one, which stays after `helm uninstall`. If volumes
-    # bind at first use (WaitForFirstConsumer), create the claim yourself: `helm --wait` and Argo CD
-    # would wait for it until the first backup.
+    # -- Name of an existing PVC. If empty, the chart creates one that survives `helm uninstall`.
+    # With a WaitForFirstConsumer storage class, create the PVC yourself, or `helm --wait` and Argo
+    # CD wait until the first backup.
     existingClaim: ""
-    # -- Storage class of the claim; empty: the default of the cluster. Prefer another one than that of
-    # the nodes.
+    # -- Storage class of the PVC. Empty uses the cluster's default. Prefer different storage from
+    # the nodes'.
     storageClass: ""
-    # -- Access modes of the claim.
+    # -- Access modes of the PVC.
     accessModes: [ReadWriteOnce]
-    # -- Size of the claim: (keep + 1) times a snapshot.
+    # -- Size of the PVC: (keep + 1) times the size of a snapshot.
     size: 50Gi
-    # -- Annotations of the claim.
+    # -- Annotations for the PVC.
     annotations: {}
   s3:
     # -- Write backups to this bucket of an S3-compatible object store.
     bucket: ""
-    # -- Path in the bucket, such as `production/kvorum`. Give each cluster its own, also one that takes the place
-    # of a lost one: clusters with the same path and `backup.prefix` delete each other's backups.
+    # -- Path in the bucket, such as `production/kvorum`. Use a different path for each cluster,
+    # including one that replaces a lost cluster. Clusters with the same path and `backup.prefix`
+    # delete each other's backups.
     prefix: ""
     # -- Region of the bucket.
     region: ""
-    # -- URL of the object store; empty: AWS.
+    # -- URL of the object store. Empty uses AWS.
     endpoint: ""
-    # -- Secret with the credentials.
+    # -- Name of the Secret with the credentials.
     existingSecret: ""
-    # -- Key in this Secret for the access key id.
+    # -- Key of the access key ID in that Secret.
     accessKeyIdKey: AWS_ACCESS_KEY_ID
-    # -- Key in this Secret for the secret access key.
+    # -- Key of the secret access key in that Secret.
     secretAccessKeyKey: AWS_SECRET_ACCESS_KEY
     # -- Use the pod's service account instead of a Secret (IRSA and similar).
     workloadIdentity: false
@@ -513,25 +529,25 @@ backup:
 
 rollout:
   before:
-    # -- Hook before an upgrade. It refuses the upgrade if a member is not healthy, adds and removes
-    # members, and moves leadership to pod 0, which is updated last. Before a rollback, a healthy
-    # majority is enough. `helm upgrade --no-hooks` skips it once. With Argo CD, switch it on after the
-    # first sync: before that there is no cluster to ask.
+    # -- Run a pre-upgrade hook. It blocks the upgrade if a member is unhealthy, adds and removes
+    # members, and transfers leadership to pod 0, which is updated last. A rollback needs only a
+    # healthy majority. `helm upgrade --no-hooks` skips it once. With Argo CD, enable it only after
+    # the first sync has created the cluster.
     enabled: true
-    # -- Longest time, in seconds. Helm itself waits 5 minutes for each hook (--timeout).
+    # -- Timeout of the hook, in seconds. Helm's own --timeout is 5 minutes per hook.
     timeoutSeconds: 240
-    # -- How often it is repeated.
+    # -- Number of retries of the hook.
     backoffLimit: 1
-    # -- More arguments for `kvorum rollout before`.
+    # -- Extra arguments for `kvorum rollout before`.
     extraArgs: []
   after:
-    # -- Hook after an upgrade. It waits until all nodes have caught up, and promotes learners.
+    # -- Run a post-upgrade hook, which waits for all nodes to catch up and promotes learners.
     enabled: true
-    # -- Longest time, in seconds. To update many pods, raise it and --timeout of `helm upgrade`.
+    # -- Timeout of the hook, in seconds. With many pods, raise both this and Helm's --timeout.
     timeoutSeconds: 270
-    # -- How often it is repeated.
+    # -- Number of retries of the hook.
     backoffLimit: 1
-    # -- More arguments for `kvorum rollout after`.
+    # -- Extra arguments for `kvorum rollout after`.
     extraArgs: []
   # -- Resources of both hooks.
   resources:
@@ -542,11 +558,12 @@ rollout:
       memory: 256Mi
 
 selftest:
-  # -- Create the pod of `helm test`: put, get, compare-and-set, watch and delete through the Service.
+  # -- Create the `helm test` pod, which runs put, get, compare-and-set, watch and delete through
+  # the Service.
   enabled: true
-  # -- Longest time, in seconds.
+  # -- Timeout of the test, in seconds.
   timeoutSeconds: 60
-  # -- Resources.
+  # -- Resources of the test pod.
   resources:
     requests:
       cpu: 50m

@@ -1,5 +1,5 @@
-# Prometheus and Grafana, with what up.sh makes ConfigMaps of. Their data ends with their pods.
-# CONFIGURATION is replaced by a checksum, so that a changed configuration makes new pods.
+# Prometheus and Grafana, without persistent storage. up.sh creates their ConfigMaps, and replaces
+# CONFIGURATION with a checksum so that a configuration change restarts the pods.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -122,7 +122,7 @@ spec:
         - name: grafana
           image: grafana/grafana:11.6.0
           env:
-            - name: GF_AUTH_ANONYMOUS_ENABLED # looking needs no password, and nobody else gets here
+            - name: GF_AUTH_ANONYMOUS_ENABLED # read-only access on a local cluster
               value: "true"
             - name: GF_AUTH_ANONYMOUS_ORG_ROLE
               value: Viewer

@@ -1,4 +1,4 @@
-# Scrapes every node that has a pod, ready or not, by the SRV records of the headless Service.
+# Discover all nodes, ready or not, through the SRV records of the headless Service.
 global:
   scrape_interval: 5s
   scrape_timeout: 4s
@@ -12,7 +12,7 @@ scrape_configs:
         type: SRV
         refresh_interval: 5s
     relabel_configs:
-      # kvorum-0.kvorum-headless.kvorum.svc.cluster.local:8081: the pod, and its namespace
+      # Extract the pod and namespace from kvorum-0.kvorum-headless.kvorum.svc.cluster.local:8081.
       - source_labels: [__address__]
         regex: '([^.]+)\..*'
         target_label: instance

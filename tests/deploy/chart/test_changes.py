@@ -134,13 +134,13 @@ def test_another_authority_comes_after_both_are_trusted() -> None:
 
     for known, wanted in ((["A"], ["B"]), (["A"], ["A", "B"]), (["A", "B"], ["B"])):
         told = why(own | peers, *before, secret_of(*old, *known), secret_of(*new, *wanted))
-        assert "Put the authorities of both into ca.crt of both Secrets" in told
+        assert "Put both CAs into ca.crt of both Secrets" in told
     assert live(own | peers, *before, secret_of(*old, "A", "B"), secret_of(*new, "B", "A"))
     renamed = secret_of("own", "by A", "A", "B")
     assert live(own | peers, *before, secret_of(*old, "A"), renamed), "the same certificate"
     assert live(own | peers, *before, secret_of(*old, "A")), "nobody can see the new one"
     told = why(TLS, *installed(own | peers), secret_of("own", "by B", "B"))
-    assert "tls.mode=generated makes a new authority" in told
+    assert "tls.mode=generated creates a new CA" in told
     optional = {"tls.stage": "optional", "tls.peers": "optional"}
     secrets = secret_of(*old, "A"), secret_of(*new, "B")
     assert live(own | optional, *installed(BOTH), *secrets), "they speak without TLS, too"
@@ -156,12 +156,12 @@ def test_helm_and_cert_manager_have_an_authority_each() -> None:
     of_cert_manager["metadata"]["annotations"] = marks
 
     told = why(issued, *installed(TLS))
-    assert "tls.mode=cert-manager makes a new authority" in told
+    assert "tls.mode=cert-manager creates a new CA" in told
     assert live(issued | optional, *installed(BOTH))
     assert live(issued, *installed(issued | optional), of_cert_manager)
 
     told = why(TLS, *installed(issued), of_cert_manager)
-    assert "tls.mode=generated makes a new authority" in told
+    assert "tls.mode=generated creates a new CA" in told
     told = why(BOTH, *installed(issued | optional), of_cert_manager)
     assert "kubectl -n data delete certificate/prod-kvorum secret/prod-kvorum-tls" in told
     assert live(BOTH, *installed(issued | optional))
@@ -185,7 +185,7 @@ def test_a_generated_certificate_gets_more_names() -> None:
 
 def test_a_lost_authority_is_not_replaced_at_once() -> None:
     told = why(TLS, *[each for each in installed(TLS) if each["kind"] != "Secret"])
-    assert "tls.mode=generated makes a new authority" in told
+    assert "tls.mode=generated creates a new CA" in told
 
 
 def test_the_pods_secret_is_not_deleted_below_them() -> None:

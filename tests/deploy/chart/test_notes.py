@@ -15,16 +15,19 @@ COMMAND = re.compile(r"^  ((?:kubectl|helm|curl) .*)$", re.MULTILINE)
 
 WARNINGS = [
     ({"networkPolicy.enabled": False}, "No NetworkPolicy"),
-    ({}, "list your clients in networkPolicy.http.from"),
-    ({"persistence.enabled": False}, "persistence.enabled=false: data is lost with its pod"),
-    ({"replicaCount": 4, "allowEvenReplicas": True}, "4 nodes survive no more failures than 3"),
-    ({"replicaCount": 1}, "One node: the service is not available while it restarts"),
-    ({"service.type": "NodePort"}, "service.type=NodePort opens the API"),
-    ({"ingress.enabled": True, "ingress.hosts": ["a.b"]}, "add authentication there"),
-    ({"podDisruptionBudget.maxUnavailable": 2}, "can stop the majority"),
-    ({"podDisruptionBudget.maxUnavailable": 0}, "`kubectl drain` never ends"),
+    ({}, "List your clients in networkPolicy.http.from"),
+    ({"persistence.enabled": False}, "persistence.enabled=false: a node loses its data"),
+    ({"replicaCount": 4, "allowEvenReplicas": True}, "4 nodes tolerate no more failures than 3"),
+    ({"replicaCount": 1}, "With one node, the service is unavailable during restarts"),
+    ({"service.type": "NodePort"}, "service.type=NodePort exposes the API"),
+    (
+        {"ingress.enabled": True, "ingress.hosts": ["a.b"]},
+        "The Ingress or HTTPRoute exposes the API",
+    ),
+    ({"podDisruptionBudget.maxUnavailable": 2}, "can cause quorum loss"),
+    ({"podDisruptionBudget.maxUnavailable": 0}, "`kubectl drain` never finishes"),
     ({"rollout.before.enabled": False}, "Run `kvorum rollout` yourself"),
-    ({"certificates.enabled": True, "certificates.existingSecret": "a"}, "traffic is plaintext"),
+    ({"certificates.enabled": True, "certificates.existingSecret": "a"}, "stays in plaintext"),
     (
         {
             "monitoring.serviceMonitor.enabled": True,
@@ -40,25 +43,25 @@ WARNINGS = [
         },
         "or keep a copy of the Secret prod-kvorum-tls in monitoring",
     ),
-    ({}, "No backups: backup.enabled=true makes one every night"),
-    ({}, 'image.repository is "kvorum", and nothing is published under that name'),
-    ({"config": {"QUOTA_BYTES": 0}}, "QUOTA_BYTES=0: the store may grow"),
+    ({}, "Backups are disabled. Set backup.enabled=true"),
+    ({}, 'image.repository is "kvorum", but no image is published under that name'),
+    ({"config": {"QUOTA_BYTES": 0}}, "QUOTA_BYTES=0: the store can grow"),
     (
         {"config": {"QUOTA_BYTES": 3 << 30}},
-        "memory limit, 6Gi, is less than a full store may need: 8192Mi",
+        "memory limit (6Gi) is less than a full store may need: 8192Mi",
     ),
-    ({"config": {"QUOTA_BYTES": "8589934592"}}, "volumes, 20Gi, are less"),
-    ({"resources.limits.memory": "5500M"}, "memory limit, 5500M, is less"),
+    ({"config": {"QUOTA_BYTES": "8589934592"}}, "volumes (20Gi) are smaller"),
+    ({"resources.limits.memory": "5500M"}, "memory limit (5500M) is less"),
     (
         {
             "backup.enabled": True,
             "backup.persistence.enabled": True,
             "config": {"QUOTA_BYTES": 3 << 30},
         },
-        "may need 3584Mi for QUOTA_BYTES=3221225472, and get 3Gi",
+        "may need 3584Mi for QUOTA_BYTES=3221225472, but the limit is 3Gi",
     ),
-    ({"replicaCount": 5, "foundingReplicas": 3}, "Run `helm upgrade` once with the same values"),
-    ({"persistence.size": "8Gi"}, "volumes, 8Gi, are less than a full store may need: 12544Mi"),
+    ({"replicaCount": 5, "foundingReplicas": 3}, "run `helm upgrade` with the same values"),
+    ({"persistence.size": "8Gi"}, "volumes (8Gi) are smaller than a full store may need: 12544Mi"),
 ]
 
 
@@ -76,7 +79,7 @@ def test_what_is_safe_is_not_warned_of(default_notes: str) -> None:
     warnings = default_notes.partition("WARNINGS\n")[2]
     bullets = [line for line in warnings.splitlines() if line.startswith("- ")]
 
-    assert [bullet.split()[1] for bullet in bullets] == ["Plaintext", "No"], warnings
+    assert [bullet.split()[1] for bullet in bullets] == ["TLS", "Backups"], warnings
 
 
 def _commands(text: str) -> Iterator[list[str]]:

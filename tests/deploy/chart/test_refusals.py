@@ -28,64 +28,70 @@ def _volumes(*names: str) -> list[dict[str, object]]:
 GUARDED = [
     (
         {"replicaCount": 4},
-        "replicaCount is 4: an even number of voters survives no more failures than 3",
+        "replicaCount is 4, but an even number of voters tolerates no more failures than 3",
     ),
-    ({"replicaCount": 4}, "Take 3 or 5, or say allowEvenReplicas=true"),
-    ({"foundingReplicas": 2}, "foundingReplicas is 2: an even number"),
-    ({"fullnameOverride": "1st"}, "it must begin with a letter"),
-    ({"fullnameOverride": "Store"}, "have only a-z"),
-    ({"commonLabels": {"app.kubernetes.io/name": "x"}}, "commonLabels has app.kubernetes.io/name"),
+    ({"replicaCount": 4}, "Use 3 or 5, or set allowEvenReplicas=true"),
+    ({"foundingReplicas": 2}, "foundingReplicas is 2, but an even number"),
+    ({"fullnameOverride": "1st"}, "it must start with a letter"),
+    ({"fullnameOverride": "Store"}, "contain only a-z"),
+    (
+        {"commonLabels": {"app.kubernetes.io/name": "x"}},
+        "commonLabels contains the label app.kubernetes.io/name",
+    ),
     (
         {"podLabels": {"app.kubernetes.io/component": "x"}},
-        "podLabels has app.kubernetes.io/component",
+        "podLabels contains the label app.kubernetes.io/component",
     ),
-    ({"jobPodLabels": {"helm.sh/chart": "x"}}, "jobPodLabels has helm.sh/chart"),
+    ({"jobPodLabels": {"helm.sh/chart": "x"}}, "jobPodLabels contains the label helm.sh/chart"),
     (
         {"monitoring.rules.labels": {"app.kubernetes.io/name": "x"}},
-        "monitoring.rules.labels has app.kubernetes.io/name",
+        "monitoring.rules.labels contains the label app.kubernetes.io/name",
     ),
-    ({"config": {"SELF_ID": "a"}}, "config.SELF_ID is the chart's own"),
-    ({"config": {"OTHER_NODES": ""}}, "config.OTHER_NODES is the chart's own"),
-    ({"config": {"DATA_DIR": "/data"}}, "config.DATA_DIR is the chart's own"),
-    ({"extraEnv": [{"name": "SELF_ADDRESS", "value": "a:1"}]}, "extraEnv names SELF_ADDRESS"),
-    ({"extraEnv": [{"name": "POD_NAME", "value": "a"}]}, "extraEnv names POD_NAME"),
+    ({"config": {"SELF_ID": "a"}}, "config.SELF_ID is set by the chart"),
+    ({"config": {"OTHER_NODES": ""}}, "config.OTHER_NODES is set by the chart"),
+    ({"config": {"DATA_DIR": "/data"}}, "config.DATA_DIR is set by the chart"),
+    ({"extraEnv": [{"name": "SELF_ADDRESS", "value": "a:1"}]}, "extraEnv contains SELF_ADDRESS"),
+    ({"extraEnv": [{"name": "POD_NAME", "value": "a"}]}, "extraEnv contains POD_NAME"),
     (
         {"config": {"LOG_LEVEL": "info"}, "extraEnv": [{"name": "LOG_LEVEL", "value": "debug"}]},
-        "LOG_LEVEL is in config and in extraEnv",
+        "LOG_LEVEL is set in both config and extraEnv",
     ),
     (
         {"config": {"MIN_ELECTION_TIMEOUT_MS": 700}},
-        "config.MIN_ELECTION_TIMEOUT_MS, 700, is not less than MAX_ELECTION_TIMEOUT_MS, 700",
+        "config.MIN_ELECTION_TIMEOUT_MS (700) must be less than MAX_ELECTION_TIMEOUT_MS (700)",
     ),
     (
         {"config": {"MAX_ELECTION_TIMEOUT_MS": "400"}},
-        "config.MIN_ELECTION_TIMEOUT_MS, 500, is not less than MAX_ELECTION_TIMEOUT_MS, 400",
+        "config.MIN_ELECTION_TIMEOUT_MS (500) must be less than MAX_ELECTION_TIMEOUT_MS (400)",
     ),
     (
         {"config": {"BROADCAST_TIME_MS": 300}},
-        "one late heartbeat would start an election. Usual are 1500 to 3000",
+        "one late heartbeat starts an election. Typical values are 1500 to 3000",
     ),
     (
         {"config": {"OTEL_EXPORTER_OTLP_ENDPOINT": "http://otel"}},
-        'config.OTEL_EXPORTER_OTLP_ENDPOINT is "http://otel": it must be a URL with a port',
+        'config.OTEL_EXPORTER_OTLP_ENDPOINT is "http://otel", but it must be a URL with a port',
     ),
     (
         {"preStopSeconds": 25},
-        "a node hands over and drains; give it 10 seconds more than that, 35",
+        "transfer leadership and drain. Set it to at least 35",
     ),
-    ({"extraVolumes": _volumes("data")}, "- extraVolumes has one called data"),
+    ({"extraVolumes": _volumes("data")}, "- extraVolumes contains a volume named data"),
     (
         {"extraVolumes": _volumes("users"), "auth.enabled": True},
-        "- extraVolumes has one called users",
+        "- extraVolumes contains a volume named users",
     ),
-    (TO_S3 | {"backup.extraVolumes": _volumes("tmp")}, "backup.extraVolumes has one called tmp"),
+    (
+        TO_S3 | {"backup.extraVolumes": _volumes("tmp")},
+        "backup.extraVolumes contains a volume named tmp",
+    ),
     (
         TO_S3 | {"backup.extraVolumes": _volumes("users"), "auth.enabled": True},
-        "backup.extraVolumes has one called users",
+        "backup.extraVolumes contains a volume named users",
     ),
     (
         TO_S3 | {"backup.extraVolumes": _volumes("authority"), "tls.mode": "generated"},
-        "backup.extraVolumes has one called authority",
+        "backup.extraVolumes contains a volume named authority",
     ),
     (
         {
@@ -93,13 +99,13 @@ GUARDED = [
             "backup.persistence.enabled": True,
             "backup.extraVolumes": _volumes("backups"),
         },
-        "backup.extraVolumes has one called backups",
+        "backup.extraVolumes contains a volume named backups",
     ),
-    ({"ingress.enabled": True}, "ingress.enabled without ingress.hosts"),
-    ({"httpRoute.enabled": True}, "httpRoute.enabled without httpRoute.parentRefs"),
-    ({"certificates.enabled": True}, "certificates.enabled without a source"),
-    ({"tls.mode": "existing"}, "tls.mode=existing without certificates.existingSecret"),
-    ({"tls.mode": "cert-manager"}, "tls.mode=cert-manager without certificates.issuerRef.name"),
+    ({"ingress.enabled": True}, "ingress.enabled requires ingress.hosts"),
+    ({"httpRoute.enabled": True}, "httpRoute.enabled requires httpRoute.parentRefs"),
+    ({"certificates.enabled": True}, "certificates.enabled requires a source"),
+    ({"tls.mode": "existing"}, "tls.mode=existing requires certificates.existingSecret"),
+    ({"tls.mode": "cert-manager"}, "tls.mode=cert-manager requires certificates.issuerRef.name"),
     ({"tls.clientSecret": "clients"}, "tls.clientSecret needs TLS"),
     (
         {"tls.requireClientCertificate": True, "tls.stage": "optional"},
@@ -110,15 +116,15 @@ GUARDED = [
     ({"tls.peers": "required"}, "tls.peers needs certificates: set tls.mode"),
     (
         {"tls.mode": "generated", "tls.publicAuthority": True},
-        "nobody knows the authority that Helm makes without its ca.crt",
+        "tls.mode=generated conflicts with tls.publicAuthority",
     ),
     (
         {"tls.mode": "generated", "tls.peers": "optional", "tls.publicAuthority": True},
-        "nodes prove to each other who they are by certificates of your own authority",
+        "tls.peers conflicts with tls.publicAuthority",
     ),
     (
         {"tls.mode": "generated", "config": {"TLS_MODE": "optional"}},
-        "config.TLS_MODE follows from tls.mode and tls.stage",
+        "config.TLS_MODE is set by the chart",
     ),
     (
         {
@@ -126,7 +132,7 @@ GUARDED = [
             "monitoring.serviceMonitor.interval": "14s900ms",
             "monitoring.serviceMonitor.scrapeTimeout": "15s",
         },
-        "monitoring.serviceMonitor.scrapeTimeout, 15s, is more than its interval, 14s900ms",
+        "monitoring.serviceMonitor.scrapeTimeout (15s) exceeds the interval (14s900ms)",
     ),
     (
         {
@@ -135,9 +141,9 @@ GUARDED = [
             "certificates.duration": "24h",
             "certificates.renewBefore": "24h",
         },
-        "certificates.renewBefore, 24h, is not less than certificates.duration, 24h",
+        "certificates.renewBefore (24h) must be less than certificates.duration (24h)",
     ),
-    ({"backup.enabled": True}, "backup.enabled without a destination"),
+    ({"backup.enabled": True}, "backup.enabled requires a destination"),
     (
         {
             "backup.enabled": True,
@@ -147,21 +153,21 @@ GUARDED = [
         },
         "backup has two destinations",
     ),
-    ({"backup.enabled": True, "backup.s3.bucket": "b"}, "backup.s3 without credentials"),
+    ({"backup.enabled": True, "backup.s3.bucket": "b"}, "backup.s3 requires credentials"),
     (
         {"resources.limits.memory": "512Mi"},
-        "resources.requests.memory, 1Gi, is more than resources.limits.memory, 512Mi",
+        "resources.requests.memory (1Gi) exceeds resources.limits.memory (512Mi)",
     ),
     (
         {"rollout.resources.limits.cpu": 0.04},
-        "rollout.resources.requests.cpu, 50m, is more than rollout.resources.limits.cpu, 0.04",
+        "rollout.resources.requests.cpu (50m) exceeds rollout.resources.limits.cpu (0.04)",
     ),
-    ({"etcd.enabled": True, "service.port": 2379}, "service.port is 2379, where etcd.enabled"),
+    ({"etcd.enabled": True, "service.port": 2379}, "service.port is 2379, which etcd.enabled"),
     (
         {"image.repository": "host:5000/kvorum:0.4.0"},
         "image.repository ends in a tag: set image.repository=host:5000/kvorum and image.tag=0.4.0",
     ),
-    (TLS_BY_SETTINGS, "has the nodes refuse plain HTTP"),
+    (TLS_BY_SETTINGS, "makes the nodes reject plain HTTP"),
 ]
 
 REFUSED_BY_SCHEMA = [

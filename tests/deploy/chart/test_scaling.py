@@ -159,7 +159,7 @@ def test_the_founding_size_cannot_be_changed() -> None:
     installed = stateful_set(render())
 
     assert founders(live({"foundingReplicas": 3, "replicaCount": 5}, installed)) == 3
-    with pytest.raises(Refused, match="this cluster was founded by 3 nodes"):
+    with pytest.raises(Refused, match="this cluster was created with 3 nodes"):
         live({"foundingReplicas": 5, "replicaCount": 5}, installed)
 
 
@@ -178,7 +178,7 @@ def claims(count: int) -> list[Manifest]:
 
 def test_founders_without_data_may_not_outvote_claims_that_were_kept() -> None:
     """Two empty nodes of three are a majority: they could form a cluster beside the kept one."""
-    refused = "of 3 founding nodes only 1 would find the claim"
+    refused = "of the 3 initial members, only 1 would have a retained PVC"
     with pytest.raises(Refused, match=refused):
         live({}, *claims(1))
     assert founders(live({"replicaCount": 1}, *claims(1))) == 1
@@ -210,7 +210,7 @@ def test_the_name_cannot_be_changed() -> None:
     """Helm would remove the cluster, and install an empty one."""
     installed = stateful_set(render())
 
-    with pytest.raises(Refused, match=r"this release has the cluster prod-kvorum, and store would"):
+    with pytest.raises(Refused, match=r"runs the cluster prod-kvorum, and renaming it to store"):
         live({"fullnameOverride": "store"}, installed)
     assert live({"fullnameOverride": "prod-kvorum"}, installed)
     assert live({"fullnameOverride": "store"}, stateful_set(render(release="other")))
@@ -221,7 +221,7 @@ def test_the_domain_cannot_be_changed() -> None:
     installed = stateful_set(render())
 
     with pytest.raises(
-        Refused, match=r"clusterDomain would make the members .*\.k8s\.example:8001"
+        Refused, match=r"clusterDomain would change the member addresses to .*\.k8s\.example:8001"
     ):
         live({"clusterDomain": "k8s.example"}, installed)
 
@@ -249,4 +249,4 @@ def test_hooks_know_the_new_count(renders: dict[str, list[Manifest]]) -> None:
 
 
 def test_notes_tell_that_founders_are_missing() -> None:
-    assert "foundingReplicas=5 is more than replicaCount=3" in notes({"foundingReplicas": 5})
+    assert "foundingReplicas=5 is greater than replicaCount=3" in notes({"foundingReplicas": 5})

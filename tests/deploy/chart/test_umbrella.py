@@ -51,7 +51,7 @@ def test_each_cluster_of_a_release_has_its_own_name(umbrella: Path) -> None:
     """It is what Services select pods by."""
     name: dict[str, object] = {"kva.nameOverride": "store", "kva.fullnameOverride": "a"}
     first = stateful_set(live(ONE | name, chart=umbrella))
-    with pytest.raises(Refused, match=r"nameOverride is store, as that of the cluster a "):
+    with pytest.raises(Refused, match=r"nameOverride is store, which the cluster a "):
         live(
             name | {"kvb.nameOverride": "store", "kvb.fullnameOverride": "b"}, first, chart=umbrella
         )

@@ -52,9 +52,9 @@ def test_notes_tell_how_to_sign_in() -> None:
     told = notes(CLOSED)
     assert "get secret prod-kvorum-users" in told
     assert "curl -u root " in told
-    assert "whoever reaches port 8081" not in told
-    assert "whoever reaches port 8081" in notes({})
-    around = "gets around users"
+    assert "any client that can reach port 8081" not in told
+    assert "any client that can reach port 8081" in notes({})
+    around = "can bypass authentication"
     assert around in told
     closed: dict[str, object] = {"tls.mode": "generated", "tls.peers": "required"}
     assert around not in notes(CLOSED | closed)

@@ -68,13 +68,13 @@ def test_docker_comes_first_unless_told_otherwise(path: Path) -> None:
 def test_no_engine_is_said_so(path: Path) -> None:
     done = build(path)
     assert done.returncode == 1
-    assert "docker, podman or buildah is needed" in done.stderr
+    assert "install docker, podman or buildah" in done.stderr
 
 
 def test_an_unknown_engine_is_refused(path: Path) -> None:
     done = build(path, ENGINE="kaniko")
     assert done.returncode == 1
-    assert "kaniko is none of" in done.stderr
+    assert "kaniko is not supported" in done.stderr
 
 
 def test_a_failed_build_fails(path: Path) -> None:

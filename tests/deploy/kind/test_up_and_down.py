@@ -136,7 +136,7 @@ def test_a_step_that_fails_ends_it_and_is_named(
     assert done.returncode != 0
     assert f"kind: FAILED: {step} " in done.stderr
     assert "stand-in: refused" in done.stderr
-    assert "Ways in" not in done.stdout
+    assert "To connect" not in done.stdout
     assert re.search(refused, sorted_pairs(machine.calls)[-1]) or step == "7/8"
     assert re.findall(r"kind: (\d/8) ", done.stderr)[-1] == step, "it went on"
     assert not list(tmp_path.glob("tmp.*")), "the archive of the image stayed behind"
@@ -184,7 +184,7 @@ def test_down_removes_the_cluster(machine: StandIns) -> None:
 def test_down_has_nothing_to_do_without_one(machine: StandIns) -> None:
     done = machine.run("down.sh", CLUSTERS="other")
     assert done.returncode == 0
-    assert "there is no cluster kvorum" in done.stderr
+    assert "cluster kvorum does not exist" in done.stderr
     assert machine.calls == ["kind get clusters"]
 
 

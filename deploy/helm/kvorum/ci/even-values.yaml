@@ -1,4 +1,4 @@
-# An even number, on purpose; a backup into a claim that is there; policies only for what comes in.
+# An even number of nodes, backups to an existing PVC, and ingress-only network policies.
 replicaCount: 4
 allowEvenReplicas: true
 serviceAccount:

@@ -1,4 +1,4 @@
-# Everything switched on, backups into an object store.
+# All features enabled, with backups to an object store.
 commonLabels:
   team: storage
 commonAnnotations:

@@ -1,4 +1,4 @@
-# One node without a disk: a toy.
+# A single node without persistence.
 replicaCount: 1
 persistence:
   enabled: false

@@ -1,4 +1,4 @@
-# Backups on a volume of their own; a certificate that is there already; IPv6.
+# Backups to a dedicated volume, an existing certificate, and IPv6.
 fullnameOverride: store
 bindAddress: "[::]"
 service:

@@ -1,6 +1,9 @@
-{{/* What a running release does not let an upgrade change, or only in steps; as lists of problems. */}}
+{{/*
+Checks for changes that an upgrade cannot make, or can make only in steps. Each returns a list of
+problems.
+*/}}
 
-{{/* The live StatefulSets that this release goes on with: their names and specs. */}}
+{{/* The specs of this release's live StatefulSets, by name. */}}
 {{- define "kvorum.liveSets" -}}
 {{- $sets := dict -}}
 {{- $names := list (include "kvorum.fullname" .) -}}
@@ -13,22 +16,25 @@
 {{- toYaml $sets -}}
 {{- end -}}
 
-{{/* Selectors are immutable, and Services would change theirs before Kubernetes refuses the StatefulSet. */}}
+{{/*
+Reject selector changes: Helm would update the Services before Kubernetes rejects the immutable
+StatefulSet selector.
+*/}}
 {{- define "kvorum.selectorProblems" -}}
 {{- $problems := list -}}
 {{- $name := include "kvorum.name" . -}}
 {{- range include "kvorum.liveSets" . | fromYaml -}}
 {{- $had := dig "selector" "matchLabels" "app.kubernetes.io/name" $name . -}}
 {{- if ne $had $name -}}
-{{- $problems = append $problems (printf "nameOverride would have the Services select pods called %s, but the running ones are called %s, which cannot be changed. Set nameOverride=%s" $name $had $had) -}}
+{{- $problems = append $problems (printf "nameOverride would make the Services select pods named %s, but the running pods are named %s and cannot be renamed. Set nameOverride=%s" $name $had $had) -}}
 {{- end -}}
 {{- end -}}
 {{- toYaml (uniq $problems) -}}
 {{- end -}}
 
 {{/*
-How persistence differs from a live claim template. What the values leave out does not count: Kubernetes
-or others may have added it.
+The differences between persistence and a live PVC template. Fields that the values omit are
+ignored, because Kubernetes or other tools may have added them.
 */}}
 {{- define "kvorum.claimChanges" -}}
 {{- $wanted := index . 0 -}}
@@ -36,27 +42,30 @@ or others may have added it.
 {{- $changes := list -}}
 {{- $size := dig "spec" "resources" "requests" "storage" "0" $claim -}}
 {{- if ne (include "kvorum.bytes" $size) (include "kvorum.bytes" $wanted.size) -}}
-{{- $changes = append $changes (printf "persistence.size is %s, but the claims are made as %s" $wanted.size $size) -}}
+{{- $changes = append $changes (printf "persistence.size is %s, but the PVC template has %s" $wanted.size $size) -}}
 {{- end -}}
 {{- $class := dig "spec" "storageClassName" "" $claim -}}
 {{- if and $wanted.storageClass (ne $wanted.storageClass $class) -}}
-{{- $changes = append $changes (printf "persistence.storageClass is %s, but the claims are made with %s" $wanted.storageClass ($class | default "the default one")) -}}
+{{- $changes = append $changes (printf "persistence.storageClass is %s, but the PVC template has %s" $wanted.storageClass ($class | default "the default class")) -}}
 {{- end -}}
 {{- $modes := dig "spec" "accessModes" list $claim -}}
 {{- if ne (toJson $wanted.accessModes) (toJson $modes) -}}
-{{- $changes = append $changes (printf "persistence.accessModes is %s, but the claims are made with %s" (join "," $wanted.accessModes) (join "," $modes)) -}}
+{{- $changes = append $changes (printf "persistence.accessModes is %s, but the PVC template has %s" (join "," $wanted.accessModes) (join "," $modes)) -}}
 {{- end -}}
 {{- range $map := list "labels" "annotations" -}}
 {{- range $key, $value := index $wanted $map -}}
 {{- if ne $value (dig "metadata" $map $key "" $claim) -}}
-{{- $changes = append $changes (printf "persistence.%s has %s=%s, but the claims are made without it" $map $key $value) -}}
+{{- $changes = append $changes (printf "persistence.%s has %s=%s, but the PVC template does not" $map $key $value) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
 {{- toYaml $changes -}}
 {{- end -}}
 
-{{/* Claim templates are immutable: who wants others has to replace the StatefulSets, below running pods. */}}
+{{/*
+PVC templates are immutable. Changing them requires recreating the StatefulSets while their pods
+keep running.
+*/}}
 {{- define "kvorum.claimProblems" -}}
 {{- $problems := list -}}
 {{- $changes := list -}}
@@ -64,20 +73,23 @@ or others may have added it.
 {{- range $sets -}}
 {{- $claims := .volumeClaimTemplates -}}
 {{- if ne (empty $claims) (not $.Values.persistence.enabled) -}}
-{{- $problems = append $problems "persistence.enabled cannot be changed once installed. Install anew, from a backup" -}}
+{{- $problems = append $problems "persistence.enabled cannot be changed after installation. Install a new release from a backup" -}}
 {{- else if $claims -}}
 {{- $changes = concat $changes (include "kvorum.claimChanges" (list $.Values.persistence (first $claims)) | fromYamlArray) -}}
 {{- end -}}
 {{- end -}}
 {{- with $changes | uniq -}}
 {{- $live := include "kvorum.live" $ | fromYaml -}}
-{{- $founders := $live.founders | default $.Values.foundingReplicas | default "the founding size" | toString -}}
-{{- $problems = append $problems (printf "%s. Kubernetes does not let that be changed. Keep the former value; or replace the StatefulSet and leave its pods: for larger volumes let each claim grow first (kubectl -n %s patch pvc data-%s-0 …), then kubectl -n %s delete statefulset %s --cascade=orphan, and upgrade with foundingReplicas=%s" (join "; " .) $.Release.Namespace (keys $sets | sortAlpha | first) $.Release.Namespace (keys $sets | sortAlpha | join " ") $founders) -}}
+{{- $founders := $live.founders | default $.Values.foundingReplicas | default "INITIAL_REPLICA_COUNT" | toString -}}
+{{- $problems = append $problems (printf "%s. PVC templates are immutable. Keep the previous value, or recreate the StatefulSet without deleting its pods: to expand volumes, first patch each PVC (kubectl -n %s patch pvc data-%s-0 …), then run kubectl -n %s delete statefulset %s --cascade=orphan, and upgrade with foundingReplicas=%s" (join "; " .) $.Release.Namespace (keys $sets | sortAlpha | first) $.Release.Namespace (keys $sets | sortAlpha | join " ") $founders) -}}
 {{- end -}}
 {{- toYaml (uniq $problems) -}}
 {{- end -}}
 
-{{/* off, optional or required, as a node understands its settings. Takes (list settings "PEER_"). */}}
+{{/*
+The TLS mode (off, optional or required) that a node derives from its settings. Takes (list settings
+prefix).
+*/}}
 {{- define "kvorum.tlsModeOf" -}}
 {{- $settings := index . 0 -}}
 {{- $prefix := index . 1 -}}
@@ -85,14 +97,14 @@ or others may have added it.
 {{- get $settings (print $prefix "TLS_MODE") | default $usual -}}
 {{- end -}}
 
-{{/* Pods change one after the other: those without TLS and those that require it cannot speak with each other. */}}
+{{/* Pods are updated one at a time, and a pod without TLS cannot talk to one that requires it. */}}
 {{- define "kvorum.tlsSteps" -}}
 {{- $problems := list -}}
 {{- $steps := dict
-  "off" "the nodes speak no TLS yet, and their clients would be refused: upgrade with tls.stage=optional, change the clients to https://, then upgrade with tls.stage=required"
-  "required" "the nodes speak TLS alone, and their clients would be refused: upgrade with tls.stage=optional, change the clients to http://, then upgrade with tls.mode=off"
-  "PEER_off" "the nodes speak no TLS with each other yet, and new pods could not join old ones: upgrade with tls.peers=optional, then with tls.peers=required"
-  "PEER_required" "the nodes speak TLS alone with each other, and new pods could not join old ones: upgrade with tls.peers=optional, then with tls.peers=off"
+  "off" "requiring TLS in one step would reject existing clients. Upgrade with tls.stage=optional, switch the clients to https://, then upgrade with tls.stage=required"
+  "required" "disabling TLS in one step would reject existing clients. Upgrade with tls.stage=optional, switch the clients to http://, then upgrade with tls.mode=off"
+  "PEER_off" "requiring peer TLS in one step would disconnect new pods from old ones. Upgrade with tls.peers=optional, then with tls.peers=required"
+  "PEER_required" "disabling peer TLS in one step would disconnect new pods from old ones. Upgrade with tls.peers=optional, then with tls.peers=off"
 -}}
 {{- with lookup "v1" "ConfigMap" .Release.Namespace (include "kvorum.fullname" .) -}}
 {{- $live := .data | default dict -}}
@@ -108,7 +120,7 @@ or others may have added it.
 {{- toYaml $problems -}}
 {{- end -}}
 
-{{/* The Secret that the running pods have their certificate from; empty if there is none. */}}
+{{/* The name of the certificate Secret that the running pods mount, or empty. */}}
 {{- define "kvorum.liveCertificateSecret" -}}
 {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "kvorum.fullname" .) -}}
 {{- range dig "spec" "template" "spec" "volumes" list $set -}}
@@ -116,13 +128,16 @@ or others may have added it.
 {{- end -}}
 {{- end -}}
 
-{{/* The authorities in a Secret's data, as a sorted list. */}}
+{{/* The CA certificates in a Secret's data, as a sorted list. */}}
 {{- define "kvorum.authoritiesOf" -}}
 {{- $pem := index . "ca.crt" | default "" | b64dec | nospace -}}
 {{- regexFindAll "BEGINCERTIFICATE-+[^-]+" $pem -1 | uniq | sortAlpha | toYaml -}}
 {{- end -}}
 
-{{/* The tls.mode that made a Secret, by the marks of Helm and of cert-manager; empty if somebody else did. */}}
+{{/*
+The tls.mode that created a Secret, judging by its labels and annotations. Empty if a user created
+it.
+*/}}
 {{- define "kvorum.makerOf" -}}
 {{- if dig "metadata" "annotations" "cert-manager.io/certificate-name" "" . -}}cert-manager
 {{- else if eq "node" (dig "metadata" "labels" "app.kubernetes.io/component" "" .) -}}generated
@@ -130,9 +145,9 @@ or others may have added it.
 {{- end -}}
 
 {{/*
-A new pod and an old one refuse each other's certificates, and the hook before them those of all pods, if they know
-other authorities; unless both speak without TLS, too. Who signed a certificate cannot be seen here, but nobody else
-can sign in the name of an authority that Helm has made.
+Reject a CA change while TLS is required: old and new pods would reject each other's certificates,
+and the pre-upgrade hook those of all pods. A template cannot check who signed a certificate, but a
+CA that Helm generated cannot have signed any other.
 */}}
 {{- define "kvorum.authorityProblems" -}}
 {{- $problems := list -}}
@@ -142,7 +157,7 @@ can sign in the name of an authority that Helm has made.
 {{- $next := lookup "v1" "Secret" .Release.Namespace $to -}}
 {{- $maker := include "kvorum.makerOf" $next -}}
 {{- $isTaken := and (eq $mode "generated") (eq $maker "cert-manager") -}}
-{{- $isAnew := or $isTaken (and (eq $mode "generated") (not $next)) (and (eq $mode "cert-manager") (eq $maker "generated")) -}}
+{{- $isNewCa := or $isTaken (and (eq $mode "generated") (not $next)) (and (eq $mode "cert-manager") (eq $maker "generated")) -}}
 {{- $live := dig "data" dict (lookup "v1" "ConfigMap" .Release.Namespace (include "kvorum.fullname" .)) -}}
 {{- $settings := include "kvorum.configData" . | fromYaml -}}
 {{- $isRequired := false -}}
@@ -155,19 +170,19 @@ can sign in the name of an authority that Helm has made.
 {{- $new := dig "data" dict $next -}}
 {{- $known := include "kvorum.authoritiesOf" $old -}}
 {{- $wanted := include "kvorum.authoritiesOf" $new -}}
-{{- $way := "upgrade with tls.stage=optional,tls.peers=optional first, and with required at the end: docs/kubernetes.md has the steps" -}}
-{{- if $isAnew -}}
-{{- $problems = append $problems (printf "tls.mode=%s makes a new authority, which the running pods do not know: new pods and old ones would refuse each other. Keep tls.mode and the Secret %s, or %s" $mode $from $way) -}}
+{{- $way := "upgrade with tls.stage=optional,tls.peers=optional first and set them back to required afterwards (see docs/kubernetes.md)" -}}
+{{- if $isNewCa -}}
+{{- $problems = append $problems (printf "tls.mode=%s creates a new CA that the running pods do not trust, so old and new pods would reject each other. Keep the current tls.mode and the Secret %s, or %s" $mode $from $way) -}}
 {{- else if and (ne $known "[]") (ne $wanted "[]") (ne $known $wanted) (ne (index $old "tls.crt") (index $new "tls.crt")) -}}
-{{- $problems = append $problems (printf "the Secret %s has another certificate than %s, which the pods use now, and other authorities in ca.crt: new pods and old ones would refuse each other. Put the authorities of both into ca.crt of both Secrets, and wait until all pods have that: docs/kubernetes.md has the commands. Or %s" $to $from $way) -}}
+{{- $problems = append $problems (printf "the Secret %s has a different certificate and ca.crt from %s, which the pods use now, so old and new pods would reject each other. Put both CAs into ca.crt of both Secrets and wait until all pods have loaded it, or %s" $to $from $way) -}}
 {{- end -}}
 {{- else if $isTaken -}}
-{{- $problems = append $problems (printf "tls.mode=generated makes the Secret %s, but there is one of cert-manager. Delete it together with its Certificate, or cert-manager makes it again: kubectl -n %s delete certificate/%s secret/%s" $to .Release.Namespace (dig "metadata" "annotations" "cert-manager.io/certificate-name" "" $next) $to) -}}
+{{- $problems = append $problems (printf "tls.mode=generated creates the Secret %s, but cert-manager already manages it. Delete it together with its Certificate, or cert-manager recreates it: kubectl -n %s delete certificate/%s secret/%s" $to .Release.Namespace (dig "metadata" "annotations" "cert-manager.io/certificate-name" "" $next) $to) -}}
 {{- end -}}
-{{- /* Older charts made it without this annotation. */ -}}
+{{- /* Older chart versions created the Secret without the keep annotation. */ -}}
 {{- $isOwn := eq $to (printf "%s-tls" (include "kvorum.fullname" .)) -}}
 {{- if and (eq $mode "existing") $isOwn (eq $maker "generated") (ne "keep" (dig "metadata" "annotations" "helm.sh/resource-policy" "" $next)) -}}
-{{- $problems = append $problems (printf "certificates.existingSecret is %s, which tls.mode=generated made: Helm deletes it as soon as the mode is another. Have Helm keep it: kubectl -n %s annotate secret %s helm.sh/resource-policy=keep" $to .Release.Namespace $to) -}}
+{{- $problems = append $problems (printf "certificates.existingSecret is %s, which tls.mode=generated created, so Helm would delete it when the mode changes. To keep it, run: kubectl -n %s annotate secret %s helm.sh/resource-policy=keep" $to .Release.Namespace $to) -}}
 {{- end -}}
 {{- toYaml $problems -}}
 {{- end -}}

@@ -1,9 +1,9 @@
-{{/* Who belongs to the cluster, and where it is reached. */}}
+{{/* Cluster membership and addresses. */}}
 
 {{/*
-How many nodes found the cluster: the pod template names the pods 0 … this-1 for ever, so that neither
-replicaCount nor `kubectl scale` changes it, and scaling restarts nobody.
-The value; else what the live StatefulSet was installed with; else replicaCount.
+The number of initial members. The pod template always lists these pods, regardless of replicaCount
+and `kubectl scale`, so scaling restarts no pod. It comes from the value, the live StatefulSet or
+replicaCount, in that order.
 */}}
 {{- define "kvorum.foundingReplicas" -}}
 {{- if .Values.foundingReplicas -}}
@@ -15,8 +15,8 @@ The value; else what the live StatefulSet was installed with; else replicaCount.
 {{- end -}}
 
 {{/*
-What the live StatefulSet was installed with, as a map: founders, members. An empty map where there is no
-cluster to ask (helm template), or nothing is installed.
+The founders and members annotations of the live StatefulSet, as a map. Empty without cluster access
+(helm template) or before installation.
 */}}
 {{- define "kvorum.live" -}}
 {{- $facts := dict -}}
@@ -28,8 +28,8 @@ cluster to ask (helm template), or nothing is installed.
 {{- end -}}
 
 {{/*
-How many of the founders have an object of this kind, such as a claim that an earlier release left behind; none where
-there is no cluster to ask. Takes (list $ "kind" "prefix of the name").
+The number of initial members that have a resource of this kind, such as a PVC from an earlier
+release. 0 without cluster access. Takes (list $ "kind" "name prefix").
 */}}
 {{- define "kvorum.foundersWith" -}}
 {{- $root := index . 0 -}}
@@ -43,19 +43,22 @@ there is no cluster to ask. Takes (list $ "kind" "prefix of the name").
 {{- end -}}
 
 {{/*
-"true" if an upgrade adds the cluster to a release of other programs: no hook can ask it then. That nothing is found
-counts only if look-ups find what every namespace has.
+"true" if this upgrade adds kvorum to an existing release, so that the pre-upgrade hook has no
+cluster to contact. Looking up kube-root-ca.crt, which every namespace has, confirms that lookups
+work.
 */}}
 {{- define "kvorum.isAdded" -}}
 {{- if and .Release.IsUpgrade (not (include "kvorum.live" . | fromYaml)) (lookup "v1" "ConfigMap" .Release.Namespace "kube-root-ca.crt") -}}
-{{- /* Pods without their StatefulSet: docs/kubernetes.md, Larger volumes. */ -}}
+{{- /*
+Pods may exist without their StatefulSet while volumes are expanded. See docs/kubernetes.md.
+*/ -}}
 {{- if eq "0" (include "kvorum.foundersWith" (list . "Pod" "")) }}true{{ end -}}
 {{- end -}}
 {{- end -}}
 
 {{/*
-How many nodes the cluster had whose claims an earlier release left behind, as that one noted; empty if
-it did not, if none of its claims is there, or where there is no cluster to ask.
+The replicaCount that an earlier release recorded for its retained PVCs. Empty if there is no
+record, none of the PVCs exists, or there is no cluster access.
 */}}
 {{- define "kvorum.keptReplicas" -}}
 {{- $root := . -}}
@@ -70,12 +73,12 @@ it did not, if none of its claims is there, or where there is no cluster to ask.
 {{- end -}}
 {{- end -}}
 
-{{/* The domain in which the pods have their names. */}}
+{{/* The DNS domain of the pods. */}}
 {{- define "kvorum.peerDomain" -}}
 {{ include "kvorum.headless" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end -}}
 
-{{/* Addresses of the members, {} standing for the ordinal: what `kvorum rollout` takes. */}}
+{{/* The member address pattern for `kvorum rollout`, with {} in place of the ordinal. */}}
 {{- define "kvorum.memberPattern" -}}
 {{ include "kvorum.fullname" . }}-{}.{{ include "kvorum.peerDomain" . }}:8001
 {{- end -}}
@@ -97,22 +100,22 @@ it did not, if none of its claims is there, or where there is no cluster to ask.
 {{- end -}}
 
 {{/*
-How many pods OTHER_NODES names to those that start from now on. If pod 0 founded the cluster alone and has others by
-now, it must not do so again with an empty volume: it needs pod 1 for that, as pod 1 needs pod 0. Not more than
-these two: new pods could then found a cluster without pod 0.
+The number of pods that OTHER_NODES lists for newly started pods. If pod 0 bootstrapped the cluster
+alone and it has grown since, pod 0 must not bootstrap again from an empty volume. Listing pods 0
+and 1 makes each need the other. Listing more would let new pods form a cluster without pod 0.
 */}}
 {{- define "kvorum.namedReplicas" -}}
 {{- max (include "kvorum.foundingReplicas" . | int) (min 2 (int .Values.replicaCount)) -}}
 {{- end -}}
 
-{{/* What clients inside the cluster put into KVORUM_ENDPOINT. */}}
+{{/* The KVORUM_ENDPOINT for clients inside the Kubernetes cluster. */}}
 {{- define "kvorum.endpoint" -}}
 {{- include "kvorum.urls" (list . (list (printf "%s.%s.svc:%v" (include "kvorum.fullname" .) .Release.Namespace .Values.service.port))) -}}
 {{- end -}}
 
 {{/*
-The same for hooks: the pods themselves. Before an upgrade or a rollback the Service has another revision's
-port; that of the pods never changes.
+The KVORUM_ENDPOINT for hooks. It lists the pods, whose port never changes, because before an
+upgrade or rollback the Service still has the port of another revision.
 */}}
 {{- define "kvorum.podEndpoints" -}}
 {{- $addresses := list -}}
@@ -123,8 +126,8 @@ port; that of the pods never changes.
 {{- end -}}
 
 {{/*
-URLs of these addresses. On the way to TLS and back some pods speak only the one, some only the other:
-there are both then. Takes (list $ addresses).
+URLs for a list of addresses. While TLS is being enabled or disabled, pods may support only one
+scheme, so both are listed. Takes (list $ addresses).
 */}}
 {{- define "kvorum.urls" -}}
 {{- $stage := include "kvorum.tlsStage" (index . 0) -}}
@@ -137,10 +140,10 @@ there are both then. Takes (list $ addresses).
 {{- join "," $urls -}}
 {{- end -}}
 
-{{/* Of both Services: where etcd's API is served. */}}
+{{/* The etcd API port of the client and headless Services. */}}
 {{- define "kvorum.etcdPort" -}}
 {{- if .Values.etcd.enabled -}}
-# Not grpc or http: a service mesh would repeat writes whose outcome is unknown.
+# Not grpc or http, because a service mesh would retry writes whose outcome is unknown.
 - name: etcd
   port: 2379
   targetPort: etcd

@@ -1,13 +1,13 @@
-{{/* The settings of a node. */}}
+{{/* Node settings. */}}
 
-{{/* Those that the chart derives: .Values.config may not set them. */}}
+{{/* The settings that the chart derives. .Values.config must not set them. */}}
 {{- define "kvorum.ownedVariables" -}}
 SELF_ID SELF_ADDRESS OTHER_NODES REST_ADDRESS LISTEN_ADDRESS DATA_DIR READ_REPLICA
 {{- end -}}
 
 {{/*
-A number as a node reads it. Numbers of a values file arrive as floats, and 2147483648 would be
-printed as 2.147483648e+09.
+Format a value for a node. Helm parses numbers in values files as floats, and would print 2147483648
+as 2.147483648e+09.
 */}}
 {{- define "kvorum.scalar" -}}
 {{- if and (kindIs "float64" .) (eq . (floor .)) -}}
@@ -17,7 +17,7 @@ printed as 2.147483648e+09.
 {{- end -}}
 {{- end -}}
 
-{{/* Host names of the Ingress and the HTTPRoute that are no patterns, as a list in YAML. */}}
+{{/* The host names of the Ingress and the HTTPRoute, without wildcards, as a YAML list. */}}
 {{- define "kvorum.outerHosts" -}}
 {{- $hosts := list -}}
 {{- if .Values.ingress.enabled -}}{{- $hosts = concat $hosts (.Values.ingress.hosts | default list) -}}{{- end -}}
@@ -25,7 +25,7 @@ printed as 2.147483648e+09.
 {{- include "kvorum.withoutPatterns" $hosts -}}
 {{- end -}}
 
-{{/* The names of a list that do not begin with a star, each one once, as a list in YAML. */}}
+{{/* The distinct names in a list, without wildcards, as a YAML list. */}}
 {{- define "kvorum.withoutPatterns" -}}
 {{- $names := list -}}
 {{- range $name := uniq . -}}
@@ -35,8 +35,8 @@ printed as 2.147483648e+09.
 {{- end -}}
 
 {{/*
-Pages that come through the Ingress or the HTTPRoute may write: over plain HTTP a browser does not say
-that they are the node's own.
+The origins of the Ingress and the HTTPRoute, which are allowed to write. Over plain HTTP, browsers
+do not mark requests as same-origin.
 */}}
 {{- define "kvorum.origins" -}}
 {{- $origins := list -}}
@@ -46,13 +46,17 @@ that they are the node's own.
 {{- join "," $origins -}}
 {{- end -}}
 
-{{/* A node that answers to named hosts alone still answers to those of the chart: jobs and the Ingress use them. */}}
+{{/*
+The host names added to a non-empty ALLOWED_HOSTS, because the Jobs and the Ingress use them.
+*/}}
 {{- define "kvorum.hosts" -}}
 {{- $inner := include "kvorum.withoutPatterns" (include "kvorum.certificateNames" . | fromYamlArray) | fromYamlArray -}}
 {{- concat $inner (include "kvorum.outerHosts" . | fromYamlArray) | uniq | join "," -}}
 {{- end -}}
 
-{{/* Settings of all pods, as they were when the cluster was founded: the same whatever replicaCount is. */}}
+{{/*
+The settings of all pods. They list the initial members, so they do not depend on replicaCount.
+*/}}
 {{- define "kvorum.configData" -}}
 {{- $data := dict
   "DATA_DIR" "/var/lib/kvorum"
@@ -84,7 +88,7 @@ that they are the node's own.
 {{- toYaml $data -}}
 {{- end -}}
 
-{{/* Where a span comes from: Kubernetes' part, and what the values add. */}}
+{{/* OpenTelemetry resource attributes: those from Kubernetes, plus any from config. */}}
 {{- define "kvorum.resourceAttributes" -}}
 k8s.namespace.name=$(POD_NAMESPACE),k8s.pod.name=$(POD_NAME),k8s.node.name=$(NODE_NAME),k8s.statefulset.name={{ include "kvorum.fullname" . }},k8s.container.name=kvorum
 {{- with get (.Values.config | default dict) "OTEL_RESOURCE_ATTRIBUTES" }},{{ . }}{{ end -}}

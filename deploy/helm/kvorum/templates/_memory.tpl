@@ -1,4 +1,4 @@
-{{/* Whether the store fits into what its pods get. */}}
+{{/* Checks that the store fits the pods' memory and volumes. */}}
 
 {{/* A Kubernetes quantity as a number, such as 0.5 for 500m. */}}
 {{- define "kvorum.amount" -}}
@@ -8,13 +8,14 @@
 {{- mulf (trimSuffix $unit $quantity | float64) (get $units $unit | default 1 | float64) -}}
 {{- end -}}
 
-{{/* Bytes of a Kubernetes quantity. */}}
+{{/* A Kubernetes quantity in bytes. */}}
 {{- define "kvorum.bytes" -}}
 {{- include "kvorum.amount" . | float64 | floor | int64 -}}
 {{- end -}}
 
 {{/*
-Requests above their limits, as a list of problems: Kubernetes refuses them, but jobs only when they are made.
+Requests that exceed their limits, as a list of problems. For Jobs, Kubernetes would reject them
+only when the Job is created.
 */}}
 {{- define "kvorum.resourceProblems" -}}
 {{- $problems := list -}}
@@ -28,41 +29,41 @@ Requests above their limits, as a list of problems: Kubernetes refuses them, but
 {{- range $kind, $request := dig "requests" dict ($resources | default dict) -}}
 {{- $limit := get $limits $kind -}}
 {{- if and (hasKey $limits $kind) (gt (include "kvorum.amount" $request | float64) (include "kvorum.amount" $limit | float64)) -}}
-{{- $problems = append $problems (printf "%s.requests.%s, %v, is more than %s.limits.%s, %v: lower the one or raise the other" $path $kind $request $path $kind $limit) -}}
+{{- $problems = append $problems (printf "%s.requests.%s (%v) exceeds %s.limits.%s (%v). Lower the request or raise the limit" $path $kind $request $path $kind $limit) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
 {{- toYaml $problems -}}
 {{- end -}}
 
-{{/* QUOTA_BYTES as it acts; 0: no bound. */}}
+{{/* The effective QUOTA_BYTES. 0 means unlimited. */}}
 {{- define "kvorum.quotaBytes" -}}
-{{- $told := get (.Values.config | default dict) "QUOTA_BYTES" -}}
-{{- if kindIs "invalid" $told -}}2147483648{{- else if eq (toString $told) "" -}}2147483648{{- else -}}{{ int64 $told }}{{- end -}}
+{{- $quota := get (.Values.config | default dict) "QUOTA_BYTES" -}}
+{{- if kindIs "invalid" $quota -}}2147483648{{- else if eq (toString $quota) "" -}}2147483648{{- else -}}{{ int64 $quota }}{{- end -}}
 {{- end -}}
 
-{{/* What may go wrong with memory and disk, as lines; see `resources` and `persistence.size`. */}}
+{{/* Warning lines about memory and disk sizes. See `resources` and `persistence.size`. */}}
 {{- define "kvorum.sizingWarnings" -}}
 {{- $quota := include "kvorum.quotaBytes" . | int64 -}}
 {{- $limit := dig "limits" "memory" "" (.Values.resources | default dict) -}}
 {{- $mib := 1048576 -}}
 {{- if eq $quota 0 -}}
-- QUOTA_BYTES=0: the store may grow until a node is killed for its memory, and then all of them.
+- QUOTA_BYTES=0: the store can grow until all nodes run out of memory and are killed.
 {{ else -}}
 {{- $memory := add (div (mul $quota 5) 2) (mul 512 $mib) -}}
 {{- if and $limit (lt (include "kvorum.bytes" $limit | int64) $memory) -}}
-- The memory limit, {{ $limit }}, is less than a full store may need: {{ div $memory $mib }}Mi for QUOTA_BYTES={{ $quota }}.
+- The memory limit ({{ $limit }}) is less than a full store may need: {{ div $memory $mib }}Mi for QUOTA_BYTES={{ $quota }}.
   Raise resources.limits.memory, or lower config.QUOTA_BYTES.
 {{ end -}}
 {{- $backup := add $quota (mul 512 $mib) -}}
 {{- $backupLimit := dig "limits" "memory" "" (.Values.backup.resources | default dict) -}}
 {{- if and .Values.backup.enabled $backupLimit (lt (include "kvorum.bytes" $backupLimit | int64) $backup) -}}
-- Backups are killed for their memory once the store is full: they may need {{ div $backup $mib }}Mi for QUOTA_BYTES={{ $quota }},
-  and get {{ $backupLimit }}. Raise backup.resources.limits.memory.
+- Backups of a full store can run out of memory. They may need {{ div $backup $mib }}Mi for QUOTA_BYTES={{ $quota }},
+  but the limit is {{ $backupLimit }}. Raise backup.resources.limits.memory.
 {{ end -}}
 {{- $disk := add (mul $quota 6) (mul 256 $mib) -}}
 {{- if and .Values.persistence.enabled (lt (include "kvorum.bytes" .Values.persistence.size | int64) $disk) -}}
-- The volumes, {{ .Values.persistence.size }}, are less than a full store may need: {{ div $disk $mib }}Mi for QUOTA_BYTES={{ $quota }}.
+- The volumes ({{ .Values.persistence.size }}) are smaller than a full store may need: {{ div $disk $mib }}Mi for QUOTA_BYTES={{ $quota }}.
 {{ end -}}
 {{- end -}}
 {{- end -}}

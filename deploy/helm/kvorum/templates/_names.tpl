@@ -1,14 +1,14 @@
-{{/* Names and labels, by Helm's conventions. */}}
+{{/* Names and labels, following Helm's conventions. */}}
 
 {{- define "kvorum.name" -}}
 {{- .Values.nameOverride | default .Chart.Name | replace "." "-" | trunc 45 | trimSuffix "-" -}}
 {{- end -}}
 
 {{/*
-The name of nearly everything: at most 45 characters, because a CronJob may have 52 ("-backup"), a
-StatefulSet 52 (its pods bear "<name>-<hash>" as a label), a Service 63 ("-headless"). What is longer
-ends in a hash, so that two long names do not become one. Dots, which a release may have and a
-Service may not, become dashes.
+The base name of most resources. It has at most 45 characters, because the limit is 52 for a CronJob
+(plus "-backup"), 52 for a StatefulSet (its pods have a "<name>-<hash>" label) and 63 for a Service
+(plus "-headless"). Longer names get a hash suffix to stay unique. Dots become dashes, because
+Service names cannot contain them.
 */}}
 {{- define "kvorum.fullname" -}}
 {{- $name := .Values.nameOverride | default .Chart.Name -}}
@@ -28,8 +28,8 @@ Service may not, become dashes.
 {{- end -}}
 
 {{/*
-What the name of an object ends in that may be in a namespace for monitoring: there it may meet those of a
-release of the same name. Takes (list $ namespace).
+The name suffix for a resource in another namespace, such as a shared monitoring namespace, where
+releases with the same name could collide. Takes (list $ namespace).
 */}}
 {{- define "kvorum.fromNamespace" -}}
 {{- $own := (index . 0).Release.Namespace -}}
@@ -44,19 +44,19 @@ release of the same name. Takes (list $ namespace).
 {{- end -}}
 {{- end -}}
 
-{{/* What selects the objects of one release; immutable, like a StatefulSet's selector. */}}
+{{/* Selector labels of the release. They are immutable, like a StatefulSet's selector. */}}
 {{- define "kvorum.releaseLabels" -}}
 app.kubernetes.io/name: {{ include "kvorum.name" . }}
 app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end -}}
 
-{{/* The pods that are nodes; those of jobs have another component. */}}
+{{/* Selector labels of the voters' pods. Job pods have a different component. */}}
 {{- define "kvorum.nodeLabels" -}}
 {{ include "kvorum.releaseLabels" . }}
 app.kubernetes.io/component: node
 {{- end -}}
 
-{{/* A selector of all nodes, read replicas included. */}}
+{{/* A selector that matches all nodes, including read replicas. */}}
 {{- define "kvorum.everyNode" -}}
 matchLabels:
 {{- if .Values.readReplicas }}
@@ -71,8 +71,8 @@ matchExpressions:
 {{- end -}}
 
 {{/*
-Labels of an object. Takes (list $ "component"), and optionally labels of that object alone, which win
-over the common ones. Not for pod templates: the version of the chart would restart every pod.
+The labels of a resource. Takes (list $ "component") and optional labels that override the common
+ones. Do not use it in pod templates: each new chart version would restart all pods.
 */}}
 {{- define "kvorum.labels" -}}
 {{- $root := index . 0 -}}
@@ -88,8 +88,8 @@ app.kubernetes.io/managed-by: {{ $root.Release.Service }}
 {{- end -}}
 
 {{/*
-The metadata of an object but for its name. Takes (list $ "component"), and optionally annotations and labels of that
-object alone, and its namespace.
+The metadata of a resource, except its name. Takes (list $ "component") and optional annotations,
+labels and namespace.
 */}}
 {{- define "kvorum.metadata" -}}
 {{- $root := index . 0 -}}
@@ -100,7 +100,7 @@ labels:
 {{- with include "kvorum.annotations" (list $root (index $own 2)) }}{{ . | nindent 0 }}{{ end }}
 {{- end -}}
 
-{{/* Labels of a job's pod. Takes (list $ "component"). */}}
+{{/* The labels of a Job's pod. Takes (list $ "component"). */}}
 {{- define "kvorum.jobPodLabels" -}}
 {{- $root := index . 0 -}}
 {{- with merge (dict) ($root.Values.jobPodLabels | default dict) ($root.Values.commonLabels | default dict) }}{{ toYaml . }}
@@ -109,7 +109,9 @@ labels:
 app.kubernetes.io/component: {{ index . 1 }}
 {{- end -}}
 
-{{/* metadata.annotations of an object. Takes (list $ own-annotations), or nothing is printed. */}}
+{{/*
+The annotations field of a resource, or nothing if it has none. Takes (list $ annotations).
+*/}}
 {{- define "kvorum.annotations" -}}
 {{- $all := merge (dict) (index . 1 | default dict) ((index . 0).Values.commonAnnotations | default dict) -}}
 {{- if $all -}}
@@ -119,14 +121,14 @@ annotations:
 {{- end -}}
 
 {{/*
-A list of maps with what an API server would fill in: Argo CD would see a difference for ever. Takes
-(list $maps $defaults).
+Add the API server's defaults to each map in a list, so that Argo CD does not report a permanent
+difference. Takes (list $maps $defaults).
 */}}
 {{- define "kvorum.filledIn" -}}
 {{- $all := list -}}
 {{- range index . 0 -}}
 {{- $one := deepCopy (index $ 1) -}}
-{{- /* Not merge, which takes an empty value for none. */ -}}
+{{- /* Avoid merge, which treats empty values as unset. */ -}}
 {{- range $key, $value := . }}{{ $_ := set $one $key $value }}{{ end -}}
 {{- $all = append $all $one -}}
 {{- end -}}

@@ -1,6 +1,8 @@
-{{/* What all pods have in common: nodes, jobs and the test. */}}
+{{/* Fragments shared by all pods: nodes, Jobs and the test. */}}
 
-{{/* Of a pod's spec: identity without a token, security, where images come from, runtime and names. */}}
+{{/*
+Common pod spec fields: no API token, pull secrets, security context, runtime class and DNS.
+*/}}
 {{- define "kvorum.podBasics" -}}
 automountServiceAccountToken: false
 enableServiceLinks: false
@@ -28,7 +30,7 @@ hostAliases:
 {{- end }}
 {{- end -}}
 
-{{/* Of a pod's spec: where it may run. */}}
+{{/* Pod spec fields for scheduling. */}}
 {{- define "kvorum.placement" -}}
 {{- with .Values.nodeSelector }}
 nodeSelector:
@@ -40,7 +42,7 @@ tolerations:
 {{- end }}
 {{- end -}}
 
-{{/* Of a container: the image and its security. */}}
+{{/* Common container fields: the image and the security context. */}}
 {{- define "kvorum.containerBasics" -}}
 image: {{ include "kvorum.image" . | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
@@ -51,9 +53,9 @@ securityContext:
 {{- end -}}
 
 {{/*
-The startup probe waits inside the container until the node listens, which it does once its log and
-snapshot are loaded: a probe that fails is a warning event. It is asked again every minute, or after
-timeoutSeconds if that is more, for as long as the numbers of the values say.
+The startup probe. Each failed probe emits a warning event, so it waits inside the container until
+the node has loaded its data and listens. It is retried every minute (or timeoutSeconds, if longer),
+for periodSeconds × failureThreshold in total.
 */}}
 {{- define "kvorum.startupProbe" -}}
 {{- $seconds := mul .periodSeconds .failureThreshold }}
@@ -66,8 +68,8 @@ failureThreshold: {{ div (add $seconds $wait -1) $wait }}
 {{- end -}}
 
 {{/*
-A probe: GET of a path, with the numbers of the values. Takes (list "/path" numbers $). By HTTPS
-wherever nodes speak it, so that `kvorum_client_connections_total{tls="no"}` counts clients alone.
+An HTTP GET probe. Takes (list "/path" timings $). It uses HTTPS whenever TLS is enabled, so that
+`kvorum_client_connections_total{tls="no"}` counts only real clients.
 */}}
 {{- define "kvorum.probe" -}}
 httpGet:
@@ -79,7 +81,7 @@ httpGet:
 {{ toYaml (index . 1) }}
 {{- end -}}
 
-{{/* topologySpreadConstraints of the nodes, one for each key that is not switched off. */}}
+{{/* The nodes' topologySpreadConstraints, one for each enabled topology key. */}}
 {{- define "kvorum.topologySpread" -}}
 {{- $root := . -}}
 {{- range $key, $spread := dict "topology.kubernetes.io/zone" .Values.topologySpread.zone "kubernetes.io/hostname" .Values.topologySpread.host }}
@@ -87,7 +89,7 @@ httpGet:
 - topologyKey: {{ $key }}
   maxSkew: {{ $spread.maxSkew }}
   whenUnsatisfiable: {{ $spread.whenUnsatisfiable }}
-  # A machine that takes no pods (control plane, cordoned, down) does not count as an empty place.
+  # Do not count tainted hosts (control plane, cordoned, down) as empty domains.
   nodeTaintsPolicy: Honor
   labelSelector:
     matchLabels:
@@ -97,9 +99,9 @@ httpGet:
 {{- end -}}
 
 {{/*
-The spec of a pod that runs one kvorum command and ends. Takes a dict: root, name (of the container),
-args, resources, and optionally endpoint (else the client Service), serviceAccountName, env, volumes,
-volumeMounts.
+The spec of a pod that runs one kvorum command and exits. Takes a dict: root, name (of the
+container), args, resources, and optionally endpoint (default: the client Service),
+serviceAccountName, env, volumes and volumeMounts.
 */}}
 {{- define "kvorum.commandPod" -}}
 {{- $root := .root -}}

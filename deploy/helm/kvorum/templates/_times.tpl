@@ -1,4 +1,4 @@
-{{/* Times of the values, such as 1h30m, and those that follow from others. */}}
+{{/* Parsing of durations such as 1h30m, and defaults that depend on other durations. */}}
 
 {{- define "kvorum.milliseconds" -}}
 {{- $sum := 0 -}}
@@ -10,7 +10,10 @@
 {{- $sum -}}
 {{- end -}}
 
-{{/* Prometheus refuses one that is longer than the interval: the default gives way. */}}
+{{/*
+The scrape timeout. Prometheus rejects one that exceeds the interval, so the default is capped at
+the interval.
+*/}}
 {{- define "kvorum.scrapeTimeout" -}}
 {{- $monitor := .Values.monitoring.serviceMonitor -}}
 {{- $timeout := $monitor.scrapeTimeout | default "10s" -}}
@@ -19,7 +22,10 @@
 {{- and (eq $timeout "10s") $isShort | ternary $interval $timeout -}}
 {{- end -}}
 
-{{/* cert-manager refuses one that is not shorter than the certificate's lifetime: the default is a third at most. */}}
+{{/*
+The renewal time. cert-manager requires it to be shorter than the lifetime, so the default is capped
+at a third of that.
+*/}}
 {{- define "kvorum.renewBefore" -}}
 {{- $renewed := .Values.certificates.renewBefore | default "720h" -}}
 {{- $minutes := div (include "kvorum.milliseconds" (.Values.certificates.duration | default "2160h") | int) 60000 -}}

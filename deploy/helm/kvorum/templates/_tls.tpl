@@ -1,16 +1,16 @@
-{{/* TLS of the nodes, and what those need who speak with them. */}}
+{{/* TLS settings for the nodes and their clients. */}}
 
-{{/* Where the certificate and its authority are, in every pod. */}}
+{{/* The mount path of the certificate and CA in all pods. */}}
 {{- define "kvorum.tlsDirectory" -}}
 /etc/kvorum/tls
 {{- end -}}
 
-{{/* off, optional or required: what clients are offered. */}}
+{{/* The client TLS mode: off, optional or required. */}}
 {{- define "kvorum.tlsStage" -}}
 {{- eq .Values.tls.mode "off" | ternary "off" .Values.tls.stage -}}
 {{- end -}}
 
-{{/* What nobody may speak plain HTTP to is spoken to by HTTPS; while both are served, everybody can stay. */}}
+{{/* The URL scheme for clients. It stays http until TLS is required. */}}
 {{- define "kvorum.scheme" -}}
 {{- eq (include "kvorum.tlsStage" .) "required" | ternary "https" "http" -}}
 {{- end -}}
@@ -21,15 +21,15 @@
 {{- $given | default (printf "%s-tls" (include "kvorum.fullname" .)) -}}
 {{- end -}}
 
-{{/* Whether cert-manager issues the certificate; empty if not. */}}
+{{/* "true" if cert-manager issues the certificate, otherwise empty. */}}
 {{- define "kvorum.isIssued" -}}
 {{- $isMounted := and .Values.certificates.enabled (not .Values.certificates.existingSecret) (eq .Values.tls.mode "off") -}}
 {{- if or (eq .Values.tls.mode "cert-manager") $isMounted }}true{{ end -}}
 {{- end -}}
 
 {{/*
-Names of the pods, among each other, and of the Services, as clients call them; as a list in YAML. Those of read
-replicas are always there: a certificate that Helm has made is kept when some are added.
+The DNS names of the pods and Services, as a YAML list. It always includes those of read replicas,
+because a generated certificate is not reissued when replicas are added.
 */}}
 {{- define "kvorum.certificateNames" -}}
 {{- $domain := printf "%s.svc" .Release.Namespace -}}
@@ -47,7 +47,7 @@ replicas are always there: a certificate that Helm has made is kept when some ar
 {{- toYaml (concat $names (list "localhost") (.Values.certificates.extraDnsNames | default list)) -}}
 {{- end -}}
 
-{{/* Settings of a node that follow from it, as a map. */}}
+{{/* The nodes' TLS settings, as a map. */}}
 {{- define "kvorum.tlsData" -}}
 {{- $data := dict -}}
 {{- if ne .Values.tls.mode "off" -}}
@@ -71,7 +71,7 @@ replicas are always there: a certificate that Helm has made is kept when some ar
 {{- toYaml $data -}}
 {{- end -}}
 
-{{/* Of a container that runs commands: whom they trust. */}}
+{{/* The environment variable that makes kvorum commands trust the CA. */}}
 {{- define "kvorum.trustEnv" -}}
 {{- if and (ne .Values.tls.mode "off") (not .Values.tls.publicAuthority) -}}
 - name: KVORUM_CACERT
@@ -79,7 +79,10 @@ replicas are always there: a certificate that Helm has made is kept when some ar
 {{- end -}}
 {{- end -}}
 
-{{/* What a job mounts of it: never the key. The Secret may come with the very upgrade that a hook precedes. */}}
+{{/*
+The CA volume of a Job, without the private key. It is optional, because a pre-upgrade hook may run
+before the Secret exists.
+*/}}
 {{- define "kvorum.authorityVolume" -}}
 name: authority
 secret:

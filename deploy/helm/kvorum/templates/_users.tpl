@@ -1,6 +1,6 @@
-{{/* Users that a new cluster begins with, and who the chart's own jobs are. */}}
+{{/* The initial users of a new cluster, and the credentials of the chart's Jobs. */}}
 
-{{/* Where their passwords are: a file for each, named like the user. */}}
+{{/* The mount path of the passwords, with one file per user. */}}
 {{- define "kvorum.usersDirectory" -}}
 /etc/kvorum/users
 {{- end -}}
@@ -9,7 +9,7 @@
 {{- .Values.auth.existingSecret | default (printf "%s-users" (include "kvorum.fullname" .)) -}}
 {{- end -}}
 
-{{/* Of a container that runs commands. */}}
+{{/* The environment variables that authenticate a Job's kvorum command. */}}
 {{- define "kvorum.jobsEnv" -}}
 {{- if .Values.auth.enabled -}}
 - name: KVORUM_USER
@@ -19,7 +19,10 @@
 {{- end -}}
 {{- end -}}
 
-{{/* What a job mounts: no password but its own. The Secret may come with the very upgrade that a hook precedes. */}}
+{{/*
+The volume with only the jobs user's password. It is optional, because a pre-upgrade hook may run
+before the Secret exists.
+*/}}
 {{- define "kvorum.jobsVolume" -}}
 name: users
 secret:

@@ -14,7 +14,7 @@ spec:
   {{- end }}
   suspend: {{ .suspend }}
   concurrencyPolicy: Forbid
-  # A run that was missed for longer than this is left out; without it 100 missed ones stop all.
+  # Skip a run that is later than this. Without a deadline, 100 missed runs stop the CronJob.
   startingDeadlineSeconds: {{ .startingDeadlineSeconds }}
   successfulJobsHistoryLimit: {{ .successfulJobsHistoryLimit }}
   failedJobsHistoryLimit: {{ .failedJobsHistoryLimit }}
@@ -56,7 +56,7 @@ spec:
           {{- include "kvorum.commandPod" $pod | nindent 10 }}
 {{- if and $toClaim (not .persistence.existingClaim) }}
 ---
-# Outlives the release: the backups of a cluster that was removed by mistake are the ones that count.
+# Kept after uninstall, so that a cluster that was deleted by mistake can be restored.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
@@ -75,7 +75,9 @@ spec:
 {{- end }}
 {{- end }}
 
-{{/* How `kvorum backup` finds the object store and who it is there. Takes .Values.backup. */}}
+{{/*
+The environment variables for the object store's address and credentials. Takes .Values.backup.
+*/}}
 {{- define "kvorum.s3Env" -}}
 {{- with .s3.region }}
 - name: AWS_REGION

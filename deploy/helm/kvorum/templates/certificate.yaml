@@ -1,6 +1,7 @@
 {{- $secret := include "kvorum.certificateSecret" . }}
 {{- if eq .Values.tls.mode "generated" }}
-# Made once, and kept by later upgrades: they ask the cluster for it. It outlives the release: clients trust its authority.
+# Generated once, and reused by upgrades through lookup. Kept after uninstall, because clients trust
+# its CA.
 apiVersion: v1
 kind: Secret
 metadata:
@@ -12,14 +13,14 @@ data:
   {{- if $kept }}
   {{- toYaml $kept.data | nindent 2 }}
   {{- else }}
-  {{- $authority := genCA (printf "%s authority" (include "kvorum.fullname" .)) 3650 }}
-  {{- $pair := genSignedCert (include "kvorum.fullname" .) (list "127.0.0.1" "::1") (include "kvorum.certificateNames" . | fromYamlArray) 3650 $authority }}
-  ca.crt: {{ $authority.Cert | b64enc }}
+  {{- $ca := genCA (printf "%s authority" (include "kvorum.fullname" .)) 3650 }}
+  {{- $pair := genSignedCert (include "kvorum.fullname" .) (list "127.0.0.1" "::1") (include "kvorum.certificateNames" . | fromYamlArray) 3650 $ca }}
+  ca.crt: {{ $ca.Cert | b64enc }}
   tls.crt: {{ $pair.Cert | b64enc }}
   tls.key: {{ $pair.Key | b64enc }}
   {{- end }}
 {{- else if include "kvorum.isIssued" . }}
-# One certificate for all pods, as server and as client of each other. Names only: a pod's IP changes.
+# One server and client certificate for all pods. It has only DNS names, because pod IPs change.
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:

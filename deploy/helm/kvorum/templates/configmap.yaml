@@ -5,12 +5,15 @@ metadata:
   {{- include "kvorum.metadata" (list . "node") | nindent 2 }}
 data:
   {{- $data := include "kvorum.configData" . | fromYaml }}
-  {{- /* Not in the pod template's checksum: pods read it when they start, and need not start for it. */}}
+  {{- /*
+  Excluded from the pod template's checksum: pods read it at startup and need no restart when it
+  changes.
+  */}}
   {{- $_ := set $data "OTHER_NODES" (include "kvorum.otherNodes" (list . (include "kvorum.namedReplicas" .))) }}
   {{- toYaml $data | nindent 2 }}
 {{- if .Values.persistence.enabled }}
 ---
-# Stays with the claims: whoever installs over them has to know how many nodes the cluster had.
+# Kept with the PVCs, because reinstalling on them requires the previous number of nodes.
 apiVersion: v1
 kind: ConfigMap
 metadata:

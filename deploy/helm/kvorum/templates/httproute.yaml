@@ -13,7 +13,7 @@ spec:
     {{- toYaml . | nindent 4 }}
   {{- end }}
   rules:
-    # Answers that go on for hours, take as long as a snapshot is large, or wait for somebody.
+    # Long-running requests: watches, snapshot downloads, and waits for locks and elections.
     - matches:
         - path:
             type: Exact

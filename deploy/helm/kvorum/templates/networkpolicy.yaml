@@ -1,7 +1,7 @@
 {{- if .Values.networkPolicy.enabled }}
 {{- $policy := .Values.networkPolicy }}
-# Who may talk to the nodes, and to whom they talk. The kubelet's probes pass in any case. Ports are
-# numbers: not every network plug-in looks names up in the pods that traffic goes to.
+# Ingress and egress of the nodes. Kubelet probes are always allowed. Ports are numeric, because not
+# every network plugin resolves named ports.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -16,7 +16,7 @@ spec:
     - Egress
     {{- end }}
   ingress:
-    # Only nodes replicate.
+    # Peer traffic.
     - ports:
         - port: 8001
           protocol: TCP
@@ -36,7 +36,7 @@ spec:
         {{- end }}
       {{- if $policy.http.from }}
       from:
-        # Nodes, and this release's own jobs.
+        # The nodes and this release's Jobs.
         - podSelector:
             matchLabels:
               {{- include "kvorum.releaseLabels" . | nindent 14 }}
@@ -50,7 +50,7 @@ spec:
   {{- if $policy.egress.enabled }}
   egress:
     {{- include "kvorum.egressDns" . | nindent 4 }}
-    # Each other; http for commands that somebody runs in a pod by hand.
+    # The other nodes. Port 8081 is for commands that an operator runs in a pod.
     - ports:
         - port: 8001
           protocol: TCP
@@ -60,9 +60,9 @@ spec:
         - podSelector:
             {{- include "kvorum.everyNode" . | nindent 12 }}
     {{- with get (.Values.config | default dict) "OTEL_EXPORTER_OTLP_ENDPOINT" }}
-    # The collector of traces.
+    # The trace collector.
     - ports:
-        # That of the URL, and the usual one, which may be behind the collector's Service.
+        # The port in the URL, and the default port, which the collector's Service may target.
         {{- range list (regexFind "[0-9]+$" (urlParse .).host) "4317" | uniq }}
         - port: {{ . }}
           protocol: TCP
@@ -77,7 +77,7 @@ spec:
     {{- end }}
   {{- end }}
 ---
-# The jobs of this release: nobody talks to them, and they talk to the nodes.
+# The Jobs of this release accept no connections and connect only to the nodes.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -111,7 +111,7 @@ spec:
   {{- end }}
 {{- if and .Values.backup.enabled .Values.backup.s3.bucket $policy.egress.enabled }}
 ---
-# Backups go out to the object store.
+# Allow backups to reach the object store.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -125,7 +125,7 @@ spec:
   policyTypes:
     - Egress
   egress:
-    # On all ports: policies see the port behind the store's Service, which its URL does not tell.
+    # Allow all ports: policies apply to the Service's target port, which the URL does not show.
     {{- with $policy.egress.s3To }}
     - to:
         {{- toYaml . | nindent 8 }}
@@ -136,13 +136,13 @@ spec:
 {{- end }}
 
 {{- define "kvorum.egressDns" -}}
-# Names: to anywhere, because a cache on the machine has no pod that could be selected.
+# DNS to any address, because a node-local cache has no pod to select.
 - ports:
     - port: 53
       protocol: UDP
     - port: 53
       protocol: TCP
-    # OpenShift's name servers listen there, and policies see the port behind the Service.
+    # OpenShift's DNS pods listen on 5353, and policies apply to the Service's target port.
     - port: 5353
       protocol: UDP
     - port: 5353

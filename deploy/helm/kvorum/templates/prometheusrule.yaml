@@ -1,7 +1,8 @@
 {{- with .Values.monitoring.rules }}
 {{- if .enabled }}
-# The plain rule file of this chart, rules/kvorum.rules.yaml, untouched but for the runbooks' place and the age of
-# backups. Every release has these rules for all clusters: each tells the others how old its own backups may be.
+# rules/kvorum.rules.yaml with the runbook URL and the maximum backup age substituted. Every
+# release's rules cover all clusters, so each release records its own maximum age for the others to
+# respect.
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:

@@ -4,18 +4,21 @@
 {{- $_ := set $set.metadata "annotations" (omit $set.metadata.annotations "kvorum/founding-replicas" "kvorum/members") }}
 {{- $_ := set $set.spec "replicas" .Values.readReplicas }}
 {{- if .Values.persistence.enabled }}
-{{- /* Who removes them has a majority of voters, which have all data. Without one: docs/kubernetes.md, Quorum loss. */}}
+{{- /*
+Read replica PVCs can be deleted: removing a replica needs a quorum, which has all data. For quorum
+loss, see docs/kubernetes.md.
+*/}}
 {{- $_ := set $set.spec "persistentVolumeClaimRetentionPolicy" (dict "whenDeleted" "Delete" "whenScaled" "Delete") }}
 {{- end }}
 {{- $container := first $set.spec.template.spec.containers }}
 {{- $_ := set $container "env" (append $container.env (dict "name" "READ_REPLICA" "value" "true")) }}
-# Read replicas: the pods of the voters' StatefulSet, but for READ_REPLICA.
+# Read replicas: the same pods as the voters, with READ_REPLICA set.
 {{ toYaml $set }}
 ---
-# The names of their pods.
+# DNS names of the read replica pods.
 {{ include "kvorum.readObject" (list . "/service-headless.yaml" (printf "%s-headless" $name)) }}
 ---
-# For clients that only read and watch, or mostly: writes go on to the leader.
+# For clients that mostly read and watch. Writes are forwarded to the leader.
 {{- $service := include "kvorum.readObject" (list . "/service.yaml" $name) | fromYaml }}
 {{- range $port := $service.spec.ports }}
 {{- $_ := unset $port "nodePort" }}
@@ -34,8 +37,8 @@
 {{- end -}}
 
 {{/*
-What an object of the voters is for read replicas: with pods of their own, at names of their own.
-Takes (list $ "/template.yaml" "name").
+Render one of the voters' resources for the read replicas, with their own name and selector. Takes
+(list $ "/template.yaml" "name").
 */}}
 {{- define "kvorum.readObject" -}}
 {{- $root := index . 0 -}}
@@ -49,8 +52,8 @@ Takes (list $ "/template.yaml" "name").
 {{- end -}}
 
 {{/*
-What `kvorum rollout` has to know of them: nothing where there are none and were none, so that images
-of earlier releases can be used.
+The read replica arguments of `kvorum rollout`. They are omitted if the release has no read replicas
+before or after the upgrade, so that older images still work.
 */}}
 {{- define "kvorum.readArguments" -}}
 {{- $name := include "kvorum.readName" . -}}

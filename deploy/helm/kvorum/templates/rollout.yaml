@@ -1,12 +1,15 @@
 {{- $fullname := include "kvorum.fullname" . }}
 {{- if .Values.rollout.before.enabled }}
-{{- /* The account of an earlier release may have another name, and this one does not exist yet. */}}
+{{- /*
+The chart's ServiceAccount may not exist yet, because the previous revision may have used another
+name.
+*/}}
 {{- $account := .Values.serviceAccount.create | ternary "" .Values.serviceAccount.name }}
 {{- if not (include "kvorum.isAdded" .) }}
 {{- include "kvorum.rolloutJob" (dict "root" . "phase" "before" "hook" "upgrade" "serviceAccountName" $account) }}
 {{- end }}
 ---
-{{- /* A way back must be open while a pod is broken: that is what it is for. */}}
+{{- /* A rollback must work even while a pod is unhealthy. */}}
 {{- $extra := list "--force" }}
 {{- include "kvorum.rolloutJob" (dict "root" . "phase" "before" "hook" "rollback" "serviceAccountName" $account "extraArgs" $extra) }}
 {{- end }}
@@ -16,8 +19,8 @@
 {{- end }}
 
 {{/*
-A hook that makes the membership and replicaCount agree. Takes a dict: root, phase (before|after),
-hook (upgrade|rollback), also (further hooks), serviceAccountName, extraArgs.
+A hook that reconciles the membership with replicaCount. Takes a dict: root, phase (before|after),
+hook (upgrade|rollback), also (more hook names), serviceAccountName and extraArgs.
 */}}
 {{- define "kvorum.rolloutJob" -}}
 {{- $root := .root -}}
@@ -28,9 +31,9 @@ kind: Job
 metadata:
   name: {{ include "kvorum.fullname" $root }}-{{ $when }}-{{ .hook }}
   {{- $hook := dict "helm.sh/hook" (printf "%s-%s%s" $when .hook (.also | default "")) "helm.sh/hook-weight" "0" }}
-  {{- /* What failed stays, to be read: the next attempt removes it. */}}
+  {{- /* A failed Job is kept for its logs until the next attempt. */}}
   {{- $_ := set $hook "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
-  {{- /* Helm 4 prints the steps, and the reason of a refusal; Helm 3 leaves it to kubectl logs. */}}
+  {{- /* Helm 4 prints the hook's log. With Helm 3, use kubectl logs. */}}
   {{- $_ := set $hook "helm.sh/hook-output-log-policy" "hook-succeeded,hook-failed" }}
   {{- include "kvorum.metadata" (list $root "rollout" $hook) | nindent 2 }}
 spec:
@@ -50,9 +53,9 @@ spec:
     spec:
       {{- $args := list "rollout" .phase "--replicas" ($root.Values.replicaCount | int | toString) "--members" (include "kvorum.memberPattern" $root) "--timeout" (printf "%ds" (int $options.timeoutSeconds)) }}
       {{- $args = concat $args (include "kvorum.readArguments" $root | fromYamlArray) }}
-      {{- $heard := add (mul $root.Values.probes.readiness.periodSeconds $root.Values.probes.readiness.failureThreshold) (int $root.Values.preStopSeconds) }}
-      {{- if and (eq .phase "before") (gt $heard 10) }}{{/* up to 10 s the command waits by itself, in every release that can */}}
-      {{- $args = concat $args (list "--drain" (printf "%ds" $heard)) }}
+      {{- $drain := add (mul $root.Values.probes.readiness.periodSeconds $root.Values.probes.readiness.failureThreshold) (int $root.Values.preStopSeconds) }}
+      {{- if and (eq .phase "before") (gt $drain 10) }}{{/* versions that drain wait 10 s by default */}}
+      {{- $args = concat $args (list "--drain" (printf "%ds" $drain)) }}
       {{- end }}
       {{- $args = concat $args (.extraArgs | default list) ($options.extraArgs | default list) }}
       {{- include "kvorum.commandPod" (dict "root" $root "name" "rollout" "endpoint" (include "kvorum.podEndpoints" $root) "args" $args "resources" $root.Values.rollout.resources "serviceAccountName" .serviceAccountName) | nindent 6 }}

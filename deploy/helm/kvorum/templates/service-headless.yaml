@@ -1,5 +1,5 @@
-# The names of the pods, for the nodes themselves and for Prometheus: unready ones included, because
-# nodes must find each other before any of them can be ready.
+# DNS names of the pods, for peers and Prometheus. It includes pods that are not ready, because
+# nodes must find each other before any of them can become ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -20,7 +20,7 @@ spec:
     {{- toYaml . | nindent 4 }}
   {{- end }}
   ports:
-    # Not grpc: with tls.peers it is TLS that a service mesh sees.
+    # Not grpc, because with tls.peers a service mesh sees only TLS.
     - name: grpc-peer
       port: 8001
       targetPort: grpc-peer

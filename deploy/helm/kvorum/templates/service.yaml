@@ -1,4 +1,4 @@
-# For clients: any pod that is ready serves everything.
+# The client Service. Every ready pod serves reads and writes.
 apiVersion: v1
 kind: Service
 metadata:

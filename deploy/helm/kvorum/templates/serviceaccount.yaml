@@ -1,5 +1,5 @@
 {{- if .Values.serviceAccount.create }}
-# An identity without a token: nothing in these pods talks to the Kubernetes API.
+# No token is mounted, because the pods do not use the Kubernetes API.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

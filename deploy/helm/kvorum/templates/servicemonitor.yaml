@@ -1,13 +1,13 @@
 {{- with .Values.monitoring.serviceMonitor }}
 {{- if .enabled }}
-# Every pod, ready or not, through the headless Service: what is not ready is what one wants to see.
+# Scrape through the headless Service, so that pods that are not ready are included.
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
   name: {{ include "kvorum.fullname" $ }}{{ include "kvorum.fromNamespace" (list $ .namespace) }}
   {{- include "kvorum.metadata" (list $ "monitoring" .annotations .labels .namespace) | nindent 2 }}
 spec:
-  # The label `job`: one cluster, one job, however many releases there are.
+  # Give each cluster its own `job` label.
   jobLabel: kvorum/scrape
   namespaceSelector:
     matchNames: [{{ $.Release.Namespace }}]
@@ -21,7 +21,7 @@ spec:
       {{- if eq (include "kvorum.scheme" $) "https" }}
       scheme: https
       tlsConfig:
-        # Pods are reached by their addresses, which no certificate has.
+        # Pods are scraped by IP address, which is not in the certificate.
         serverName: {{ include "kvorum.fullname" $ }}.{{ $.Release.Namespace }}.svc
         {{- if not $.Values.tls.publicAuthority }}
         ca:
@@ -42,7 +42,7 @@ spec:
       interval: {{ .interval }}
       scrapeTimeout: {{ include "kvorum.scrapeTimeout" $ }}
       relabelings:
-        # The pod's name, not its address: a node's series go on when its pod moves.
+        # Use the pod name instead of its IP address, so that series continue when a pod moves.
         - action: replace
           sourceLabels: [__meta_kubernetes_pod_name]
           targetLabel: instance

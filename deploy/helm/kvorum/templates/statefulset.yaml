@@ -2,18 +2,20 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ include "kvorum.fullname" . }}
-  {{- /* What later upgrades have to know. */}}
+  {{- /* Later upgrades read these annotations. */}}
   {{- $facts := dict "kvorum/founding-replicas" (include "kvorum.foundingReplicas" .) "kvorum/members" (include "kvorum.memberPattern" .) }}
   {{- include "kvorum.metadata" (list . "node" $facts) | nindent 2 }}
 spec:
   serviceName: {{ include "kvorum.headless" . }}
   replicas: {{ .Values.replicaCount }}
-  # All at once: a node is ready when a majority runs, so one after the other would never begin.
+  # Start all pods together. A node is ready only with a quorum, so an ordered start would deadlock.
   podManagementPolicy: Parallel
   minReadySeconds: {{ .Values.minReadySeconds }}
   revisionHistoryLimit: {{ .Values.revisionHistoryLimit }}
   updateStrategy:
-    {{- /* Kubernetes refuses a partition beside OnDelete, and Helm merges the default one in. */}}
+    {{- /*
+    Kubernetes rejects a partition with OnDelete, and Helm would merge in the default one.
+    */}}
     {{- if eq .Values.updateStrategy.type "OnDelete" }}
     type: OnDelete
     {{- else }}
@@ -97,7 +99,7 @@ spec:
               value: {{ $url | quote }}
             {{- end }}
             {{- if eq (include "kvorum.scheme" .) "https" }}
-            # For commands that somebody runs in the pod.
+            # For commands that an operator runs in the pod.
             - name: KVORUM_ENDPOINT
               value: https://localhost:8081
             {{- with include "kvorum.trustEnv" . }}{{ . | nindent 12 }}{{ end }}
@@ -129,13 +131,13 @@ spec:
           livenessProbe:
             {{- include "kvorum.probe" (list "/livez" .Values.probes.liveness .) | nindent 12 }}
           readinessProbe:
-            {{- /* The first one comes right after the start, and waits for an election. */}}
-            {{- $patience := sub (mul .Values.probes.readiness.timeoutSeconds 1000) 500 }}
-            {{- include "kvorum.probe" (list (printf "/readyz?startWaitMs=%d" $patience) .Values.probes.readiness .) | nindent 12 }}
+            {{- /* The first probe arrives just after startup, so it waits for an election. */}}
+            {{- $waitMs := sub (mul .Values.probes.readiness.timeoutSeconds 1000) 500 }}
+            {{- include "kvorum.probe" (list (printf "/readyz?startWaitMs=%d" $waitMs) .Values.probes.readiness .) | nindent 12 }}
           lifecycle:
             preStop:
               exec:
-                # Until every proxy has heard that no new connection belongs here; then SIGTERM.
+                # Keep serving until proxies have stopped sending new connections. SIGTERM follows.
                 command: [sleep, {{ .Values.preStopSeconds | toString | quote }}]
           {{- with .Values.resources }}
           resources:
@@ -195,7 +197,7 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
   {{- if .Values.persistence.enabled }}
-  # Immutable once installed: nothing in here may change with a version of the chart.
+  # Immutable after installation, so this must not change between chart versions.
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim

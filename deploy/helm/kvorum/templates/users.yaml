@@ -1,7 +1,7 @@
 {{- if and .Values.auth.enabled (not .Values.auth.existingSecret) }}
 {{- $name := include "kvorum.usersSecret" . }}
 {{- $kept := lookup "v1" "Secret" .Release.Namespace $name }}
-# Made once. It outlives the release, as the claims do: the cluster in them knows these passwords.
+# Generated once. Kept after uninstall, because the data in the retained PVCs uses these passwords.
 apiVersion: v1
 kind: Secret
 metadata:
@@ -19,7 +19,7 @@ data:
 {{- end }}
 {{- if and .Values.auth.enabled .Values.monitoring.serviceMonitor.enabled }}
 ---
-# Prometheus takes the user's name from a Secret, too.
+# A ServiceMonitor also reads the user name from a Secret.
 apiVersion: v1
 kind: Secret
 metadata:

@@ -1,7 +1,7 @@
 ---
 # Source: kvorum/templates/networkpolicy.yaml
-# Who may talk to the nodes, and to whom they talk. The kubelet's probes pass in any case. Ports are
-# numbers: not every network plug-in looks names up in the pods that traffic goes to.
+# Ingress and egress of the nodes. Kubelet probes are always allowed. Ports are numeric, because not
+# every network plugin resolves named ports.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -25,7 +25,7 @@ spec:
     - Ingress
     - Egress
   ingress:
-    # Only nodes replicate.
+    # Peer traffic.
     - ports:
         - port: 8001
           protocol: TCP
@@ -40,18 +40,18 @@ spec:
         - port: 8081
           protocol: TCP
   egress:
-    # Names: to anywhere, because a cache on the machine has no pod that could be selected.
+    # DNS to any address, because a node-local cache has no pod to select.
     - ports:
         - port: 53
           protocol: UDP
         - port: 53
           protocol: TCP
-        # OpenShift's name servers listen there, and policies see the port behind the Service.
+        # OpenShift's DNS pods listen on 5353, and policies apply to the Service's target port.
         - port: 5353
           protocol: UDP
         - port: 5353
           protocol: TCP
-    # Each other; http for commands that somebody runs in a pod by hand.
+    # The other nodes. Port 8081 is for commands that an operator runs in a pod.
     - ports:
         - port: 8001
           protocol: TCP
@@ -65,7 +65,7 @@ spec:
               app.kubernetes.io/component: node
 ---
 # Source: kvorum/templates/networkpolicy.yaml
-# The jobs of this release: nobody talks to them, and they talk to the nodes.
+# The Jobs of this release accept no connections and connect only to the nodes.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -92,13 +92,13 @@ spec:
     - Ingress
     - Egress
   egress:
-    # Names: to anywhere, because a cache on the machine has no pod that could be selected.
+    # DNS to any address, because a node-local cache has no pod to select.
     - ports:
         - port: 53
           protocol: UDP
         - port: 53
           protocol: TCP
-        # OpenShift's name servers listen there, and policies see the port behind the Service.
+        # OpenShift's DNS pods listen on 5353, and policies apply to the Service's target port.
         - port: 5353
           protocol: UDP
         - port: 5353
@@ -137,7 +137,7 @@ spec:
       app.kubernetes.io/component: node
 ---
 # Source: kvorum/templates/serviceaccount.yaml
-# An identity without a token: nothing in these pods talks to the Kubernetes API.
+# No token is mounted, because the pods do not use the Kubernetes API.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -175,7 +175,7 @@ data:
   REST_ADDRESS: 0.0.0.0:8081
 ---
 # Source: kvorum/templates/configmap.yaml
-# Stays with the claims: whoever installs over them has to know how many nodes the cluster had.
+# Kept with the PVCs, because reinstalling on them requires the previous number of nodes.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -195,8 +195,8 @@ data:
   replicaCount: "3"
 ---
 # Source: kvorum/templates/service-headless.yaml
-# The names of the pods, for the nodes themselves and for Prometheus: unready ones included, because
-# nodes must find each other before any of them can be ready.
+# DNS names of the pods, for peers and Prometheus. It includes pods that are not ready, because
+# nodes must find each other before any of them can become ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -215,7 +215,7 @@ spec:
   clusterIP: None
   publishNotReadyAddresses: true
   ports:
-    # Not grpc: with tls.peers it is TLS that a service mesh sees.
+    # Not grpc, because with tls.peers a service mesh sees only TLS.
     - name: grpc-peer
       port: 8001
       targetPort: grpc-peer
@@ -314,7 +314,7 @@ spec:
     statefulset.kubernetes.io/pod-name: prod-kvorum-2
 ---
 # Source: kvorum/templates/service.yaml
-# For clients: any pod that is ready serves everything.
+# The client Service. Every ready pod serves reads and writes.
 apiVersion: v1
 kind: Service
 metadata:
@@ -360,7 +360,7 @@ metadata:
 spec:
   serviceName: prod-kvorum-headless
   replicas: 3
-  # All at once: a node is ready when a majority runs, so one after the other would never begin.
+  # Start all pods together. A node is ready only with a quorum, so an ordered start would deadlock.
   podManagementPolicy: Parallel
   minReadySeconds: 5
   revisionHistoryLimit: 10
@@ -401,7 +401,7 @@ spec:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
           whenUnsatisfiable: DoNotSchedule
-          # A machine that takes no pods (control plane, cordoned, down) does not count as an empty place.
+          # Do not count tainted hosts (control plane, cordoned, down) as empty domains.
           nodeTaintsPolicy: Honor
           labelSelector:
             matchLabels:
@@ -411,7 +411,7 @@ spec:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
-          # A machine that takes no pods (control plane, cordoned, down) does not count as an empty place.
+          # Do not count tainted hosts (control plane, cordoned, down) as empty domains.
           nodeTaintsPolicy: Honor
           labelSelector:
             matchLabels:
@@ -480,7 +480,7 @@ spec:
           lifecycle:
             preStop:
               exec:
-                # Until every proxy has heard that no new connection belongs here; then SIGTERM.
+                # Keep serving until proxies have stopped sending new connections. SIGTERM follows.
                 command: [sleep, "5"]
           resources:
             limits:
@@ -497,7 +497,7 @@ spec:
         - name: tmp
           emptyDir:
             sizeLimit: 64Mi
-  # Immutable once installed: nothing in here may change with a version of the chart.
+  # Immutable after installation, so this must not change between chart versions.
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim

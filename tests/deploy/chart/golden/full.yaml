@@ -1,7 +1,7 @@
 ---
 # Source: kvorum/templates/networkpolicy.yaml
-# Who may talk to the nodes, and to whom they talk. The kubelet's probes pass in any case. Ports are
-# numbers: not every network plug-in looks names up in the pods that traffic goes to.
+# Ingress and egress of the nodes. Kubelet probes are always allowed. Ports are numeric, because not
+# every network plugin resolves named ports.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -28,7 +28,7 @@ spec:
     - Ingress
     - Egress
   ingress:
-    # Only nodes replicate.
+    # Peer traffic.
     - ports:
         - port: 8001
           protocol: TCP
@@ -43,7 +43,7 @@ spec:
         - port: 8081
           protocol: TCP
       from:
-        # Nodes, and this release's own jobs.
+        # The nodes and this release's Jobs.
         - podSelector:
             matchLabels:
               app.kubernetes.io/name: kvorum
@@ -55,18 +55,18 @@ spec:
             matchLabels:
               kubernetes.io/metadata.name: monitoring
   egress:
-    # Names: to anywhere, because a cache on the machine has no pod that could be selected.
+    # DNS to any address, because a node-local cache has no pod to select.
     - ports:
         - port: 53
           protocol: UDP
         - port: 53
           protocol: TCP
-        # OpenShift's name servers listen there, and policies see the port behind the Service.
+        # OpenShift's DNS pods listen on 5353, and policies apply to the Service's target port.
         - port: 5353
           protocol: UDP
         - port: 5353
           protocol: TCP
-    # Each other; http for commands that somebody runs in a pod by hand.
+    # The other nodes. Port 8081 is for commands that an operator runs in a pod.
     - ports:
         - port: 8001
           protocol: TCP
@@ -78,9 +78,9 @@ spec:
               app.kubernetes.io/name: kvorum
               app.kubernetes.io/instance: prod
               app.kubernetes.io/component: node
-    # The collector of traces.
+    # The trace collector.
     - ports:
-        # That of the URL, and the usual one, which may be behind the collector's Service.
+        # The port in the URL, and the default port, which the collector's Service may target.
         - port: 4317
           protocol: TCP
       to:
@@ -92,7 +92,7 @@ spec:
         protocol: TCP
 ---
 # Source: kvorum/templates/networkpolicy.yaml
-# The jobs of this release: nobody talks to them, and they talk to the nodes.
+# The Jobs of this release accept no connections and connect only to the nodes.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -122,13 +122,13 @@ spec:
     - Ingress
     - Egress
   egress:
-    # Names: to anywhere, because a cache on the machine has no pod that could be selected.
+    # DNS to any address, because a node-local cache has no pod to select.
     - ports:
         - port: 53
           protocol: UDP
         - port: 53
           protocol: TCP
-        # OpenShift's name servers listen there, and policies see the port behind the Service.
+        # OpenShift's DNS pods listen on 5353, and policies apply to the Service's target port.
         - port: 5353
           protocol: UDP
         - port: 5353
@@ -147,7 +147,7 @@ spec:
         protocol: TCP
 ---
 # Source: kvorum/templates/networkpolicy.yaml
-# Backups go out to the object store.
+# Allow backups to reach the object store.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -173,7 +173,7 @@ spec:
   policyTypes:
     - Egress
   egress:
-    # On all ports: policies see the port behind the store's Service, which its URL does not tell.
+    # Allow all ports: policies apply to the Service's target port, which the URL does not show.
     - to:
         - ipBlock:
             cidr: 10.20.0.0/16
@@ -205,7 +205,7 @@ spec:
       app.kubernetes.io/component: node
 ---
 # Source: kvorum/templates/serviceaccount.yaml
-# An identity without a token: nothing in these pods talks to the Kubernetes API.
+# No token is mounted, because the pods do not use the Kubernetes API.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -258,7 +258,7 @@ data:
   REST_ADDRESS: 0.0.0.0:8081
 ---
 # Source: kvorum/templates/configmap.yaml
-# Stays with the claims: whoever installs over them has to know how many nodes the cluster had.
+# Kept with the PVCs, because reinstalling on them requires the previous number of nodes.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -280,8 +280,8 @@ data:
   replicaCount: "5"
 ---
 # Source: kvorum/templates/service-headless.yaml
-# The names of the pods, for the nodes themselves and for Prometheus: unready ones included, because
-# nodes must find each other before any of them can be ready.
+# DNS names of the pods, for peers and Prometheus. It includes pods that are not ready, because
+# nodes must find each other before any of them can become ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -307,7 +307,7 @@ spec:
     - IPv4
     - IPv6
   ports:
-    # Not grpc: with tls.peers it is TLS that a service mesh sees.
+    # Not grpc, because with tls.peers a service mesh sees only TLS.
     - name: grpc-peer
       port: 8001
       targetPort: grpc-peer
@@ -497,7 +497,7 @@ spec:
     statefulset.kubernetes.io/pod-name: prod-kvorum-4
 ---
 # Source: kvorum/templates/service.yaml
-# For clients: any pod that is ready serves everything.
+# The client Service. Every ready pod serves reads and writes.
 apiVersion: v1
 kind: Service
 metadata:
@@ -559,7 +559,7 @@ metadata:
 spec:
   serviceName: prod-kvorum-headless
   replicas: 5
-  # All at once: a node is ready when a majority runs, so one after the other would never begin.
+  # Start all pods together. A node is ready only with a quorum, so an ordered start would deadlock.
   podManagementPolicy: Parallel
   minReadySeconds: 5
   revisionHistoryLimit: 10
@@ -632,7 +632,7 @@ spec:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
           whenUnsatisfiable: DoNotSchedule
-          # A machine that takes no pods (control plane, cordoned, down) does not count as an empty place.
+          # Do not count tainted hosts (control plane, cordoned, down) as empty domains.
           nodeTaintsPolicy: Honor
           labelSelector:
             matchLabels:
@@ -642,7 +642,7 @@ spec:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
-          # A machine that takes no pods (control plane, cordoned, down) does not count as an empty place.
+          # Do not count tainted hosts (control plane, cordoned, down) as empty domains.
           nodeTaintsPolicy: Honor
           labelSelector:
             matchLabels:
@@ -737,7 +737,7 @@ spec:
           lifecycle:
             preStop:
               exec:
-                # Until every proxy has heard that no new connection belongs here; then SIGTERM.
+                # Keep serving until proxies have stopped sending new connections. SIGTERM follows.
                 command: [sleep, "5"]
           resources:
             limits:
@@ -775,7 +775,7 @@ spec:
         - configMap:
             name: authorities
           name: authorities
-  # Immutable once installed: nothing in here may change with a version of the chart.
+  # Immutable after installation, so this must not change between chart versions.
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim
@@ -818,7 +818,7 @@ spec:
   timeZone: "Europe/Berlin"
   suspend: false
   concurrencyPolicy: Forbid
-  # A run that was missed for longer than this is left out; without it 100 missed ones stop all.
+  # Skip a run that is later than this. Without a deadline, 100 missed runs stop the CronJob.
   startingDeadlineSeconds: 1800
   successfulJobsHistoryLimit: 3
   failedJobsHistoryLimit: 3
@@ -967,7 +967,7 @@ spec:
       secretName: kvorum-example
 ---
 # Source: kvorum/templates/certificate.yaml
-# One certificate for all pods, as server and as client of each other. Names only: a pod's IP changes.
+# One server and client certificate for all pods. It has only DNS names, because pod IPs change.
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
@@ -1040,7 +1040,7 @@ spec:
   hostnames:
     - kvorum.example
   rules:
-    # Answers that go on for hours, take as long as a snapshot is large, or wait for somebody.
+    # Long-running requests: watches, snapshot downloads, and waits for locks and elections.
     - matches:
         - path:
             type: Exact
@@ -1074,7 +1074,7 @@ spec:
           weight: 1
 ---
 # Source: kvorum/templates/servicemonitor.yaml
-# Every pod, ready or not, through the headless Service: what is not ready is what one wants to see.
+# Scrape through the headless Service, so that pods that are not ready are included.
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
@@ -1093,7 +1093,7 @@ metadata:
   annotations:
     example.com/owner: storage
 spec:
-  # The label `job`: one cluster, one job, however many releases there are.
+  # Give each cluster its own `job` label.
   jobLabel: kvorum/scrape
   namespaceSelector:
     matchNames: [data]
@@ -1107,7 +1107,7 @@ spec:
       interval: 15s
       scrapeTimeout: 10s
       relabelings:
-        # The pod's name, not its address: a node's series go on when its pod moves.
+        # Use the pod name instead of its IP address, so that series continue when a pod moves.
         - action: replace
           sourceLabels: [__meta_kubernetes_pod_name]
           targetLabel: instance

@@ -21,8 +21,8 @@ data:
   REST_ADDRESS: 0.0.0.0:8081
 ---
 # Source: kvorum/templates/service-headless.yaml
-# The names of the pods, for the nodes themselves and for Prometheus: unready ones included, because
-# nodes must find each other before any of them can be ready.
+# DNS names of the pods, for peers and Prometheus. It includes pods that are not ready, because
+# nodes must find each other before any of them can become ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -41,7 +41,7 @@ spec:
   clusterIP: None
   publishNotReadyAddresses: true
   ports:
-    # Not grpc: with tls.peers it is TLS that a service mesh sees.
+    # Not grpc, because with tls.peers a service mesh sees only TLS.
     - name: grpc-peer
       port: 8001
       targetPort: grpc-peer
@@ -84,7 +84,7 @@ spec:
     statefulset.kubernetes.io/pod-name: prod-kvorum-0
 ---
 # Source: kvorum/templates/service.yaml
-# For clients: any pod that is ready serves everything.
+# The client Service. Every ready pod serves reads and writes.
 apiVersion: v1
 kind: Service
 metadata:
@@ -130,7 +130,7 @@ metadata:
 spec:
   serviceName: prod-kvorum-headless
   replicas: 1
-  # All at once: a node is ready when a majority runs, so one after the other would never begin.
+  # Start all pods together. A node is ready only with a quorum, so an ordered start would deadlock.
   podManagementPolicy: Parallel
   minReadySeconds: 5
   revisionHistoryLimit: 10
@@ -226,7 +226,7 @@ spec:
           lifecycle:
             preStop:
               exec:
-                # Until every proxy has heard that no new connection belongs here; then SIGTERM.
+                # Keep serving until proxies have stopped sending new connections. SIGTERM follows.
                 command: [sleep, "5"]
           resources:
             limits:
