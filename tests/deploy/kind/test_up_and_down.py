@@ -154,7 +154,7 @@ def test_a_missing_program_is_named_with_where_to_get_it(tmp_path: Path, missing
 def test_an_engine_that_does_not_answer_is_said_so(machine: StandIns) -> None:
     done = machine.run("up.sh", FAIL="^docker info")
     assert done.returncode == 1
-    assert "docker does not answer" in done.stderr
+    assert "docker is not responding" in done.stderr
     assert machine.calls == ["docker info"]
 
 
