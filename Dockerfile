@@ -43,7 +43,7 @@ RUN --mount=type=secret,id=pip.conf,target=/etc/pip.conf \
     && venv/bin/pip --python /opt/kvorum/bin/python install --quiet --no-deps --only-binary :all: \
         --require-hashes -r requirements-runtime.lock
 
-# COMPILED=1 makes nodes faster and adds a few minutes to the build. See docs/install.md.
+# COMPILED=1 makes nodes faster and adds a few minutes to the build. See docs/getting-started/install.md.
 ARG COMPILED=0
 # hadolint ignore=DL3008 # as above
 RUN --mount=type=secret,id=pip.conf,target=/etc/pip.conf \

@@ -3,7 +3,7 @@
     python -m bench run                   all loads (about half an hour)
     python -m bench run --quick           the essential ones, in two minutes
     python -m bench run --only put get    some loads
-    python -m bench report FILE           a run's table once more; --write: into docs/performance.md
+    python -m bench report FILE           print a run's tables; --write updates the docs
     python -m bench plot FILE             a run's picture
 
 Both systems run with three nodes, fsync on and the defaults they are shipped with, and get the same
@@ -34,7 +34,7 @@ from bench.tables import PICTURE, for_terminal, replace_figures
 from tools.ensure_programs import ROOT, MissingError
 
 RESULTS = ROOT / "bench" / "results"
-DOCUMENT = ROOT / "docs" / "performance.md"
+DOCUMENT = ROOT / "docs" / "internals" / "performance.md"
 DISTURBED_MAX = 3
 FAILURES = (
     *(WrongDataError, RuntimeError, OSError, ValueError, ExceptionGroup),
@@ -167,7 +167,9 @@ def parse(words: Sequence[str] | None = None) -> argparse.Namespace:
     reporting = commands.add_parser("report", help="print a run's tables")
     reporting.set_defaults(call=report)
     reporting.add_argument("file", type=Path)
-    reporting.add_argument("--write", action="store_true", help="into docs/performance.md instead")
+    reporting.add_argument(
+        "--write", action="store_true", help="into docs/internals/performance.md instead"
+    )
     plotting = commands.add_parser("plot", help="draw a run")
     plotting.set_defaults(call=plot)
     plotting.add_argument("file", type=Path)

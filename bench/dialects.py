@@ -105,7 +105,7 @@ def _compact(what: object) -> str:
 
 
 class KvorumDialect:
-    """``/key``, ``/keys``, ``/txn`` and ``/batch``: see docs/rest.md."""
+    """``/key``, ``/keys``, ``/txn`` and ``/batch``: see docs/reference/rest.md."""
 
     def put(self, key: str, value: str) -> bytes:
         return http("PUT", f"/key/{key}", f'{{"value":{value}}}')

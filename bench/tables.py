@@ -1,4 +1,4 @@
-"""Results as tables: in columns for a terminal, in Markdown for docs/performance.md."""
+"""Results as tables: in columns for a terminal, in Markdown for docs/internals/performance.md."""
 
 from collections.abc import Callable, Iterator, Sequence
 from statistics import median
@@ -147,11 +147,11 @@ def for_terminal(results: Results) -> str:
 
 
 def for_document(results: Results) -> str:
-    """The part of docs/performance.md between the markers, with them."""
+    """The part of docs/internals/performance.md between the markers, with them."""
     parts = [
         BEGIN,
         describe(results),
-        f"![Rates, ratios and pauses](images/{PICTURE}.svg)",
+        f"![Rates, ratios and pauses](../images/{PICTURE}.svg)",
         markdown(HEADLINES, list(headlines(judge(results)))),
         LEGEND,
         *_tables(results, markdown),

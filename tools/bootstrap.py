@@ -163,7 +163,7 @@ def what_to_do(printed: str) -> str:
         return "the packages could not be installed; the reason stands above"
     return (
         "the index has no such package for Python {}.{} on this machine. Name another Python: "
-        "make PYTHON=python3.13 …; or install without the lock: docs/install.md"
+        "make PYTHON=python3.13 …; or install without the lock: docs/getting-started/install.md"
     ).format(*sys.version_info)
 
 

@@ -1,4 +1,4 @@
-"""Writes docs/metrics.md from the metrics that a node registers; with --check, only compares.
+"""Generate the metrics reference from the metrics that a node registers; --check only compares.
 
 Usage: python -m tools.generate_metrics [--check]
 """
@@ -12,7 +12,7 @@ from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
 from kvorum.telemetry.metrics.meters import Family, Topic
 from tools.generated_files import ROOT, bring_up_to_date
 
-DOCUMENT = ROOT / "docs" / "metrics.md"
+DOCUMENT = ROOT / "docs" / "reference" / "metrics.md"
 
 SERIES_MAX = 700
 """Of one node among five whose clients read, write and watch; a test counts them."""
@@ -22,7 +22,7 @@ _INTRODUCTION = f"""\
 
 `GET /metrics` shows them as Prometheus text, or as OpenMetrics to whoever asks for that. Every node
 shows its own; those about the store are the same on all nodes that are level. What to look at
-first: [operations.md](operations.md#metrics).
+first: [Operate](../how-to/operate.md#metrics).
 
 Names follow the conventions of Prometheus: base units, `_total` for counters and nothing else. A
 histogram has the endings `_bucket`, `_sum` and `_count`. Labels take their values from fixed lists

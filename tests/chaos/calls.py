@@ -85,7 +85,7 @@ def body(kind: Kind, args: tuple[str, ...]) -> dict[str, str] | None:
 
 
 def outcome_of(answer: Answer) -> Outcome:
-    """What docs/rest.md promises about each status."""
+    """What docs/reference/rest.md promises about each status."""
     match answer.status:
         case 200:
             return Outcome.OK

@@ -9,7 +9,7 @@ _INDENT = "  "
 NEWER = "newer"
 """The file with responses of etcd 3.6, which is newer than the etcd that the tests run."""
 THEIRS = "theirs"
-"""The file with behaviour from which kvorum differs on purpose (see docs/etcd.md)."""
+"""The file with behaviour from which kvorum differs on purpose (see docs/reference/etcd.md)."""
 
 
 class Exchange(NamedTuple):

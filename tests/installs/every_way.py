@@ -1,4 +1,4 @@
-"""kvorum is installed in every way that docs/install.md names, and used: `make installs`.
+"""Install kvorum in every documented way and use it: `make installs`.
 
 It needs minutes and a package index, whose packages are those of today. So the name of this file
 keeps it out of `make test`.
@@ -166,7 +166,9 @@ def test_the_client_alone(
     with DevCluster(newest) as endpoint:
         try_client(environment, endpoint)
     for command in ("serve", "dev", "status", "completion bash"):
-        assert environment.refusal(*command.split()).endswith("see docs/install.md there\n")
+        assert environment.refusal(*command.split()).endswith(
+            "see docs/getting-started/install.md there\n"
+        )
     environment.pytest(*USE_OF_THE_CLIENT, checkout=checkout, node=newest)
 
 

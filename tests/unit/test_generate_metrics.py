@@ -1,4 +1,4 @@
-"""docs/metrics.md says what the code registers."""
+"""docs/reference/metrics.md says what the code registers."""
 
 from prometheus_client import CollectorRegistry
 

@@ -9,8 +9,8 @@ import pytest
 ROOT = Path(__file__).resolve().parents[2]
 PAGES = [
     page
-    for folder in ("", "docs", "docs/runbooks", "deploy/helm/kvorum", "deploy/kind", "client")
-    for page in sorted((ROOT / folder).glob("*.md"))
+    for pattern in ("*.md", "docs/**/*.md", "deploy/**/*.md", "client/*.md")
+    for page in sorted(ROOT.glob(pattern))
 ]
 PATH = re.compile(r"`((?:bench|deploy|docs|proto|service|tests|tools)/[\w./-]+)`")
 LINK = re.compile(r"\]\((?!https?:|mailto:)([^)\s]*)\)")

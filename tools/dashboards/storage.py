@@ -212,7 +212,7 @@ _STORE = (
         "Format version",
         "The version of the storage format. It increases after an upgrade, once all members "
         "support the next version. After that, no member can be downgraded. See Upgrades in "
-        "docs/operations.md.",
+        "docs/how-to/operate.md.",
         by("instance", "kvorum_format_level{@node}"),
         width=24,
     ),

@@ -9,7 +9,7 @@ tls:
   stage: required
   peers: required
 
-# Require authentication, with generated passwords. docs/kubernetes.md explains how to read them,
+# Require authentication, with generated passwords. docs/how-to/kubernetes.md explains how to read them,
 # and how to secure a release that already has clients.
 auth:
   enabled: true

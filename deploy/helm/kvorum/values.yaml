@@ -192,7 +192,7 @@ topologySpread:
     whenUnsatisfiable: ScheduleAnyway
   # -- Spread the pods across hosts. This is strict, because two voters on one host fail together.
   # With fewer hosts than pods, the pods are spread evenly. A pod with a local volume can stay
-  # Pending after you add hosts: see docs/kubernetes.md, or set ScheduleAnyway.
+  # Pending after you add hosts: see docs/how-to/kubernetes.md, or set ScheduleAnyway.
   host:
     enabled: true
     maxSkew: 1
@@ -308,7 +308,7 @@ ingress:
   className: ""
   # -- Annotations for the Ingress. The commented examples are for ingress-nginx: watches send a
   # heartbeat every 15 seconds, and values can be up to 1.5 MiB. nginx retries some writes: see
-  # "Retries and Idempotency-Key" in docs/rest.md.
+  # "Retries and Idempotency-Key" in docs/reference/rest.md.
   annotations: {}
     # nginx.ingress.kubernetes.io/proxy-buffering: "off"
     # nginx.ingress.kubernetes.io/proxy-read-timeout: "3600"
@@ -425,7 +425,7 @@ certificates:
   renewBefore: 720h
   # -- Extra DNS names for the certificate, besides those of the pods and Services. With
   # tls.mode=generated, names added later have no effect until you replace the certificate (see
-  # docs/kubernetes.md).
+  # docs/how-to/kubernetes.md).
   extraDnsNames: []
 
 # Authentication ---------------------------------------------------------------------------------

@@ -44,7 +44,7 @@ def _reported(argv: Sequence[str] | None) -> int:
         # kvorum-client has the code of all commands, but not the server's dependencies.
         console.warn(
             f"kvorum: this command needs the full kvorum package (module {missing.name} is "
-            "missing). Install it from the kvorum repository; see docs/install.md there."
+            "missing). See docs/getting-started/install.md in the kvorum repository."
         )
         return Exit.FAILED
     finally:

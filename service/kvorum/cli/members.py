@@ -201,7 +201,7 @@ def _out_of_reach(member: Member, response: Members) -> str:
         f"Warning: other machines cannot reach {', '.join(local)}.\n"
         "A node on another machine cannot join. In that case, run `member remove "
         f"{member.address}`\n"
-        "and restore a backup on all machines instead (docs/install.md, Three machines).\n"
+        "and restore a backup on all machines instead (docs/getting-started/install.md).\n"
     )
 
 

@@ -378,7 +378,7 @@ _PODS_SHOWN_MAX = 3
 
 NO_HOOKS = (
     "To upgrade anyway, without this check or any membership change, run `helm upgrade "
-    "--no-hooks`; see docs/membership.md for the manual steps."
+    "--no-hooks`; see docs/how-to/manage-members.md for the manual steps."
 )
 AGAIN = "Fix the cause and run the command again; it continues where it stopped."
 NO_QUORUM = (

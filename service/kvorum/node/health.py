@@ -463,7 +463,7 @@ class StateComparison:
 def _reason(index: Index) -> str:
     return (
         f"its state at index {index} differs from the majority's. Stop it, keep a copy of "
-        "its data directory for the report, and replace it: see docs/membership.md, "
+        "its data directory for the report, and replace it: see docs/how-to/manage-members.md, "
         "'a lost disk'"
     )
 

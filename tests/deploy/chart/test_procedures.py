@@ -1,4 +1,4 @@
-"""docs/kubernetes.md and the runbooks: pods made by hand, and commands, are as they should be."""
+"""The manifests and commands in the Kubernetes guide and the runbooks match the chart."""
 
 import json
 import re
@@ -16,7 +16,7 @@ from kvorum.cli.arguments import parse
 from tests.deploy.chart.helm import ROOT, Manifest, one, pod_templates, render
 from tests.deploy.chart.kubernetes import Kubernetes
 
-PAGE = (ROOT / "docs" / "kubernetes.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs" / "how-to" / "kubernetes.md").read_text(encoding="utf-8")
 RUNBOOKS = sorted((ROOT / "docs" / "runbooks").glob("*.md"))
 BLOCK = re.compile(r"^( *)```sh\n(.*?)^\1```", re.DOTALL | re.MULTILINE)
 DATA = "/var/lib/kvorum"

@@ -229,7 +229,9 @@ def _roll_back_a_broken_pod():
         wait_for("the controller to process the rollback", is_rolled_back)
         metadata = get("pod", "kvorum-2")["metadata"]
         is_stuck = metadata["uid"] == uid and "deletionTimestamp" not in metadata
-        assert is_stuck, "Kubernetes replaced the broken pod: docs/kubernetes.md is out of date"
+        assert is_stuck, (
+            "Kubernetes replaced the broken pod: docs/how-to/kubernetes.md is out of date"
+        )
         shell(documented("delete pod kvorum-2"))
         log, _ = rolling_back.communicate()
     assert rolling_back.returncode == 0, log

@@ -1,4 +1,4 @@
-"""The release `kvorum` in the namespace `kvorum`, as docs/kubernetes.md operates it."""
+"""The release `kvorum` in the namespace `kvorum`, as docs/how-to/kubernetes.md operates it."""
 
 import base64
 import json
@@ -83,8 +83,8 @@ def secret_data():
 
 
 def documented(marker):
-    """Return the one shell block of docs/kubernetes.md that contains ``marker``."""
-    page = (ROOT / "docs/kubernetes.md").read_text(encoding="utf-8")
+    """Return the one shell block of docs/how-to/kubernetes.md that contains ``marker``."""
+    page = (ROOT / "docs/how-to/kubernetes.md").read_text(encoding="utf-8")
     blocks = re.findall(r"^( *)```sh\n(.*?)^\1```", page, re.DOTALL | re.MULTILINE)
     (block,) = (textwrap.dedent(block) for _, block in blocks if marker in block)
     block = re.sub(r"registry\.example/kvorum:\S+", f"{REPOSITORY}:{TAG}", block)

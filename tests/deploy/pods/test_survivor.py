@@ -1,4 +1,4 @@
-"""The steps of docs/kubernetes.md after a quorum loss, where a read replica has the newest data."""
+"""The documented recovery from quorum loss, when a read replica has the newest data."""
 
 import copy
 from pathlib import Path

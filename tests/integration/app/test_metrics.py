@@ -1,4 +1,4 @@
-"""What a live cluster of five shows of itself, held against docs/metrics.md and promtool."""
+"""Check the metrics of a live five-node cluster against the reference and promtool."""
 
 import json
 import re
@@ -113,7 +113,7 @@ def _families(text: str) -> list[Metric]:
 
 
 def _with_series(text: str) -> set[str]:
-    """Names as in docs/metrics.md: counters end in ``_total``."""
+    """Names as in docs/reference/metrics.md: counters end in ``_total``."""
     return {
         family.name + ("_total" if family.type == "counter" else "")
         for family in _families(text)

@@ -71,9 +71,11 @@ def is_given(command: str) -> bool:
 @pytest.mark.parametrize(
     "page",
     [
-        pytest.param("guide.md", marks=pytest.mark.deploy),  # Its examples run curl.
-        "cli.md",
-        "client.md",
+        pytest.param(
+            "getting-started/tutorial.md", marks=pytest.mark.deploy
+        ),  # Its examples run curl.
+        "reference/cli.md",
+        "reference/python.md",
     ],
 )
 def test_the_page_is_true(page: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -118,7 +120,9 @@ def recipes(tmp_path: Path) -> Iterator[tuple[NodeProcess, dict[str, Any]]]:
         node.start()
         address = node.environ["REST_ADDRESS"]
         namespace: dict[str, Any] = {"__name__": "__main__"}
-        for kind, block in _BLOCK.findall((DOCS / "guide.md").read_text(encoding="utf-8")):
+        for kind, block in _BLOCK.findall(
+            (DOCS / "getting-started/tutorial.md").read_text(encoding="utf-8")
+        ):
             if kind == "python":
                 exec(block.replace("localhost:8081", address), namespace)
         with Client(f"http://{address}") as client:
@@ -173,7 +177,9 @@ def test_one_process_computes_what_the_cache_lacks(
 
 
 def test_the_job_of_the_day_waits_for_the_cluster(tmp_path: Path) -> None:
-    script = dict(commands((DOCS / "guide.md").read_text(encoding="utf-8")))["cat nightly.sh"]
+    script = dict(commands((DOCS / "getting-started/tutorial.md").read_text(encoding="utf-8")))[
+        "cat nightly.sh"
+    ]
     quickly = 'sleep() { :; }\nkvorum() { command kvorum --timeout 100ms "$@"; }\n'
     node = NodeProcess(tmp_path)
     environ = {

@@ -91,7 +91,7 @@ def test_a_document_without_markers_is_refused() -> None:
 
 
 def test_the_document_can_take_figures() -> None:
-    text = Path("docs/performance.md").read_text(encoding="utf-8")
+    text = Path("docs/internals/performance.md").read_text(encoding="utf-8")
     assert replace_figures(text, FULL) != text
 
 

@@ -121,9 +121,7 @@ def test_another_command_says_what_to_install(command: str) -> None:
     [line] = done.stderr.splitlines()
     assert line.startswith("kvorum: this command needs the full kvorum package (module ")
     assert "pip install kvorum" not in line, "a package index may have a stranger's"
-    assert line.endswith(
-        " missing). Install it from the kvorum repository; see docs/install.md there."
-    )
+    assert line.endswith(" missing). See docs/getting-started/install.md in the kvorum repository.")
 
 
 def test_both_projects_are_of_one_version() -> None:

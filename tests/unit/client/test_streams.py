@@ -178,7 +178,7 @@ async def test_a_watch_can_begin_in_the_past(kind: str) -> None:
 
 
 def test_a_watch_begins_behind_a_range_without_a_check_for_none() -> None:
-    """The recipe of docs/guide.md: it must satisfy a type checker, too."""
+    """The recipe of docs/getting-started/tutorial.md: it must satisfy a type checker, too."""
     log = in_turn(ok(items=[], more=False, revision=4), streamed(opened(4), change(5)))
     with Client("http://a:1", transport=httpx.MockTransport(log)) as client:
         items = client.range(prefix="app/")

@@ -50,7 +50,7 @@ work.
 {{- define "kvorum.isAdded" -}}
 {{- if and .Release.IsUpgrade (not (include "kvorum.live" . | fromYaml)) (lookup "v1" "ConfigMap" .Release.Namespace "kube-root-ca.crt") -}}
 {{- /*
-Pods may exist without their StatefulSet while volumes are expanded. See docs/kubernetes.md.
+Pods may exist without their StatefulSet while volumes are expanded. See docs/how-to/kubernetes.md.
 */ -}}
 {{- if eq "0" (include "kvorum.foundersWith" (list . "Pod" "")) }}true{{ end -}}
 {{- end -}}

@@ -254,7 +254,7 @@ def _add_keys(parser: ArgumentParser) -> None:
 
 MEMBER = """\
 List and change the members of a running cluster. Any node forwards a change to the leader. Only
-one change can be in progress at a time. See docs/membership.md for the full procedures.
+one change can be in progress at a time. See docs/how-to/manage-members.md for the full procedures.
 
 examples:
   kvorum member list

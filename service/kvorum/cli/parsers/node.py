@@ -63,7 +63,7 @@ examples:
 RECOVER = """\
 UNSAFE. Create a new cluster from the data directory of one surviving node, after a majority of the
 voters is permanently lost. Acknowledged writes may be lost. Stop the node first. The command asks
-you to confirm by typing the node's name. See docs/membership.md for the full procedure.
+you to confirm by typing the node's name. See docs/how-to/manage-members.md for the full procedure.
 
 examples:
   kvorum recover --data-dir data/Node-1
@@ -159,7 +159,8 @@ def _add_wal_dump(commands: Commands) -> None:
 # --- Snapshots -------------------------------------------------------------------------------
 
 SNAPSHOT = """\
-Back up a running cluster to a file, and restore a new cluster from that file. See docs/backup.md
+Back up a running cluster to a file, and restore a new cluster from that file.
+See docs/how-to/backup-and-restore.md
 for the full procedure.
 
 examples:
@@ -335,7 +336,7 @@ environment for s3://
   S3_ENDPOINT    http:// or https:// URL of the object store (default: AWS)
   SSL_CERT_FILE  CA certificates to trust
 
-See docs/backup.md for permissions, sizing and restores.
+See docs/how-to/backup-and-restore.md for permissions, sizing and restores.
 """
 
 KEEP_MAX = 100_000

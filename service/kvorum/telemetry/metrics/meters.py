@@ -1,7 +1,7 @@
 """Lock-free counters, gauges and histograms, grouped into topics.
 
 A topic is a Prometheus collector that declares its metric families and their label values up front,
-so that ``docs/metrics.md`` can be generated from the code. It builds samples only at scrape time.
+so that the metrics reference can be generated from the code. It builds samples only at scrape time.
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence

@@ -26,7 +26,7 @@ from kvorum.testing.groups.world import REPLICAS, WorldOptions
 EXAMPLES = """
 examples:
   python -m kvorum.testing.groups                            a small store, in seconds
-  python -m kvorum.testing.groups --groups 300 --nodes 20    as in docs/scaling.md, a minute
+  python -m kvorum.testing.groups --groups 300 --nodes 20    takes about a minute
   python -m kvorum.testing.groups --trials 100               small stores with faults by chance
 
 exit codes: 0 all held, 1 a property was violated (the seed is named), 2 wrong usage
