@@ -126,7 +126,7 @@ NODES = (
         "pages-of-several-revisions",
         "every page of a range shows the newest revision",
         ("simulator",),
-        (Edit(ReadService, "range", "revision=revision,", "revision=0,"),),
+        (Edit(ReadService, "_range", "revision=query.revision,", "revision=0,"),),
     ),
     Mutant(
         "transaction-reads-its-writes",

@@ -110,7 +110,7 @@ REQUESTS = (
                 "        from kvorum.mvcc.types import Status\n"
                 "        for write in batch.writes:\n"
                 "            self.writes.answer(\n"
-                '                Outcome(write.request_id, Status.SUCCESS, "done", 0, 0)\n'
+                '                [Outcome(write.request_id, Status.SUCCESS, "done", 0, 0)]\n'
                 "            )\n"
                 "        return\n",
             ),
@@ -160,7 +160,7 @@ REQUESTS = (
                 "from kvorum.mvcc.types import Status\n"
                 "            for write in batch.writes:\n"
                 "                self.writes.answer(\n"
-                '                    Outcome(write.request_id, Status.SUCCESS, "done", 0, 0)\n'
+                '                    [Outcome(write.request_id, Status.SUCCESS, "done", 0, 0)]\n'
                 "                )",
             ),
         ),
@@ -193,13 +193,13 @@ REQUESTS = (
             Edit(
                 Applier,
                 "apply",
-                "for entry in entries:\n        if",
+                "for entry in entries:",
                 "from kvorum.mvcc.commands import decode_batch, stamped\n"
                 "    from msgspec.structs import replace\n\n"
                 "    def _restamped(self, data):\n"
                 "        stamp = replace(decode_batch(data)[0], time_ms=self._log_time.now_ms())\n"
                 "        return stamped(data, stamp)\n\n"
-                "    for entry in entries:\n        if",
+                "    for entry in entries:",
             ),
         ),
     ),

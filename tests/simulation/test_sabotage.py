@@ -13,7 +13,7 @@ from kvorum.mvcc import state_machine
 from kvorum.mvcc.outcome_table import OutcomeTable
 from kvorum.node.auth.permissions import UserPermissions
 from kvorum.node.reads import ReadService
-from kvorum.node.types import ReadResult
+from kvorum.node.types import KeyQuery, ReadResult
 from kvorum.raft.state import State
 from kvorum.testing import simulate
 from kvorum.testing.memory_fs import MemoryFile
@@ -42,7 +42,7 @@ def reads_locally(monkeypatch: pytest.MonkeyPatch) -> None:
 
     def get(service: ReadService, request_id: str, key: bytes) -> "Future[ReadResult]":
         future: Future[ReadResult] = Future()
-        future.set_result(service._get(request_id, key))
+        future.set_result(service._get(KeyQuery(request_id, key), None))
         return future
 
     monkeypatch.setattr(ReadService, "get", get)

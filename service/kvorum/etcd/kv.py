@@ -57,12 +57,12 @@ from kvorum.etcd.txn import (
 )
 from kvorum.http2.calls import Handlers, UnaryCall, UnaryHandler
 from kvorum.mvcc.auth import OPERATOR
-from kvorum.mvcc.commands import Compare
+from kvorum.mvcc.commands import Compare, Delete, Put
 from kvorum.mvcc.types import Outcome, Record, Status
 from kvorum.node.options import TXN_OPS_MAX
 from kvorum.node.service import KvService
-from kvorum.node.txn_results import revision_before
-from kvorum.node.types import Action, LeaseView, ReadResult, is_present, reach_present
+from kvorum.node.txn_results import Transaction, revision_before
+from kvorum.node.types import Action, KeyQuery, LeaseView, ReadResult, is_present, reach_present
 
 # --- Retry queues ---------------------------------------------------------------------------------
 
@@ -306,7 +306,7 @@ class OptimisticTxns:
             return delegated()
 
         then = _SlotWaiter(pending.call, self._scheduler.start, ended, slot)
-        self._node.txn_for(then, self._node.new_request_id(), guards, writes, ())
+        self._node.submit(Transaction(self._node.new_request_id(), guards, writes, ()), then)
         return None
 
     def _wait(self, pending: _Txn, key: bytes) -> None:
@@ -386,14 +386,8 @@ class KeyRequests:
             if request.prev_kv
             else self._put_response
         )
-        self._node.put_for(
-            Reply(call, transform),
-            request_id,
-            op.key,
-            op.value,
-            lease=op.lease,
-            content_type=op.content_type,
-        )
+        put = Put(request_id, op.key, op.value, lease=op.lease, content_type=op.content_type)
+        self._node.submit(put, Reply(call, transform))
 
     def put_preserving(self, call: UnaryCall, request: pb.PutRequest) -> Steps:
         """Run a put with ``ignore_value`` or ``ignore_lease`` as an optimistic transaction."""
@@ -416,7 +410,7 @@ class KeyRequests:
         request_id = self._node.new_request_id()
         if not request.range_end:
             reply = Reply(call, partial(self._delete_response, request))
-            self._node.delete_for(reply, request_id, request.key)
+            self._node.submit(Delete(request_id, request.key), reply)
             return
         keys = key_range(request.key, request.range_end)
         then: Then[Outcome] = Then(
@@ -424,7 +418,7 @@ class KeyRequests:
             self._scheduler.start,
             lambda outcome: applied(self._delete_range_response(request, outcome)),
         )
-        self._node.txn_for(then, request_id, (), (delete_op(keys),), ())
+        self._node.submit(Transaction(request_id, (), (delete_op(keys),), ()), then)
 
     def _delete_response(self, request: pb.DeleteRangeRequest, outcome: Outcome) -> bytes:
         header = self._headers.at(outcome.revision)
@@ -469,12 +463,12 @@ class KeyRequests:
             self._scheduler.start,
             lambda outcome: applied(self._txn_response(request, outcome)),
         )
-        self._node.txn_for(then, self._node.new_request_id(), *native)
+        self._node.submit(Transaction(self._node.new_request_id(), *native), then)
 
     def conditional_put(self, call: UnaryCall, request: pb.TxnRequest, put: NativeTxn) -> None:
         """Submit a transaction that :func:`~kvorum.etcd.txn.conditional_put` recognized."""
         reply = Reply(call, partial(self._conditional_put_response, call, request))
-        self._node.txn_for(reply, self._node.new_request_id(), *put)
+        self._node.submit(Transaction(self._node.new_request_id(), *put), reply)
 
     def _conditional_put_response(
         self, call: UnaryCall, request: pb.TxnRequest, outcome: Outcome
@@ -557,7 +551,7 @@ class KeyValues:
         return handle
 
     def _get(self, call: UnaryCall, key: bytes) -> None:
-        self._node.get_for(Reply(call, partial(self._get_response, key)), "", key)
+        self._node.read(KeyQuery("", key), Reply(call, partial(self._get_response, key)))
 
     def _range(self, call: UnaryCall, request: pb.RangeRequest) -> None:
         check_range(request)

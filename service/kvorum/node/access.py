@@ -8,7 +8,7 @@ log, and reads that wait for their turn, are looked at again.
 import asyncio
 from asyncio import AbstractEventLoop, Future
 from collections.abc import Iterator, Sequence
-from typing import Any, Final, Protocol, TypeVar
+from typing import Any, Final
 
 from kvorum.mvcc.commands import (
     DELETE_KEYS_MAX,
@@ -139,23 +139,6 @@ def _keys(one: Compare | WriteOp) -> KeyRange:
 #
 # A future wakes its task, or calls its callbacks, one by one at a later time. A front end that
 # answers hundreds of requests at once can do with less.
-
-T_contra = TypeVar("T_contra", contravariant=True)
-
-
-class Waiter(Protocol[T_contra]):
-    """Gets one result or one error, on the event loop and in the middle of other work.
-
-    So neither may raise nor take long. A :class:`~asyncio.Future` is one.
-    """
-
-    def done(self) -> bool:
-        """It has got one, or wants none any more."""
-        ...
-
-    def set_result(self, result: T_contra, /) -> None: ...
-
-    def set_exception(self, error: Exception, /) -> None: ...
 
 
 class Futures:

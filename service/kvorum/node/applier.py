@@ -3,19 +3,16 @@
 from collections.abc import Sequence
 from typing import Final, Protocol
 
-from kvorum.compiling import mypyc_attr
 from kvorum.mvcc.format_level import decode_level
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.context import NodeContext
 from kvorum.node.log_time import LogTime
-from kvorum.node.ports import Clock
 from kvorum.node.proposals import Proposals
 from kvorum.raft.compaction import first_kept
-from kvorum.raft.core import COMMITTED_MAX, Core
+from kvorum.raft.core import COMMITTED_MAX
 from kvorum.raft.membership import decode_membership
 from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import Entry, EntryKind, Index
-from kvorum.telemetry.metrics.distribution import Distribution
 
 # --- applier
 
@@ -33,7 +30,6 @@ class Watcher(Protocol):
         ...
 
 
-@mypyc_attr(allow_interpreted_subclasses=True)
 class Applier:
     def __init__(
         self,
@@ -46,17 +42,43 @@ class Applier:
         self._proposals = proposals
         self._log_time = log_time
         self._watchers = watchers
+        self._core = context.core
+        self._clock = context.clock
+        self._apply_times = context.metrics.replication.applies
+        self._tracing = context.tracing
+        if context.tracing is not None:
+            context.tracing.entries.reached(Index(context.machine.applied_index))
 
     @property
     def applied(self) -> Index:
         return Index(self._state_machine.applied_index)
+
+    def apply_committed(self) -> None:
+        """Apply committed entries until none is left or the time slice is used up.
+
+        Entries are taken one at a time, because one can cost as much as thousands of others.
+        """
+        now_s = self._clock.monotonic_s()
+        until_s = now_s + APPLY_TURN_S
+        for _ in range(COMMITTED_MAX):
+            entries = self._core.take_committed(1)
+            if not entries:
+                return
+            began_s = now_s
+            self.apply(entries)
+            now_s = self._clock.monotonic_s()
+            self._apply_times.observe(now_s - began_s)
+            if now_s >= until_s:
+                return
 
     def apply(self, entries: Sequence[Entry]) -> None:
         """Apply in order; an entry that cannot be read stops the node.
 
         Skipping it would make this replica differ from the others.
         """
+        tracing = self._tracing
         for entry in entries:
+            began_ns = None if tracing is None else tracing.before_apply(entry)
             if entry.kind is EntryKind.COMMANDS:
                 outcomes = self._state_machine.apply(entry.index, entry.data)
                 self._log_time.observe(self._state_machine.time_ms)
@@ -66,6 +88,8 @@ class Applier:
                 self._proposals.on_applied(entry, ())
             for watcher in self._watchers:
                 watcher.applied(entry.index, len(entry.data))
+            if tracing is not None:
+                tracing.after_apply(entry, began_ns)
 
     def _apply_other(self, entry: Entry) -> None:
         if entry.kind is EntryKind.MEMBERSHIP:
@@ -83,25 +107,8 @@ class Applier:
         for watcher in self._watchers:
             watcher.restored()
         self._proposals.on_restored(self._state_machine.outcome, self.applied)
-
-
-def apply_for_a_turn(core: Core, applier: Applier, clock: Clock, took: Distribution) -> None:
-    """Committed entries one by one, since one may cost as much as thousands of others.
-
-    ``took`` counts how long each took, in seconds.
-    """
-    now_s = clock.monotonic_s()
-    until_s = now_s + APPLY_TURN_S
-    for _ in range(COMMITTED_MAX):
-        entries = core.take_committed(1)
-        if not entries:
-            return
-        began_s = now_s
-        applier.apply(entries)
-        now_s = clock.monotonic_s()
-        took.observe(now_s - began_s)
-        if now_s >= until_s:
-            return
+        if self._tracing is not None:
+            self._tracing.restored(self.applied)
 
 
 # --- log_memory:

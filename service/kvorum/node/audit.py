@@ -1,9 +1,10 @@
 """From what somebody does to events of the audit log."""
 
-from asyncio import CancelledError, Future, ensure_future
-from collections.abc import Awaitable, Callable, Coroutine, Iterable, Sequence
+from asyncio import CancelledError, Future
+from collections.abc import Awaitable, Callable, Iterable, Iterator
+from contextlib import contextmanager
 from functools import partial
-from typing import Any, Final, Generic, NamedTuple, TypeVar
+from typing import Final, Generic, NamedTuple, TypeVar
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -17,7 +18,6 @@ from kvorum.mvcc.commands import (
     ChangeUsers,
     Command,
     Compact,
-    Compare,
     CompareAndSet,
     Delete,
     GrantPermission,
@@ -35,102 +35,21 @@ from kvorum.mvcc.commands import (
     SetUp,
     Txn,
 )
-from kvorum.mvcc.types import EVERYTHING, KeyRange, Outcome, Status, prefix_range, single_key
-from kvorum.node.access import UNRESTRICTED, Need, Permissions, Waiter, needs_of
-from kvorum.node.context import NodeContext
-from kvorum.node.reads import ReadService
-from kvorum.node.service import Components, KvService
-from kvorum.node.snapshots import Backup
-from kvorum.node.status import Leadership, LogPage, MembersView
-from kvorum.node.txn_results import Get, TxnOp, TxnResult, branch_taken
+from kvorum.mvcc.types import KeyRange, Outcome, Status, single_key
+from kvorum.node.access import Permissions, needs_of
+from kvorum.node.txn_results import Get, Transaction, branch_taken
 from kvorum.node.types import (
     ADDRESS,
     Action,
-    KeyCount,
-    KeyHistory,
-    KeyRead,
-    LeaseView,
-    LevelRead,
-    ReadResult,
-    member_change,
+    Waiter,
 )
-from kvorum.node.watches.watch import Watch
-from kvorum.node.writes import WriteService
-from kvorum.raft.membership import Change as MembershipChange
-from kvorum.raft.types import NodeId
 from kvorum.security import NAME_CHARACTERS_MAX
 from kvorum.telemetry.audit import Event, Kind
 
-# --- change_words:
-# What the audit log says of changes of users, roles and tokens: names and ids, never secrets.
-
-
-class ChangeWords(Struct, frozen=True, kw_only=True):
-    """``subject``: whom or what it is about. The others: what is given, or taken away."""
-
-    subject: str = ""
-    roles: tuple[str, ...] = ()
-    access: str = ""
-    keys: KeyRange | None = None
-    tokens: tuple[str, ...] = ()
-    name: str = ""  # of a token
-
-
-def name_of(change: Change) -> str:
-    name = type(change).__name__
-    return name[0].lower() + name[1:]
-
-
-def words_of(change: Change) -> ChangeWords:
-    words = ChangeWords(subject=str(getattr(change, "user", "") or getattr(change, "name", "")))
-    match change:
-        case SetMode(mode):
-            words = ChangeWords(subject=mode.name)
-        case SetUp(users, roles):
-            words = ChangeWords(subject=", ".join(user.name for user in users), roles=roles)
-        case AddUser(name, _, roles):
-            words = ChangeWords(subject=name, roles=roles)
-        case GrantRole(user, role) | RevokeRole(user, role):
-            words = ChangeWords(subject=user, roles=(role,))
-        case GrantPermission(role, permission):
-            access = permission.access.name.lower()
-            words = ChangeWords(subject=role, access=access, keys=permission.keys)
-        case RevokePermission(role, keys):
-            words = ChangeWords(subject=role, keys=keys)
-        case AddToken(token, user, _, name):
-            words = ChangeWords(subject=user, tokens=(token,), name=name)
-        case RotateToken(token):
-            words = ChangeWords(subject=token, tokens=(token,))
-        case RevokeTokens(tokens):
-            words = ChangeWords(tokens=tokens)
-    return words
-
-
-# --- telling
-
 KEYS_MAX: Final = 16
-TOLD_KEY_BYTES_MAX: Final = 4096
-"""Of a key that is told: a range may have any ends, and requests that are refused any keys."""
-_Result = TypeVar("_Result")
-
-
-class Audit(Struct, frozen=True):
-    """Where events go. ``trace_id``: of the request that is being served, "" if it has none.
-
-    ``has_reads``: those, watches and renewals of leases are told, too.
-    """
-
-    tell: Callable[[Event], None]
-    trace_id: Callable[[], str] = str
-    has_reads: bool = False
-
-
-class Whence(NamedTuple):
-    """Of a request, as it came: its outcome is told from elsewhere."""
-
-    address: str
-    trace_id: str
-
+"""The number of keys or tokens that one event lists."""
+LOGGED_KEY_BYTES_MAX: Final = 4096
+"""Longer keys are truncated. Range bounds and the keys of rejected requests have no other limit."""
 
 _OPERATIONS: Final = {
     Put: "put",
@@ -144,157 +63,268 @@ _OPERATIONS: Final = {
     SetAlarm: "setAlarm",
 }
 
+_Result = TypeVar("_Result")
+_Callback = Callable[[_Result | None, BaseException | None], None]
+"""Receives either the result of a request or its error."""
+
+
+class Audit(Struct, frozen=True):
+    """The destination and the settings of the audit log."""
+
+    tell: Callable[[Event], None]
+    trace_id: Callable[[], str] = str  # Returns the current request's trace id, or "".
+    has_reads: bool = False  # Also log reads, watches and lease renewals.
+
+
+class _Source(NamedTuple):
+    """A request's client address and trace id, captured because it completes in another context."""
+
+    address: str
+    trace_id: str
+
 
 class Auditor:
-    """On behalf of one user."""
+    """Logs the requests of one caller."""
 
     def __init__(self, audit: Audit, permissions: Permissions) -> None:
         self._audit = audit
         self._permissions = permissions
+        self.has_reads = audit.has_reads
 
-    def whence(self) -> Whence:
-        """While a request is being taken."""
-        return Whence(ADDRESS.get() or "", self._audit.trace_id())
+    def follow_write(
+        self, command: Command, txn: Transaction | None, waiter: Waiter[Outcome]
+    ) -> Waiter[Outcome]:
+        """Return a waiter to use in place of ``waiter``, which also logs the write's outcome.
 
-    @property
-    def has_reads(self) -> bool:
-        """Whether they are told."""
-        return self._audit.has_reads
-
-    def tells(self, command: Command) -> bool:
-        """Renewals come often, and change nothing."""
-        return self._audit.has_reads or type(command) is not LeaseKeepAlive
-
-    def told(self, command: Command, waiter: Waiter[Outcome]) -> Waiter[Outcome]:
-        """``waiter``, with an event once it gets its outcome."""
-        if not self.tells(command):
+        ``txn`` is the request of a ``Txn`` command; it names the reads that the command omits.
+        """
+        if type(command) is LeaseKeepAlive and not self.has_reads:  # Frequent, and changes no key.
             return waiter
-        return Told(partial(self.ended, command, self.whence()), waiter)
+        return _observe(waiter, partial(self._write_done, command, txn, self._source()))
 
-    def ended(
-        self, command: Command, whence: Whence, outcome: Outcome | None, error: BaseException | None
+    def follow_read(
+        self, operation: str, keys: KeyRange, waiter: Waiter[_Result]
+    ) -> Waiter[_Result]:
+        """Return a waiter to use in place of ``waiter``, which also logs the read's completion."""
+        return _observe(waiter, partial(self._read_done, operation, (keys,), self._source()))
+
+    def record_read(self, operation: str, keys: Iterable[KeyRange]) -> None:
+        """Log a read that succeeded just now, if reads are audited."""
+        self._read_done(operation, keys, self._source(), None, None)
+
+    @contextmanager
+    def administration(self, action: Action) -> Iterator[None]:
+        """Log the result of the enclosed operation on members, leadership or backups."""
+        error: BaseException | None = None
+        try:
+            yield
+        except BaseException as raised:
+            error = raised
+            raise
+        finally:
+            if not isinstance(error, PermissionDenied):  # AuthAuditor has logged that.
+                event = self._event(Kind.ADMINISTRATION, action.operation, self._source(), error)
+                self._audit.tell(replace(event, subject=action.subject))
+
+    def _source(self) -> _Source:
+        return _Source(ADDRESS.get() or "", self._audit.trace_id())
+
+    def _write_done(
+        self,
+        command: Command,
+        txn: Transaction | None,
+        source: _Source,
+        outcome: Outcome | None,
+        error: BaseException | None,
     ) -> None:
-        """One of the two is there."""
-        (status, reason), revision = ending(error), 0
-        if outcome is not None:
-            status, revision = outcome.status.name.lower().replace("_", "-"), outcome.revision
-            reason = "" if outcome.status is Status.SUCCESS else outcome.message
-        event = self._event(
-            _kind_of(command),
-            _OPERATIONS.get(type(command), "other"),
-            whence,
-            status,
-            reason,
+        operation = _OPERATIONS.get(type(command), "other")
+        event = replace(
+            self._event(_kind_of(command), operation, source, error, _written_keys(command)),
             subject=_lease_of(command),
-            keys=_keys_of(command),
-            revision=revision,
             request_id=command.request_id.removeprefix(self._permissions.prefix),
         )
+        if outcome is not None:
+            event = replace(
+                event,
+                status=outcome.status.name.lower().replace("_", "-"),
+                reason="" if outcome.status is Status.SUCCESS else outcome.message,
+                revision=outcome.revision,
+            )
         if isinstance(command, ChangeUsers):
-            event = with_change(event, command.change)
+            event = _with_change(event, command.change)
         self._audit.tell(event)
+        if self.has_reads and txn is not None and outcome is not None:
+            branch = branch_taken(outcome, txn.then, txn.orelse)
+            reads = [op.range for op in branch if isinstance(op, Get)]
+            if reads:
+                self._read_done("txn", reads, source, None, None)
 
-    def read(
+    def _read_done(
         self,
         operation: str,
         keys: Iterable[KeyRange],
-        whence: Whence,
-        _result: object = None,
-        error: BaseException | None = None,
+        source: _Source,
+        _result: object,
+        error: BaseException | None,
     ) -> None:
-        """Of keys, in whatever way; if reads are told at all."""
         if self.has_reads:
-            told = tuple(map(range_text, keys))
-            event = self._event(Kind.READS, operation, whence, *ending(error), keys=told)
-            self._audit.tell(event)
-
-    def administration(self, action: Action, error: BaseException | None) -> None:
-        """Of members, leadership and backups. What the user may not do, the guard tells."""
-        if isinstance(error, PermissionDenied):
-            return
-        kind, operation, whence = Kind.ADMINISTRATION, action.operation, self.whence()
-        event = self._event(kind, operation, whence, *ending(error), subject=action.subject)
-        self._audit.tell(event)
+            texts = tuple(map(_range_text, keys))
+            self._audit.tell(self._event(Kind.READS, operation, source, error, texts))
 
     def _event(
         self,
         kind: Kind,
         operation: str,
-        whence: Whence,
-        status: str,
-        reason: str,
-        *,
-        subject: str = "",
+        source: _Source,
+        error: BaseException | None,
         keys: tuple[str, ...] = (),
-        revision: int = 0,
-        request_id: str = "",
     ) -> Event:
+        status, reason = _status_of(error)
         return Event(
             kind=kind,
             operation=operation,
             user=self._permissions.user,
             via=self._permissions.via,
-            address=whence.address,
-            subject=subject,
+            address=source.address,
             keys=keys[:KEYS_MAX],
             more=max(0, len(keys) - KEYS_MAX),
             status=status,
             reason=reason,
-            revision=revision,
-            request_id=request_id,
-            trace_id=whence.trace_id,
+            trace_id=source.trace_id,
         )
 
 
-class Told(Generic[_Result]):
-    """Passes on what it gets, once it has been told."""
+class AuthAuditor:
+    """Logs logins, failed authentication and denied requests. Does nothing without ``audit``."""
 
-    __slots__ = ("_ended", "_waiter")
+    def __init__(self, audit: Audit | None) -> None:
+        self._audit = audit
 
-    def __init__(
+    def authentication_failed(self, user: str, via: str, address: str, error: Exception) -> None:
+        """Log a request without valid credentials, under the identity that it claimed."""
+        self._record(Kind.REFUSALS, "signIn", (user, via), address, error)
+
+    def login(self, user: str, address: str, token: str, error: BaseException | None) -> None:
+        """Log a password check. ``token`` is the id of the token that it requested, if any.
+
+        The token is not named if it was certainly not created.
+        """
+        may_exist = token and _status_of(error)[0] != "refused"
+        via = f"token {token}" if may_exist else "password"
+        self._record(Kind.LOGINS, "login", (user[:NAME_CHARACTERS_MAX], via), address, error)
+
+    def permission_denied(self, permissions: Permissions, reason: str, action: Action) -> None:
+        """Log that a user lacks the permission for ``action``."""
+        audit, address = self._audit, ADDRESS.get()
+        if audit is None:
+            return
+        # Without an address, this is the recheck of a pending request. Its failure is logged with
+        # its outcome, unless it is a read and reads are not audited.
+        if address is None and (audit.has_reads or action.operation != "read"):
+            return
+        event = Event(
+            kind=Kind.REFUSALS,
+            operation="ask",
+            asked=action.operation,
+            user=permissions.user,
+            via=permissions.via,
+            address=address or "",
+            subject=action.subject,
+            keys=() if action.keys is None else (_range_text(action.keys),),
+            status="refused",
+            reason=reason,
+            trace_id=audit.trace_id(),
+        )
+        if action.change is not None:
+            changed = _with_change(event, action.change)
+            event = replace(changed, operation="ask", asked=changed.operation)
+        audit.tell(event)
+
+    def _record(
         self,
-        ended: Callable[[_Result | None, BaseException | None], None],
-        waiter: Waiter[_Result],
+        kind: Kind,
+        operation: str,
+        identity: tuple[str, str],
+        address: str,
+        error: BaseException | None,
     ) -> None:
-        self._ended = ended
+        if self._audit is None:
+            return
+        user, via = identity
+        status, reason = _status_of(error)
+        self._audit.tell(
+            Event(
+                kind=kind,
+                operation=operation,
+                user=user,
+                via=via,
+                address=address,
+                status=status,
+                reason=reason,
+                trace_id=self._audit.trace_id(),
+            )
+        )
+
+
+# --- Observing completion -------------------------------------------------------------
+
+
+def _observe(waiter: Waiter[_Result], callback: _Callback[_Result]) -> Waiter[_Result]:
+    """Return a waiter that also passes its result or error to ``callback``.
+
+    A future gets a done callback instead of a wrapper, so that tracing still recognizes it.
+    """
+    if isinstance(waiter, Future):
+        waiter.add_done_callback(partial(_future_done, callback))
+        return waiter
+    return _ObservedWaiter(waiter, callback)
+
+
+def _future_done(callback: _Callback[_Result], future: "Future[_Result]") -> None:
+    if not future.cancelled():  # The result of a cancelled request is never delivered.
+        error = future.exception()
+        callback(None if error else future.result(), error)
+
+
+class _ObservedWaiter(Generic[_Result]):
+    """A waiter that calls ``callback`` before it passes the result on."""
+
+    __slots__ = ("_callback", "_waiter")
+
+    def __init__(self, waiter: Waiter[_Result], callback: _Callback[_Result]) -> None:
         self._waiter = waiter
+        self._callback = callback
 
     def done(self) -> bool:
         return self._waiter.done()
 
     def set_result(self, result: _Result, /) -> None:
-        self._ended(result, None)
+        self._callback(result, None)
         self._waiter.set_result(result)
 
     def set_exception(self, error: Exception, /) -> None:
-        self._ended(None, error)
+        self._callback(None, error)
         self._waiter.set_exception(error)
 
 
-def tell_end(
-    ended: Callable[[_Result | None, BaseException | None], None], future: "Future[_Result]"
-) -> None:
-    """As a callback of the future. If nobody waits any more, nobody knows what becomes of it."""
-    if not future.cancelled():
-        error = future.exception()
-        ended(None if error else future.result(), error)
-
-
 async def audited(
-    work: Awaitable[_Result], ended: Callable[[BaseException | None], None]
+    work: Awaitable[_Result], on_done: Callable[[BaseException | None], None]
 ) -> _Result:
-    """What ``work`` gives; ``ended`` hears what became of it, also if nobody waits any more."""
+    """Await ``work``, then call ``on_done`` with its error or None, even after cancellation."""
     try:
         result = await work
     except BaseException as error:
-        ended(error)
+        on_done(error)
         raise
-    ended(None)
+    on_done(None)
     return result
 
 
-def ending(error: BaseException | None) -> tuple[str, str]:
-    """The status of an event, and the reason for it."""
+# --- Event fields ---------------------------------------------------------------------
+
+
+def _status_of(error: BaseException | None) -> tuple[str, str]:
+    """Return the ``status`` and ``reason`` fields for a request that ended with ``error``."""
     if error is None:
         return "success", ""
     is_unknown = isinstance(error, OutcomeUnknown | CancelledError)
@@ -310,27 +340,6 @@ def _kind_of(command: Command) -> Kind:
     return Kind.WRITES
 
 
-def _keys_of(command: Command) -> tuple[str, ...]:
-    """Those that it writes, or might have; of a range its ends."""
-    if not isinstance(command, Put | CompareAndSet | Delete | Txn):
-        return ()
-    written = (keys for access, keys in needs_of(command) if access is Access.WRITE)
-    return tuple(dict.fromkeys(map(range_text, written)))
-
-
-def range_text(keys: KeyRange) -> str:
-    """One key, or the ends of a range; without an end it has none."""
-    if keys == single_key(keys.start):
-        return _text(keys.start)
-    return f"{_text(keys.start)} … {_text(keys.end or b'')}".rstrip()
-
-
-def _text(key: bytes) -> str:
-    if len(key) > TOLD_KEY_BYTES_MAX:
-        return f"{_text(key[:TOLD_KEY_BYTES_MAX])}…"
-    return key.decode("utf-8", "backslashreplace")
-
-
 def _lease_of(command: Command) -> str:
     match command:
         case LeaseGrant(_, lease) | LeaseRevoke(_, lease) | LeaseKeepAlive(_, lease):
@@ -338,313 +347,51 @@ def _lease_of(command: Command) -> str:
     return ""
 
 
-def with_change(event: Event, change: Change) -> Event:
-    """The event of a change of users says what it was."""
-    words = words_of(change)
-    return replace(
-        event,
-        operation=name_of(change),
-        subject=words.subject,
-        roles=words.roles,
-        access=words.access,
-        keys=() if words.keys is None else (range_text(words.keys),),
-        tokens=words.tokens[:KEYS_MAX],
-        name=words.name,
-    )
+def _written_keys(command: Command) -> tuple[str, ...]:
+    """Return the keys and ranges that a command may write, in either branch."""
+    if not isinstance(command, Put | CompareAndSet | Delete | Txn):
+        return ()
+    written = (keys for access, keys in needs_of(command) if access is Access.WRITE)
+    return tuple(dict.fromkeys(map(_range_text, written)))
 
 
-# --- audited_reads:
-# Reads that are told to the audit log, if it is to have them.
+def _range_text(keys: KeyRange) -> str:
+    """Format a single key as itself, and a range as its bounds."""
+    if keys == single_key(keys.start):
+        return _key_text(keys.start)
+    return f"{_key_text(keys.start)} … {_key_text(keys.end or b'')}".rstrip()
 
 
-class AuditedReads(ReadService):
-    """Methods as of the base class."""
-
-    def __init__(self, auditor: Auditor, *parts: Any, **named: Any) -> None:
-        super().__init__(*parts, **named)
-        self._auditor = auditor
-
-    def get(self, request_id: str, key: bytes, *, is_awaited: bool = False) -> "Future[ReadResult]":
-        future = super().get(request_id, key, is_awaited=is_awaited)
-        return self._followed("get", single_key(key), future)
-
-    def get_for(self, waiter: Waiter[ReadResult], request_id: str, key: bytes) -> None:
-        super().get_for(Told(self._reading("get", single_key(key)), waiter), request_id, key)
-
-    def get_stale(self, request_id: str, key: bytes) -> ReadResult:
-        result = super().get_stale(request_id, key)
-        self._tell("get", single_key(key))
-        return result
-
-    def read_at(
-        self, request_id: str, key: bytes, revision: int, *, stale: bool = False
-    ) -> "Future[ReadResult]":
-        future = super().read_at(request_id, key, revision, stale=stale)
-        return self._followed("get", single_key(key), future)
-
-    def range_for(
-        self, waiter: Waiter[KeyRead], request_id: str, keys: KeyRange, **options: Any
-    ) -> None:
-        if isinstance(waiter, Future):  # traces follow futures alone
-            super().range_for(waiter, request_id, keys, **options)
-            waiter.add_done_callback(partial(tell_end, self._reading("range", keys)))
-        else:
-            told = Told(self._reading("range", keys), waiter)
-            super().range_for(told, request_id, keys, **options)
-
-    def history(self, request_id: str, key: bytes, **options: Any) -> Awaitable[KeyHistory]:
-        future = ensure_future(super().history(request_id, key, **options))
-        return self._followed("history", single_key(key), future)
-
-    def level(
-        self, request_id: str, prefix: bytes, delimiter: bytes, start: bytes, **options: Any
-    ) -> "Future[LevelRead]":
-        future = super().level(request_id, prefix, delimiter, start, **options)
-        return self._followed("range", prefix_range(prefix), future)
-
-    def count(
-        self, request_id: str, keys: KeyRange, **options: Any
-    ) -> Coroutine[Any, Any, KeyCount]:
-        ended = partial(self._reading("count", keys), None)
-        return audited(super().count(request_id, keys, **options), ended)
-
-    def leases(self, after: str = "", *, limit: int) -> tuple[LeaseView, ...]:
-        found = super().leases(after, limit=limit)
-        self._tell("leases", EVERYTHING)
-        return found
-
-    # --- parts -------------------------------------------------------------------------
-
-    def _tell(self, operation: str, keys: KeyRange) -> None:
-        self._auditor.read(operation, (keys,), self._auditor.whence())
-
-    def _reading(
-        self, operation: str, keys: KeyRange
-    ) -> Callable[[object, BaseException | None], None]:
-        """To be called with what becomes of a read that begins now."""
-        return partial(self._auditor.read, operation, (keys,), self._auditor.whence())
-
-    def _followed(
-        self, operation: str, keys: KeyRange, future: "Future[_Result]"
-    ) -> "Future[_Result]":
-        future.add_done_callback(partial(tell_end, self._reading(operation, keys)))
-        return future
+def _key_text(key: bytes) -> str:
+    if len(key) > LOGGED_KEY_BYTES_MAX:
+        return f"{_key_text(key[:LOGGED_KEY_BYTES_MAX])}…"
+    return key.decode("utf-8", "backslashreplace")
 
 
-# --- audited_service:
-# Administration that is told to the audit log; watches, too, if reads are.
-
-
-class AuditedService(KvService):
-    def __init__(self, auditor: Auditor, *parts: Any, **named: Any) -> None:
-        """``parts`` and ``named`` as of the base class."""
-        super().__init__(*parts, **named)
-        self._auditor = auditor
-
-    @property
-    def is_bounded(self) -> bool:
-        """Front ends say what they need, so that it can be told."""
-        return self._auditor.has_reads or super().is_bounded
-
-    def checked(self, *needs: Need, leases: Iterable[str] = ()) -> KvService:
-        service = super().checked(*needs, leases=leases)
-        read = [keys for access, keys in needs if access is Access.READ]
-        if read:
-            self._auditor.read("read", read, self._auditor.whence())
-        return service
-
-    def watch(self, keys: KeyRange, **options: Any) -> Watch:
-        watch = super().watch(keys, **options)
-        whence = self._auditor.whence()
-        watch.address = whence.address
-        self._auditor.read("watch", (keys,), whence)
-        return watch
-
-    def cluster_log(self, first_index: int, limit: int) -> LogPage:
-        page = super().cluster_log(first_index, limit)
-        self._auditor.read("clusterLog", (EVERYTHING,), self._auditor.whence())
-        return page
-
-    async def open_backup(self, *, stale: bool = False) -> Backup:
-        ended = partial(self._auditor.administration, Action("backup"))
-        return await audited(super().open_backup(stale=stale), ended)
-
-    async def change_members(self, change: MembershipChange) -> MembersView:
-        ended = partial(self._auditor.administration, member_change(change))
-        return await audited(super().change_members(change), ended)
-
-    def drain_member(self, member: NodeId, seconds: float) -> None:
-        action = Action("drain", member)
-        try:
-            super().drain_member(member, seconds)
-        except Exception as error:
-            self._auditor.administration(action, error)
-            raise
-        self._auditor.administration(action, None)
-
-    async def transfer_leadership(self, target: NodeId | None) -> Leadership:
-        ended = partial(self._auditor.administration, Action("transfer", target or ""))
-        return await audited(super().transfer_leadership(target), ended)
-
-
-# --- audited_writes:
-# Writes whose outcomes are told to the audit log.
-
-
-class AuditedWrites(WriteService):
-    def __init__(self, auditor: Auditor, *parts: Any, **named: Any) -> None:
-        """``parts`` and ``named`` as of the base class."""
-        super().__init__(*parts, **named)
-        self._auditor = auditor
-
-    def txn_for(
-        self,
-        waiter: Waiter[Outcome],
-        request_id: str,
-        compares: Sequence[Compare],
-        then: Sequence[TxnOp],
-        orelse: Sequence[TxnOp],
-    ) -> None:
-        if self._auditor.has_reads:
-            waiter = Told(partial(self._tell_reads, then, orelse, self._auditor.whence()), waiter)
-        super().txn_for(waiter, request_id, compares, then, orelse)
-
-    async def txn(
-        self,
-        request_id: str,
-        compares: Sequence[Compare],
-        then: Sequence[TxnOp],
-        orelse: Sequence[TxnOp],
-    ) -> TxnResult:
-        whence = self._auditor.whence()
-        result = await super().txn(request_id, compares, then, orelse)
-        self._tell_reads(then, orelse, whence, result.outcome, None)
-        return result
-
-    def _tell_reads(
-        self,
-        then: Sequence[TxnOp],
-        orelse: Sequence[TxnOp],
-        whence: Whence,
-        outcome: Outcome | None,
-        _error: BaseException | None,
-    ) -> None:
-        """Of the branch that was taken; the command knows nothing of them."""
-        taken = () if outcome is None else branch_taken(outcome, then, orelse)
-        read = [op.range for op in taken if isinstance(op, Get)]
-        if read:
-            self._auditor.read("txn", read, whence)
-
-    def _queue(
-        self,
-        command: Command,
-        waiter: Waiter[Outcome],
-        weight: int = 1,
-        reads: Sequence[KeyRange] = (),
-    ) -> None:
-        super()._queue(command, self._auditor.told(command, waiter), weight, reads)
-
-    def _submit(self, command: Command, reads: Sequence[KeyRange] = ()) -> "Future[Outcome]":
-        auditor, future = self._auditor, super()._submit(command, reads)
-        if auditor.tells(command):
-            ended = partial(auditor.ended, command, auditor.whence())
-            future.add_done_callback(partial(tell_end, ended))
-        return future
-
-
-# --- guard_telling:
-# What the guard tells the audit log: who signed in, and who was refused.
-
-
-class AuthAuditor:
-    """Without an ``audit`` nothing is told."""
-
-    def __init__(self, audit: Audit | None) -> None:
-        self._audit = audit
-
-    def authentication_failed(self, user: str, via: str, address: str, error: Exception) -> None:
-        """A request came without valid credentials."""
-        self._tell(Kind.REFUSALS, "signIn", (user, via), address, error)
-
-    def login(self, user: str, address: str, token: str, error: BaseException | None) -> None:
-        """A password was sent; ``token`` is the id of the one that it was to give, if any.
-
-        One that was certainly not made is not named.
-        """
-        is_made = token and ending(error)[0] != "refused"
-        via = f"token {token}" if is_made else "password"
-        self._tell(Kind.LOGINS, "login", (user[:NAME_CHARACTERS_MAX], via), address, error)
-
-    def permission_denied(self, permissions: Permissions, reason: str, action: Action) -> None:
-        """A user lacks a right."""
-        address = ADDRESS.get()
-        if self._audit is None or (address is None and self._is_followed(action)):
-            return
-        event = Event(
-            kind=Kind.REFUSALS,
-            operation="ask",
-            asked=action.operation,
-            user=permissions.user,
-            via=permissions.via,
-            address=address or "",
-            subject=action.subject,
-            keys=() if action.keys is None else (range_text(action.keys),),
-            status="refused",
-            reason=reason,
-            trace_id=self._audit.trace_id(),
-        )
-        if action.change is not None:
-            changed = with_change(event, action.change)
-            event = replace(changed, operation="ask", asked=changed.operation)
-        self._audit.tell(event)
-
-    def _is_followed(self, action: Action) -> bool:
-        """Whether the outcome of a request that waits is told anyway."""
-        assert self._audit is not None
-        return self._audit.has_reads or action.operation != "read"
-
-    def _tell(
-        self,
-        kind: Kind,
-        operation: str,
-        caller: tuple[str, str],
-        address: str,
-        error: BaseException | None,
-    ) -> None:
-        if self._audit is None:
-            return
-        status, reason = ending(error)
-        self._audit.tell(
-            Event(
-                kind=kind,
-                operation=operation,
-                user=caller[0],
-                via=caller[1],
-                address=address,
-                status=status,
-                reason=reason,
-                trace_id=self._audit.trace_id(),
-            )
-        )
-
-
-def make_service(
-    context: NodeContext, components: Components, permissions: Permissions
-) -> KvService:
-    """Create the service for a caller with the given permissions."""
-    audit = components.audit
-    auditor = None if audit is None or permissions is UNRESTRICTED else Auditor(audit, permissions)
-    new_writes = WriteService if auditor is None else partial(AuditedWrites, auditor)
-    new_service = KvService if auditor is None else partial(AuditedService, auditor)
-    new_reads = partial(AuditedReads, auditor) if auditor and auditor.has_reads else ReadService
-    writes = new_writes(context, components.proposals, permissions=permissions)
-    reads = new_reads(
-        context,
-        components.reads,
-        log_time=components.log_time,
-        recent=components.recent_reads,
-        awaited=components.awaited_reads,
-        permissions=permissions,
-    )
-    make = partial(make_service, context, components)
-    return new_service(context, components, permissions, writes=writes, reads=reads, make=make)
+def _with_change(event: Event, change: Change) -> Event:
+    """Describe a change of users, roles or tokens in ``event``: names and ids, never secrets."""
+    fields: dict[str, object]
+    match change:
+        case SetMode(mode):
+            fields = {"subject": mode.name}
+        case SetUp(users, roles):
+            fields = {"subject": ", ".join(user.name for user in users), "roles": roles}
+        case AddUser(name, _, roles):
+            fields = {"subject": name, "roles": roles}
+        case GrantRole(user, role) | RevokeRole(user, role):
+            fields = {"subject": user, "roles": (role,)}
+        case GrantPermission(role, permission):
+            access, keys = permission.access.name.lower(), permission.keys
+            fields = {"subject": role, "access": access, "keys": (_range_text(keys),)}
+        case RevokePermission(role, keys):
+            fields = {"subject": role, "keys": (_range_text(keys),)}
+        case AddToken(token, user, _, name):
+            fields = {"subject": user, "tokens": (token,), "name": name}
+        case RotateToken(token):
+            fields = {"subject": token, "tokens": (token,)}
+        case RevokeTokens(tokens):
+            fields = {"tokens": tokens[:KEYS_MAX]}
+        case _:
+            fields = {"subject": str(getattr(change, "user", "") or getattr(change, "name", ""))}
+    kind = type(change).__name__
+    return replace(event, operation=kind[0].lower() + kind[1:], **fields)

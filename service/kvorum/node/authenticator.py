@@ -24,7 +24,7 @@ from kvorum.errors import (
 from kvorum.mvcc.auth import ROOT, User
 from kvorum.mvcc.commands import AddToken, Mode, RevokeTokens
 from kvorum.node.access import UNRESTRICTED, Permissions
-from kvorum.node.audit import AuthAuditor, audited, make_service
+from kvorum.node.audit import AuthAuditor, audited
 from kvorum.node.auth.admin import NewToken, new_secret
 from kvorum.node.auth.login import REMEMBERED_S, Caller, SignIn, claimed_by
 from kvorum.node.auth.permissions import SIGN_IN, AnonymousPermissions, UserPermissions, prefix_of
@@ -60,7 +60,7 @@ class _Known(Struct, frozen=True, gc=False):
 class Guard:
     def __init__(self, context: NodeContext, components: Components, uses: TokenUses) -> None:
         machine, clock = context.machine, context.clock
-        self._make = partial(make_service, context, components)
+        self._make = partial(KvService, context, components)
         self.own = self._make(UNRESTRICTED)
         """For what a front end does by itself, such as answering probes; never for a caller."""
         self.open = self._make(AnonymousPermissions(machine))

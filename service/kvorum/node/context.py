@@ -7,6 +7,7 @@ from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.leader import Fence, KnownLeader
 from kvorum.node.options import NodeOptions
 from kvorum.node.ports import Clock, LogStore, Peers, SnapshotStore
+from kvorum.node.tracing import NodeTracing
 from kvorum.raft.core import Core
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 
@@ -30,6 +31,7 @@ class NodeContext:
     log: LogStore
     snapshots: SnapshotStore
     metrics: MemberMetrics
+    tracing: NodeTracing | None
     name_of: Callable[[str], str]
     """Return a member's SELF_ID, or its member id if the name is not known yet."""
     wake: Callable[[], None]

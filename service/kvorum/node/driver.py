@@ -11,7 +11,6 @@ import logging
 from asyncio import Future, Handle, TimerHandle
 from collections.abc import Callable, Sequence
 from contextvars import copy_context
-from functools import partial
 from typing import Final
 
 import msgspec
@@ -19,17 +18,16 @@ import msgspec
 from kvorum.mvcc.commands import decode_batch, encode_batch, stamped
 from kvorum.mvcc.format_level import decode_level
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.applier import Applier, apply_for_a_turn
+from kvorum.node.applier import Applier
 from kvorum.node.context import NodeContext
 from kvorum.node.health import StateComparison
 from kvorum.node.housekeeping import PeriodicWork
 from kvorum.node.linearizable import LinearizableReads
 from kvorum.node.log_time import NOBODY_WAITS, Stamps
 from kvorum.node.monitoring import NodeObserver, WaitTimes
-from kvorum.node.ports import Clock, LogStore
+from kvorum.node.ports import Clock
 from kvorum.node.proposals import SMALL_BATCH_BYTES, Proposals
 from kvorum.node.snapshots import SnapshotReceiver
-from kvorum.node.tracing import NodeTracing
 from kvorum.raft.core import Core, quiet_ticks
 from kvorum.raft.messages import (
     AppendEntries,
@@ -264,7 +262,6 @@ class Driver:
         self,
         context: NodeContext,
         *,
-        log: LogStore,
         applier: Applier,
         proposals: Proposals,
         reads: LinearizableReads,
@@ -276,12 +273,11 @@ class Driver:
         stamps: Stamps,
         turns: Scheduler,
         gathering: BatchDelay,
-        tracing: NodeTracing | None,
     ) -> None:
         """``turns`` are asked for by whoever has something for the driver."""
         self._options = context.options
         self._core = context.core
-        self._log = log
+        self._log = context.log
         self._peers = context.peers
         self._applier = applier
         self._proposals = proposals
@@ -294,12 +290,9 @@ class Driver:
         self._observer = observer
         self._timing = timing
         self._stamps = stamps
-        self._tracing = tracing
+        self._tracing = context.tracing
         self._turns = turns
         self._gathering = gathering
-        self._apply = partial(
-            apply_for_a_turn, context.core, applier, context.clock, timing.applies
-        )
         self._ticker = Ticker(
             context.clock, context.options.tick_s, context.options.heartbeat_ticks
         )
@@ -317,7 +310,9 @@ class Driver:
         self._term_and_leader: tuple[Term, NodeId | None] = (Term(0), None)
 
     def deliver(self, messages: Sequence[Message]) -> None:
-        """Messages from peers; those that do not fit are dropped, Raft repeats what matters."""
+        """Queue messages."""
+        if self._tracing is not None:
+            self._tracing.delivered(messages)
         room = self._options.inbox_max - len(self._inbox)
         self._inbox.extend(messages[:room])
         self._turns.ask()
@@ -360,7 +355,7 @@ class Driver:
         self._is_cut_short = is_alone and not self._is_cut_short  # never twice in succession
         if self._is_cut_short:
             # Somebody waits alone: the answer leaves before the rest, which is the next turn.
-            self._apply()
+            self._applier.apply_committed()
             self._turns.ask()
             return
         self._tick()
@@ -518,7 +513,7 @@ class Driver:
             self._reads.on_read_state(read)
             self._leadership.freshness.answered(self._core.state.log, read, self._core.state.term)
         if self._core.has_more() and not self._applies_later():
-            self._apply()
+            self._applier.apply_committed()
         self._reads.serve(self._applier.applied)
 
     def _applies_later(self) -> bool:
@@ -559,6 +554,8 @@ class Driver:
                 used = self._log.use_level(decode_level(entry.data))
                 used.add_done_callback(lambda done: done.cancelled() or done.exception())
         self._written = self._log.append(save.hard_state, save.entries, save.base)
+        if self._tracing is not None:
+            self._tracing.saving(save.entries, self._written)
         self._ticks_since_batch = 0
         self._periodic.stall.write_began()
         self._written.add_done_callback(lambda _: self._turns.take())

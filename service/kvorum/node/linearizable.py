@@ -12,10 +12,9 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from typing import Any, Final, Protocol
 
-from kvorum.compiling import mypyc_attr
 from kvorum.errors import NoLeader, Overloaded, Stopped
-from kvorum.node.access import Waiter
 from kvorum.node.context import NodeContext
+from kvorum.node.types import Waiter
 from kvorum.raft.messages import ReadState
 from kvorum.raft.types import Index, Ticket
 
@@ -158,13 +157,13 @@ class _Batch:
         self.reads: deque[Read] = deque()
 
 
-@mypyc_attr(allow_interpreted_subclasses=True)
 class LinearizableReads:
     def __init__(self, context: NodeContext, gathering: RoundPause) -> None:
         self._metrics = context.metrics.raft
         self._options = context.options
         self._clock = context.clock
         self._leadership = context.leadership
+        self._traces = None if context.tracing is None else context.tracing.reads
         self._gathering = gathering
         self._wake = gathering.wake
         self._forming: _Batch | None = None
@@ -207,6 +206,8 @@ class LinearizableReads:
         self.pending += 1
         if self._asking is None and self._gathering.came(len(self._forming.reads)):
             self._wake()
+        if self._traces is not None:
+            self._traces.submitted(read.waiter)
 
     def _check_weight(self, weight: int) -> None:
         """One read alone is never too heavy."""
@@ -239,8 +240,11 @@ class LinearizableReads:
         self._last_ticket += 1
         self._ticket = Ticket(self._last_ticket)
         self._asked_s = self._clock.monotonic_s()
-        if self._last_ticket == self._first_ticket:
+        is_first = self._last_ticket == self._first_ticket
+        if is_first:
             self._asked_first_s = self._asked_s
+        if self._traces is not None:
+            self._traces.asked(self._ticket, is_new=is_first)
         return self._ticket
 
     def on_read_state(self, state: ReadState) -> None:
@@ -252,6 +256,8 @@ class LinearizableReads:
             return
         self._confirmed.append((state.index, self._asking))
         self._asking, self._has_ended = None, True
+        if self._traces is not None:
+            self._traces.confirmed(state.index)
         took_s = self._clock.monotonic_s() - self._asked_first_s
         self._metrics.read_index_batch(took_s)
         if took_s > self._leadership.latency.normal_s_max:

@@ -53,11 +53,6 @@ from kvorum.node.service import Components
 from kvorum.node.snapshots import Backups, SnapshotReceiver, SnapshotSender, SnapshotTaker
 from kvorum.node.tracing import (
     NodeTracing,
-    TracedApplier,
-    TracedProposals,
-    TracedReads,
-    either,
-    log_store,
 )
 from kvorum.node.watches.hub import CutOff, UserWatches, WatchHub
 from kvorum.raft.core import Core
@@ -97,7 +92,7 @@ class Member:
     def __init__(
         self, options: NodeOptions, origin: Origin, ports: Ports, metrics: MemberMetrics
     ) -> None:
-        clock, tracing = ports.clock, ports.tracing
+        clock = ports.clock
         self.options = options
         self.machine = machine = origin.machine
         self.core = core = Core(
@@ -125,6 +120,7 @@ class Member:
             log=ports.log,
             snapshots=ports.snapshots,
             metrics=metrics,
+            tracing=ports.tracing,
             name_of=ports.name_of,
             wake=turns.ask,
         )
@@ -141,15 +137,8 @@ class Member:
 
         # Requests
         self._gathering = gathering = BatchDelay(turns)
-        self.proposals = either(tracing, Proposals, TracedProposals)(
-            context,
-            gathering.came,
-            answered=gathering.answered,
-            checked_index=lambda: machine.applied_index if machine.users.counters.mode else None,
-        )
-        self.reads = either(tracing, LinearizableReads, TracedReads)(
-            context, RoundPause(turns.later, turns.ask)
-        )
+        self.proposals = Proposals(context, gathering.came, gathering.answered)
+        self.reads = LinearizableReads(context, RoundPause(turns.later, turns.ask))
         self.log_time = LogTime(clock, self._makes_the_time)
         self.log_time.observe(machine.time_ms)
         self.stamps = Stamps(context, self.log_time)
@@ -198,8 +187,6 @@ class Member:
 
     def deliver(self, messages: Sequence[Message]) -> None:
         """Messages from peers."""
-        if self._ports.tracing is not None:
-            self._ports.tracing.delivered(messages)
         self.driver.deliver(messages)
 
     def give_up_requests(self) -> None:
@@ -336,7 +323,7 @@ class Member:
         return f"{self.options.incarnation:x}-{next(self._request_ids):x}"
 
     def _driver(self) -> Driver:
-        context, tracing = self._context, self._ports.tracing
+        context = self._context
         listeners = (
             self.state_check,
             self._taker,
@@ -347,10 +334,7 @@ class Member:
         )
         return Driver(
             context,
-            log=log_store(tracing, context.log),
-            applier=either(tracing, Applier, TracedApplier)(
-                context, self.proposals, self.log_time, listeners
-            ),
+            applier=Applier(context, self.proposals, self.log_time, listeners),
             proposals=self.proposals,
             reads=self.reads,
             collector=self._collector,
@@ -361,7 +345,6 @@ class Member:
             stamps=self.stamps,
             turns=self.turns,
             gathering=self._gathering,
-            tracing=tracing,
         )
 
 

@@ -14,13 +14,13 @@ from collections.abc import Callable, Iterable, Sequence
 
 from msgspec.structs import replace
 
-from kvorum.compiling import mypyc_attr
 from kvorum.errors import KvorumError, NoLeader, OutcomeUnknown, Overloaded, Rejected, Stopped
 from kvorum.mvcc.commands import Stamp, decode_command, encode_batch
 from kvorum.mvcc.types import Outcome, Status
-from kvorum.node.access import UNRESTRICTED, Permissions, Waiter
+from kvorum.node.access import UNRESTRICTED, Permissions
 from kvorum.node.context import NodeContext
 from kvorum.node.options import NodeOptions
+from kvorum.node.types import Waiter
 from kvorum.raft.messages import Receipt
 from kvorum.raft.types import Entry, EntryId, Index, Term, Ticket
 
@@ -299,14 +299,6 @@ SMALL_COMMAND_BYTES = 1 << 10
 """Such as renewals of leases and locks."""
 
 
-def _nobody_asks(_answered: int) -> None:
-    """Whoever is answered need not come back."""
-
-
-def _nobody_checks() -> None:
-    """There are no users."""
-
-
 class _Batch:
     """Commands that share a log entry; ``entry`` is where, once the receipt says so."""
 
@@ -349,22 +341,16 @@ class _Pace:
             self.bytes_max = min(2 * self.bytes_max, HANDED_OVER_BYTES_MAX)
 
 
-@mypyc_attr(allow_interpreted_subclasses=True)
 class Proposals:
     def __init__(
         self,
         context: NodeContext,
         wake: Callable[[], None],
-        *,
-        answered: Callable[[int], None] = _nobody_asks,
-        checked_index: Callable[[], int | None] = _nobody_checks,
+        answered: Callable[[int], None],
     ) -> None:
-        """``answered``: told how many of those who waited have got their outcomes.
-
-        ``checked_index``: what is applied here, None while users do not count.
-        """
         self._answered = answered
-        self._checked_index = checked_index
+        self._machine = context.machine
+        self._traces = None if context.tracing is None else context.tracing.writes
         self._pace = _Pace(context.options)
         self._clock = context.clock
         self._metrics = context.metrics.raft
@@ -403,20 +389,24 @@ class Proposals:
     ) -> None:
         """Queue one command."""
         known = self.writes.find(request_id)
-        if known is not None:
-            if not known.is_done():
-                known.join(waiter)
-                return
-            self.writes.forget(known)  # everyone who waited for that one has gone away
-        self._queue.append(self.writes.admit(request_id, command, waiter, weight, permissions))
-        self._wake()
+        if known is not None and not known.is_done():
+            known.join(waiter)
+        else:
+            if known is not None:  # All of its clients have gone away.
+                self.writes.forget(known)
+            self._queue.append(self.writes.admit(request_id, command, waiter, weight, permissions))
+            self._wake()
+        if self._traces is not None:
+            self._traces.submitted(request_id, waiter)
 
     # --- to the core -------------------------------------------------------------------
 
     def take_batches(self, stamp: Stamp) -> list[tuple[Ticket, bytes]]:
         """What is waiting, as few log entries as the limits allow, at most some."""
         batches: list[tuple[Ticket, bytes]] = []
-        size_bytes, checked_index = 0, self._checked_index()
+        size_bytes = 0
+        # With authentication on, the batch records the state against which it was authorized.
+        checked_index = self._machine.applied_index if self._machine.users.counters.mode else None
         while self._queue and not self._refused and size_bytes < self._pace.bytes_max:
             writes = self._take_writes()
             if not writes:
@@ -428,6 +418,8 @@ class Proposals:
             size_bytes += len(data)
             self._metrics.proposed(len(writes))
             batches.append((ticket, data))
+            if self._traces is not None and self._traces.has_open:
+                self._traces.taken(ticket, [write.request_id for write in writes], len(data))
         return batches
 
     def _take_writes(self) -> list[Write]:
@@ -515,7 +507,7 @@ class Proposals:
 
     def _requeue(self, batch: _Batch) -> None:
         """Propose again, ahead of younger commands."""
-        if self._checked_index() is not None:
+        if self._machine.users.counters.mode:
             _recheck(batch.writes)
         for write in reversed(batch.writes):
             write.queued = True

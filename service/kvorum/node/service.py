@@ -1,15 +1,16 @@
 """Everything that a front end may ask of a node."""
 
 from collections.abc import Callable, Iterable
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
-from typing import Any
 
 from kvorum.compiling import mypyc_attr
 from kvorum.errors import Conflict, KvorumError, NoLeader
 from kvorum.mvcc.auth import BACKUP, OPERATOR, ROOT
-from kvorum.mvcc.commands import LeaseKeepAlive
-from kvorum.mvcc.types import KeyRange
-from kvorum.node.access import Need, Permissions
+from kvorum.mvcc.commands import Access, LeaseKeepAlive
+from kvorum.mvcc.types import EVERYTHING, KeyRange
+from kvorum.node.access import UNRESTRICTED, Need, Permissions
+from kvorum.node.audit import Audit, Auditor
 from kvorum.node.auth.admin import Users, UsersParts
 from kvorum.node.context import NodeContext
 from kvorum.node.health import Drain, FirstUsers, Readiness
@@ -34,7 +35,7 @@ from kvorum.node.status import (
     members_view,
     store_info,
 )
-from kvorum.node.types import Action, member_change
+from kvorum.node.types import ADDRESS, Action, member_change
 from kvorum.node.watches.hub import WatchHub
 from kvorum.node.watches.watch import Watch
 from kvorum.node.writes import WriteService
@@ -63,7 +64,7 @@ class Components:
     readiness: Readiness
     reports: Reports
     new_request_id: Callable[[], str]
-    audit: Any
+    audit: Audit | None
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
@@ -77,19 +78,28 @@ class KvService:
     """
 
     def __init__(
-        self,
-        context: NodeContext,
-        components: Components,
-        permissions: Permissions,
-        *,
-        writes: WriteService,
-        reads: ReadService,
-        make: "Callable[[Permissions], KvService]",
+        self, context: NodeContext, components: Components, permissions: Permissions
     ) -> None:
+        audit = components.audit
+        auditor = (
+            None if audit is None or permissions is UNRESTRICTED else Auditor(audit, permissions)
+        )
+        writes = WriteService(context, components.proposals, permissions, auditor)
+        reads = ReadService(
+            context,
+            components.reads,
+            permissions,
+            auditor,
+            log_time=components.log_time,
+            recent=components.recent_reads,
+            awaited=components.awaited_reads,
+        )
         self._new_request_id = components.new_request_id
         self.users = Users(components.users, permissions, writes, reads.catch_up)
         self._permissions = permissions
-        self._make = make
+        self._context = context
+        self._components = components
+        self._auditor = auditor
         self._options = context.options
         self._core = context.core
         self._machine = context.machine
@@ -110,16 +120,13 @@ class KvService:
 
     def _offer(self, writes: WriteService, reads: ReadService, queues: ClaimQueues) -> None:
         """Their methods are the service's own: a call of one costs no second call."""
+        self.submit = writes.submit
         self.put = writes.put
-        self.put_for = writes.put_for
         self.compare_and_set = writes.compare_and_set
-        self.compare_and_set_for = writes.compare_and_set_for
         self.delete = writes.delete
-        self.delete_for = writes.delete_for
         self.previous = writes.previous
         self.write = writes.write
         self.txn = writes.txn
-        self.txn_for = writes.txn_for
         self.txn_result = writes.txn_result
         self.grant_lease = writes.grant_lease
         self.keep_alive = writes.keep_alive
@@ -128,12 +135,11 @@ class KvService:
         self.set_alarm = writes.set_alarm
         self.change_users = writes.change_users
 
+        self.read = reads.read
         self.get = reads.get
-        self.get_for = reads.get_for
         self.get_stale = reads.get_stale
         self.read_at = reads.read_at
         self.range = reads.range
-        self.range_for = reads.range_for
         self.count = reads.count
         self.level = reads.level
         self.history = reads.history
@@ -160,7 +166,9 @@ class KvService:
     @property
     def is_bounded(self) -> bool:
         """Whether :meth:`checked` makes a difference: it takes time to collect needs."""
-        return self._permissions.is_bounded
+        return (
+            self._auditor is not None and self._auditor.has_reads
+        ) or self._permissions.is_bounded
 
     def checked(self, *needs: Need, leases: Iterable[str] = ()) -> "KvService":
         """For one request whose front end says at once what all of it needs.
@@ -171,7 +179,13 @@ class KvService:
         for lease in leases:
             self._permissions.check_command(LeaseKeepAlive("", lease))
         permissions = self._permissions.for_request(needs)
-        return self if permissions is self._permissions else self._make(permissions)
+        if self._auditor is not None:
+            read = [keys for access, keys in needs if access is Access.READ]
+            if read:
+                self._auditor.record_read("read", read)
+        if permissions is self._permissions:
+            return self
+        return KvService(self._context, self._components, permissions)
 
     def watch(
         self,
@@ -187,34 +201,40 @@ class KvService:
         """
         self._fence.check()
         self.check_age()
-        return self._hub.open(
+        watch = self._hub.open(
             keys,
             from_revision=from_revision,
             puts=puts,
             deletes=deletes,
             permissions=self._permissions,
         )
+        if self._auditor is not None:
+            watch.address = ADDRESS.get() or ""
+            self._auditor.record_read("watch", (keys,))
+        return watch
 
     async def open_backup(self, *, stale: bool = False) -> Backup:
         """Everything acknowledged so far, as a file. Raises ``Rejected``, ``OSError``.
 
         ``stale``: what this node has. Without a leader that may be all that can be saved.
         """
-        self._permissions.check_role(BACKUP, Action("backup"))
-        if stale:
-            self.check_age()
-            if not self._machine.applied_index:
-                raise NoLeader("this node has no data yet; ask another one")
-        else:
-            await self.catch_up()
-        backup = await self._backups.open()
-        try:
-            self._permissions.check_role(BACKUP, Action("backup"))  # by what it has caught up with
-            self._fence.check()
-        except KvorumError:
-            backup.close()
-            raise
-        return backup
+        action = Action("backup")
+        with self._audited(action):
+            self._permissions.check_role(BACKUP, action)
+            if stale:
+                self.check_age()
+                if not self._machine.applied_index:
+                    raise NoLeader("this node has no data yet; ask another one")
+            else:
+                await self.catch_up()
+            backup = await self._backups.open()
+            try:
+                self._permissions.check_role(BACKUP, action)  # by what it has caught up with
+                self._fence.check()
+            except KvorumError:
+                backup.close()
+                raise
+            return backup
 
     # --- members -----------------------------------------------------------------------
 
@@ -232,26 +252,32 @@ class KvService:
 
         Raises ``Conflict`` (it makes no sense now), ``Rejected``, ``OutcomeUnknown``.
         """
-        await _check_operator(self, member_change(change))
-        await self._changes.change(change)
-        return self.members()
+        action = member_change(change)
+        with self._audited(action):
+            await self._check_operator(action)
+            await self._changes.change(change)
+            return self.members()
 
     def drain_member(self, member: NodeId, seconds: float) -> None:
         """Not ready for so long, and serving. Raises ``Conflict`` for another member."""
-        self._permissions.check_role(OPERATOR, Action("drain", member))
-        if member != self._options.member:
-            own = self._options.member
-            raise Conflict(f"this node is {own}, and only {member} itself can be told that")
-        self.drain.begin(seconds)
+        action = Action("drain", member)
+        with self._audited(action):
+            self._permissions.check_role(OPERATOR, action)
+            if member != self._options.member:
+                own = self._options.member
+                raise Conflict(f"this node is {own}, and only {member} itself can be told that")
+            self.drain.begin(seconds)
 
     async def transfer_leadership(self, target: NodeId | None) -> Leadership:
         """Hand over to ``target``, or to whoever is best; done once another node leads.
 
         Raises ``Conflict``, ``NoLeader``; ``Rejected`` if nobody took over in time.
         """
-        await _check_operator(self, Action("transfer", target or ""))
-        await self._handover.begin(target)
-        return self.leadership()
+        action = Action("transfer", target or "")
+        with self._audited(action):
+            await self._check_operator(action)
+            await self._handover.begin(target)
+            return self.leadership()
 
     # --- the node ----------------------------------------------------------------------
 
@@ -299,13 +325,20 @@ class KvService:
         """
         self._permissions.check_role(ROOT, Action("clusterLog"))
         self.check_age()
+        if self._auditor is not None:
+            self._auditor.record_read("clusterLog", (EVERYTHING,))
         return log_page(self._core.state.log, first_index, limit, self._machine.applied_index)
 
+    def _audited(self, action: Action) -> "AbstractContextManager[None]":
+        return nullcontext() if self._auditor is None else self._auditor.administration(action)
 
-async def _check_operator(service: KvService, action: Action) -> None:
-    """A node that lags may not know yet that users count, or that a right was taken away."""
-    service.check_role(OPERATOR, action)
-    info = service.cluster_info()
-    if not (info.peers and info.last_applied == info.last_index):
-        await service.catch_up()
-        service.check_role(OPERATOR, action)
+    async def _check_operator(self, action: Action) -> None:
+        """Require the operator role, after catching up if this node may lag.
+
+        A lagging node may not know yet that authentication was enabled or the role was revoked.
+        """
+        self.check_role(OPERATOR, action)
+        info = self.cluster_info()
+        if not (info.peers and info.last_applied == info.last_index):
+            await self.catch_up()
+            self.check_role(OPERATOR, action)

@@ -4,18 +4,11 @@ from asyncio import Future
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
-from typing import Any, Concatenate, ParamSpec, TypeVar
+from typing import Any
 
 from msgspec import Struct
 
-from kvorum.mvcc.commands import Stamp
-from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.types import Outcome
-from kvorum.node.access import UNRESTRICTED, Permissions, Waiter
-from kvorum.node.applier import Applier
-from kvorum.node.linearizable import LinearizableReads, Read
-from kvorum.node.ports import LogStore
-from kvorum.node.proposals import Proposals
+from kvorum.node.types import Waiter
 from kvorum.raft.messages import (
     AppendEntries,
     AppendResponse,
@@ -24,12 +17,11 @@ from kvorum.raft.messages import (
     ProposeResponse,
     ReadIndex,
     ReadIndexResponse,
-    ReadState,
     Ready,
     Receipt,
 )
 from kvorum.raft.state import State
-from kvorum.raft.types import Entry, EntryId, HardState, Index, NodeId, Role, Term, Ticket
+from kvorum.raft.types import Entry, EntryId, Index, NodeId, Role, Term, Ticket
 from kvorum.telemetry.spans import (
     LINKS_MAX,
     Attributes,
@@ -392,13 +384,15 @@ class ReadTraces:
         self._asking: list[TracedRead] = []
         self._ticket: Ticket | None = None
 
-    def submitted(self, future: "Future[Any]") -> None:
+    def submitted(self, waiter: Waiter[Any]) -> None:
+        if not isinstance(waiter, Future):
+            return
         request = self._spans.current()
         if request is None or len(self._forming) >= OPEN_MAX:
             return
         read = TracedRead(self._spans, request.context)
         self._forming.append(read)
-        future.add_done_callback(read.on_done)
+        waiter.add_done_callback(read.on_done)
 
     def asked(self, ticket: Ticket, *, is_new: bool) -> None:
         """An attempt of a batch that is ``is_new``, or of the one that asks already."""
@@ -499,14 +493,16 @@ class WriteTraces:
         """Some sampled write has no outcome yet."""
         return bool(self._open)
 
-    def submitted(self, request_id: str, future: "Future[Any]") -> None:
+    def submitted(self, request_id: str, waiter: Waiter[Any]) -> None:
         """If the caller's request is sampled, a span until ``future`` is done."""
+        if not isinstance(waiter, Future):
+            return
         request = self._spans.current()
         if request is None or len(self._open) >= OPEN_MAX:
             return
         span = self._spans.start("kvorum.propose", request.context, self._spans.now_ns())
         self._open.setdefault(request_id, []).append(span)
-        future.add_done_callback(partial(self._on_done, request_id, span))
+        waiter.add_done_callback(partial(self._on_done, request_id, span))
 
     def _on_done(self, request_id: str, span: Span, future: "Future[Any]") -> None:
         span.end(self._spans.now_ns(), failure_of(future))
@@ -659,6 +655,20 @@ class NodeTracing:
                 lambda done: self.entries.saved(saving, self.spans.now_ns(), failure_of(done))
             )
 
+    def before_apply(self, entry: Entry) -> int | None:
+        """Return the start time of the entry's apply span, or None if nothing is being traced."""
+        if self.entries.is_idle:
+            return None
+        began_ns = self.spans.now_ns()
+        self.entries.committed(entry.index, began_ns)
+        return began_ns
+
+    def after_apply(self, entry: Entry, began_ns: int | None) -> None:
+        """Record that an entry was applied. ``began_ns`` comes from :meth:`before_apply`."""
+        if began_ns is not None:
+            self.entries.applied(entry, began_ns, self.spans.now_ns())
+        self.entries.reached(entry.index)
+
     def restored(self, index: Index) -> None:
         self.entries.restored(index, self.spans.now_ns())
 
@@ -736,121 +746,3 @@ class NodeTracing:
             proposed = self._proposed[peer, ticket] = _Proposed(at_ns)
         if len(proposed.contexts) <= LINKS_MAX:
             proposed.contexts.append(context)
-
-
-# --- traced_parts:
-# The parts of a node that tell of sampled requests, in place of the plain ones.
-
-P = ParamSpec("P")
-Part = TypeVar("Part")
-
-
-class TracedProposals(Proposals):
-    def __init__(self, tracing: NodeTracing, *arguments: Any, **named: Any) -> None:
-        """The others are those of :class:`Proposals`."""
-        super().__init__(*arguments, **named)
-        self._tracing = tracing
-
-    def submit(
-        self,
-        request_id: str,
-        command: bytes,
-        waiter: Waiter[Outcome],
-        weight: int = 1,
-        permissions: Permissions = UNRESTRICTED,
-    ) -> None:
-        super().submit(request_id, command, waiter, weight, permissions)
-        if isinstance(waiter, Future):
-            self._tracing.writes.submitted(request_id, waiter)
-
-    def take_batches(self, stamp: Stamp) -> list[tuple[Ticket, bytes]]:
-        batches = super().take_batches(stamp)
-        traces = self._tracing.writes
-        if traces.has_open:
-            for ticket, data in batches:
-                ids = [write.request_id for write in self._batches[ticket].writes]
-                traces.taken(ticket, ids, len(data))
-        return batches
-
-
-class TracedReads(LinearizableReads):
-    def __init__(self, tracing: NodeTracing, *arguments: Any) -> None:
-        """The others are those of :class:`LinearizableReads`."""
-        super().__init__(*arguments)
-        self._traces = tracing.reads
-
-    def submit(self, read: Read) -> None:
-        super().submit(read)
-        if isinstance(read.waiter, Future):  # others have no request to belong to
-            self._traces.submitted(read.waiter)
-
-    def take_ticket(self) -> Ticket | None:
-        former = self._asking
-        ticket = super().take_ticket()
-        if ticket is not None:
-            self._traces.asked(ticket, is_new=self._asking is not former)
-        return ticket
-
-    def on_read_state(self, state: ReadState) -> None:
-        asking = self._asking
-        super().on_read_state(state)
-        if asking is not None and self._asking is None and state.index is not None:
-            self._traces.confirmed(state.index)
-
-
-class TracedApplier(Applier):
-    def __init__(self, tracing: NodeTracing, *arguments: Any) -> None:
-        """The others are those of :class:`Applier`."""
-        super().__init__(*arguments)
-        self._tracing = tracing
-        tracing.entries.reached(self.applied)
-
-    def apply(self, entries: Sequence[Entry]) -> None:
-        traces, spans = self._tracing.entries, self._tracing.spans
-        if traces.is_idle:
-            super().apply(entries)
-        else:
-            for entry in entries:
-                began_ns = spans.now_ns()
-                traces.committed(entry.index, began_ns)
-                super().apply((entry,))
-                traces.applied(entry, began_ns, spans.now_ns())
-        traces.reached(self.applied)
-
-    def replace_state(self, machine: StateMachine) -> None:
-        super().replace_state(machine)
-        self._tracing.restored(self.applied)
-
-
-class TracedLog:
-    """A :class:`~kvorum.node.ports.LogStore` that tells of each sync."""
-
-    def __init__(self, tracing: NodeTracing, log: LogStore) -> None:
-        self._tracing = tracing
-        self._log = log
-
-    def append(
-        self, hard_state: HardState | None, entries: Sequence[Entry], base: EntryId | None = None
-    ) -> "Future[None]":
-        written = self._log.append(hard_state, entries, base)
-        self._tracing.saving(entries, written)
-        return written
-
-    def release(self, index: Index) -> "Future[None]":
-        return self._log.release(index)
-
-    def use_level(self, level: int) -> "Future[None]":
-        return self._log.use_level(level)
-
-
-def either(
-    tracing: NodeTracing | None,
-    plain: Callable[P, Part],
-    traced: Callable[Concatenate[NodeTracing, P], Part],
-) -> Callable[P, Part]:
-    """What makes a part: the plain one, or with tracing the other."""
-    return plain if tracing is None else partial(traced, tracing)
-
-
-def log_store(tracing: NodeTracing | None, log: LogStore) -> LogStore:
-    return log if tracing is None else TracedLog(tracing, log)

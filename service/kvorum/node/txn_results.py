@@ -12,7 +12,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.errors import Compacted
-from kvorum.mvcc.commands import DeleteOp, PutOp
+from kvorum.mvcc.commands import Compare, DeleteOp, PutOp
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Outcome, RangePage, Status
 
@@ -30,6 +30,15 @@ class Get(Struct, frozen=True, gc=False):
 
 
 TxnOp = PutOp | DeleteOp | Get
+
+
+class Transaction(Struct, frozen=True):
+    """A transaction as a client sends it. Unlike the ``Txn`` command, it may contain reads."""
+
+    request_id: str
+    compares: Sequence[Compare]
+    then: Sequence[TxnOp]
+    orelse: Sequence[TxnOp] = ()
 
 
 class Deleted(Struct, frozen=True, gc=False):

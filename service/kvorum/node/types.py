@@ -1,9 +1,9 @@
 """What somebody asks of a node, and from where, as the audit log names it."""
 
 from asyncio import Future
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from contextvars import ContextVar
-from typing import Final, Protocol
+from typing import Final, Generic, Protocol, TypeVar
 
 from msgspec import Struct
 
@@ -29,9 +29,6 @@ class Action(Struct, frozen=True):
     subject: str = ""
     keys: KeyRange | None = None
     change: UserChange | None = None
-
-
-Asked = Action  # until the front ends use the new name
 
 
 def member_change(change: membership.Change) -> Action:
@@ -113,6 +110,95 @@ class LeaseView(Struct, frozen=True, gc=False):
     remaining_ms: int
     key_count: int
     keys: tuple[bytes, ...] = ()
+
+
+T_contra = TypeVar("T_contra", contravariant=True)
+
+
+class Waiter(Protocol[T_contra]):
+    """Gets one result or one error, on the event loop and in the middle of other work.
+
+    So neither may raise nor take long. A :class:`~asyncio.Future` is one.
+    """
+
+    def done(self) -> bool:
+        """It has got one, or wants none any more."""
+        ...
+
+    def set_result(self, result: T_contra, /) -> None: ...
+
+    def set_exception(self, error: Exception, /) -> None: ...
+
+
+# --- Queries --------------------------------------------------------------------------
+
+_Result = TypeVar("_Result")
+
+
+class Query(Struct, Generic[_Result], frozen=True, kw_only=True):
+    """A read of the store, typed by its result.
+
+    ``revision`` selects a past revision; 0 means the current one. A ``stale`` query is served from
+    local state without contacting the leader.
+    """
+
+    revision: int = 0
+    stale: bool = False
+
+
+class KeyQuery(Query[ReadResult], frozen=True):
+    """A read of one key.
+
+    ``is_awaited`` means that the client will fetch the result later by its request id, so ordinary
+    reads must not evict it from the cache.
+    """
+
+    request_id: str
+    key: bytes
+    is_awaited: bool = False
+
+
+class RangeQuery(Query[KeyRead], frozen=True):
+    """A read of at most ``limit`` keys of a range, in key order."""
+
+    request_id: str
+    keys: KeyRange
+    limit: int
+    reverse: bool = False
+    offset: int | None = None  # Skip this many keys, counted at the current revision.
+    containing: bytes = b""  # Return only keys that contain this.
+    value_bytes_max: int | None = None  # The response will show only this much of each value.
+
+
+class HistoryQuery(Query[KeyHistory], frozen=True):
+    """A read of a key's last ``limit`` changes below revision ``before`` (0: no upper bound)."""
+
+    request_id: str
+    key: bytes
+    before: int
+    limit: int
+
+
+class DirectoryQuery(Query[LevelRead], frozen=True):
+    """A listing of the keys and folders directly below ``prefix``, from ``start`` on."""
+
+    request_id: str
+    prefix: bytes
+    delimiter: bytes
+    start: bytes
+    limit: int | None
+    value_bytes_max: int | None = None
+
+
+class CountQuery(Query[tuple[Iterator[int | None], KeyCount]], frozen=True):
+    """The start of a count of the keys in a range.
+
+    Its result is an iterator that yields None until it has the count, and a ``KeyCount`` that
+    lacks only that number.
+    """
+
+    request_id: str
+    keys: KeyRange
 
 
 # --- beginning:

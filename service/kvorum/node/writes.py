@@ -8,7 +8,6 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from kvorum.compiling import mypyc_attr
 from kvorum.errors import Conflict, Forbidden, InvalidRequest, TooLarge
 from kvorum.mvcc.commands import (
     REPEATABLE,
@@ -31,23 +30,36 @@ from kvorum.mvcc.commands import (
     encode_command,
 )
 from kvorum.mvcc.format_level import ALARMS_LEVEL
-from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.types import KeyRange, Outcome, Record, Repeated
+from kvorum.mvcc.types import Outcome, Record, Repeated
 from kvorum.node.access import (
-    UNRESTRICTED,
     Futures,
     Permissions,
     TxnReadPermissions,
-    Waiter,
     weight_of,
 )
+from kvorum.node.audit import Auditor
 from kvorum.node.context import NodeContext
 from kvorum.node.options import COMMAND_BYTES_MAX, TXN_OPS_MAX, NodeOptions
 from kvorum.node.proposals import Proposals
-from kvorum.node.txn_results import Get, TxnOp, TxnReads, TxnResult, revision_before
+from kvorum.node.txn_results import Get, Transaction, TxnOp, TxnReads, TxnResult, revision_before
+from kvorum.node.types import Waiter
 
 # --- write_checks:
 # What is wrong with a write is found before it is in the log.
+
+WriteRequest = (
+    Put
+    | CompareAndSet
+    | Delete
+    | Transaction
+    | LeaseGrant
+    | LeaseKeepAlive
+    | LeaseRevoke
+    | Compact
+    | SetAlarm
+    | ChangeUsers
+)
+"""The writes that a front end may submit."""
 
 TTL_MS_MIN: Final = 1000
 TTL_MS_MAX: Final = 9_000_000_000_000
@@ -91,15 +103,29 @@ class WriteChecks:
                 f"the transaction has {size_bytes} bytes, over the limit of PENDING_BYTES_MAX"
             )
 
-    def txn(
-        self,
-        request_id: str,
-        compares: Sequence[Compare],
-        then: Sequence[TxnOp],
-        orelse: Sequence[TxnOp],
-        after_index: int,
-    ) -> Txn:
-        """The command, which holds no reads."""
+    def check(self, command: WriteRequest) -> None:
+        """Validate a command other than a transaction."""
+        match command:
+            case Put():
+                self.check_key(command.key, command.value)
+                check_lease_of(command.lease, command.ttl_ms)
+            case CompareAndSet():
+                self.check_key(command.key, command.value, command.expected)
+            case Delete():
+                self.check_key(command.key)
+            case LeaseGrant():
+                check_lease_id(command.lease)
+                check_ttl(command.ttl_ms)
+            case LeaseKeepAlive() | LeaseRevoke():
+                check_lease_id(command.lease)
+            case Compact() if command.revision < 1:
+                raise InvalidRequest(
+                    f"cannot compact at revision {command.revision}: revisions start at 1"
+                )
+
+    def txn(self, request: Transaction) -> Txn:
+        """Validate a transaction and return its command, which omits the reads."""
+        compares, then, orelse = request.compares, request.then, request.orelse
         for branch in (compares, then, orelse):
             if len(branch) > TXN_OPS_MAX:
                 raise InvalidRequest(
@@ -112,9 +138,7 @@ class WriteChecks:
                 self.check_key(compare.key, operand)
             else:
                 self.check_key(compare.key)
-        return Txn(
-            request_id, tuple(compares), self._writes(then), self._writes(orelse), after_index
-        )
+        return Txn(request.request_id, tuple(compares), self._writes(then), self._writes(orelse))
 
     def _writes(self, ops: Sequence[TxnOp]) -> tuple[WriteOp, ...]:
         writes: list[WriteOp] = []
@@ -198,34 +222,94 @@ def check_ttl(ttl_ms: int) -> None:
 
 # --- write_service
 
-_LIGHT = frozenset((Put, Delete, LeaseGrant, LeaseKeepAlive))
-"""Commands that cost the same whatever the store holds."""
+_UNIT_WEIGHT: Final = frozenset((Put, Delete, LeaseGrant, LeaseKeepAlive))
+"""Commands whose cost does not depend on the contents of the store."""
 
 
-@mypyc_attr(allow_interpreted_subclasses=True)
 class WriteService:
-    """Futures that another task resolves; what the store says of a write is in its outcome.
+    """The writes of one caller, checked against that caller's permissions.
 
-    They fail with :class:`~kvorum.errors.Rejected` (certainly not applied) or
-    :class:`~kvorum.errors.OutcomeUnknown`. ``InvalidRequest`` and some ``Rejected`` are raised
-    at once.
+    Every write goes through :meth:`submit`. The other methods build a request, submit it and
+    return a future of its outcome.
     """
 
     def __init__(
-        self, context: NodeContext, proposals: Proposals, *, permissions: Permissions = UNRESTRICTED
+        self,
+        context: NodeContext,
+        proposals: Proposals,
+        permissions: Permissions,
+        auditor: Auditor | None,
     ) -> None:
-        """Everything is done on behalf of ``permissions``, and if they allow it."""
         self._core = context.core
+        self._machine = context.machine
+        self._fence = context.fence
+        self._proposals = proposals
         self._permissions = permissions
         self._prefix = permissions.prefix
+        self._auditor = auditor
         self._checks = WriteChecks(context.options)
-        self._machine = context.machine
-        self._proposals = proposals
-        self._fence = context.fence
+        self._futures = Futures()
         self._txn_reads = TxnReads(context.machine)
         self.txn_result = self._txn_reads.light
-        """What operations met that are light."""
-        self._futures = Futures()
+
+    def submit(
+        self, request: WriteRequest, waiter: Waiter[Outcome], *, may_repeat: bool = False
+    ) -> None:
+        """Validate and authorize a write, and queue it. ``waiter`` receives its outcome.
+
+        The request id must be newly generated unless ``may_repeat`` is set. The request's own
+        ``after_index`` is ignored; see the module docstring.
+
+        Raises ``InvalidRequest`` or ``Rejected`` if the write is not accepted. Later, the waiter
+        can fail with ``Rejected`` (certainly not applied) or ``OutcomeUnknown``. A failed
+        comparison or a missing lease is not an exception but the status of the outcome.
+        """
+        machine, permissions = self._machine, self._permissions
+        txn: Transaction | None = None
+        command: Command
+        if type(request) is Put and not (request.lease or request.ttl_ms):  # The common case.
+            self._checks.check_key(request.key, request.value)
+            command = request
+        elif isinstance(request, Transaction):
+            txn, command = request, self._checks.txn(request)
+            reads = [op.range for op in (*request.then, *request.orelse) if isinstance(op, Get)]
+            if reads:
+                permissions = TxnReadPermissions(permissions, reads)
+        else:
+            self._checks.check(request)
+            command = request
+
+        if may_repeat:
+            after_index = machine.applied_index
+        else:
+            state = self._core.state
+            after_index = max(state.log.commit, state.leader_commit)
+        request_id = self._prefix + request.request_id
+        command = replace(command, request_id=request_id, after_index=after_index)
+
+        self._fence.check()
+        permissions.check_command(command)
+        encoded = encode_command(command)
+        if txn is not None:  # Other commands are far below the limit.
+            self._checks.check_command_size(encoded)
+        if self._auditor is not None:
+            waiter = self._auditor.follow_write(command, txn, waiter)
+
+        # A repeatable command, such as a keep-alive, must run even if its id was used before.
+        if may_repeat and type(command) not in REPEATABLE:
+            first = machine.outcome(request_id)
+            if first is not None:
+                waiter.set_result(Repeated.of(replace(first, request_id=request.request_id)))
+                return
+        weight = 1 if type(command) in _UNIT_WEIGHT else weight_of(command, machine)
+        self._proposals.submit(request_id, encoded, waiter, weight, permissions)
+
+    def _future(self, request: WriteRequest) -> "Future[Outcome]":
+        future = self._futures.new()
+        self.submit(request, future, may_repeat=True)
+        return future
+
+    # --- Keys --------------------------------------------------------------------------
 
     def put(
         self,
@@ -237,109 +321,22 @@ class WriteService:
         ttl_ms: int = 0,
         content_type: str = "",
     ) -> "Future[Outcome]":
-        """Set ``key`` to ``value``, JSON text unless there is a ``content_type``.
+        """Set ``key`` to ``value``, which is JSON text unless ``content_type`` is given.
 
-        ``lease`` has to exist; ``ttl_ms``, instead, gives the key a lease of its own.
+        ``lease`` attaches the key to an existing lease; ``ttl_ms`` gives it an implicit one.
         """
-        self._checks.check_key(key, value)
-        if lease or ttl_ms:
-            check_lease_of(lease, ttl_ms)
-        after_index = self._machine.applied_index
-        return self._submit(
-            Put(self._prefix + request_id, key, value, after_index, lease, ttl_ms, content_type)
+        return self._future(
+            Put(request_id, key, value, lease=lease, ttl_ms=ttl_ms, content_type=content_type)
         )
 
     def compare_and_set(
         self, request_id: str, key: bytes, expected: bytes, value: bytes
     ) -> "Future[Outcome]":
-        """Set ``key`` to ``value`` if it holds ``expected``, compared as JSON."""
-        self._checks.check_key(key, value, expected)
-        after_index = self._machine.applied_index
-        return self._submit(
-            CompareAndSet(self._prefix + request_id, key, expected, value, after_index)
-        )
+        """Set ``key`` to ``value`` if its current value equals ``expected`` as JSON."""
+        return self._future(CompareAndSet(request_id, key, expected, value))
 
     def delete(self, request_id: str, key: bytes) -> "Future[Outcome]":
-        """Remove ``key``."""
-        self._checks.check_key(key)
-        return self._submit(Delete(self._prefix + request_id, key, self._machine.applied_index))
-
-    # --- the same for whoever waits otherwise than by a future, under new ids ------------
-
-    def put_for(
-        self,
-        waiter: Waiter[Outcome],
-        request_id: str,
-        key: bytes,
-        value: bytes,
-        *,
-        lease: str = "",
-        content_type: str = "",
-    ) -> None:
-        """:meth:`put`; ``waiter`` gets the outcome."""
-        self._checks.check_key(key, value)
-        if lease:
-            check_lease_id(lease)
-        after_index = self._committed()
-        command = Put(self._prefix + request_id, key, value, after_index, lease, 0, content_type)
-        self._queue(command, waiter)
-
-    def compare_and_set_for(
-        self, waiter: Waiter[Outcome], request_id: str, key: bytes, expected: bytes, value: bytes
-    ) -> None:
-        """:meth:`compare_and_set`; ``waiter`` gets the outcome."""
-        self._checks.check_key(key, value, expected)
-        after_index = self._committed()
-        command = CompareAndSet(self._prefix + request_id, key, expected, value, after_index)
-        self._queue(command, waiter, _weight_of(command, self._machine))
-
-    def delete_for(self, waiter: Waiter[Outcome], request_id: str, key: bytes) -> None:
-        """:meth:`delete`; ``waiter`` gets the outcome."""
-        self._checks.check_key(key)
-        command = Delete(self._prefix + request_id, key, self._committed())
-        self._queue(command, waiter)
-
-    def txn_for(
-        self,
-        waiter: Waiter[Outcome],
-        request_id: str,
-        compares: Sequence[Compare],
-        then: Sequence[TxnOp],
-        orelse: Sequence[TxnOp],
-    ) -> None:
-        """:meth:`txn`; ``waiter`` gets the outcome, for :meth:`txn_result`."""
-        after_index = self._committed()
-        command = self._checks.txn(self._prefix + request_id, compares, then, orelse, after_index)
-        weight = _weight_of(command, self._machine)
-        self._queue(command, waiter, weight, _reads_of(then, orelse))
-
-    def _committed(self) -> int:
-        state = self._core.state
-        return max(state.log.commit, state.leader_commit)
-
-    def _queue(
-        self,
-        command: Command,
-        waiter: Waiter[Outcome],
-        weight: int = 1,
-        reads: Sequence[KeyRange] = (),
-    ) -> None:
-        """Its id is new: if it had an outcome all the same, applying would find it.
-
-        So no attempt stands at or below what is decided by now. If this node lags, outcomes of
-        later entries than it has applied may be forgotten already.
-
-        ``reads`` are keys that its answer shows.
-        """
-        encoded = encode_command(command)
-        if type(command) is Txn:  # whatever else there is, is small beside the limit
-            self._checks.check_command_size(encoded)
-        self._fence.check()
-        permissions = TxnReadPermissions(self._permissions, reads) if reads else self._permissions
-        permissions.check_command(command)
-        self._proposals.submit(command.request_id, encoded, waiter, weight, permissions)
-
-    # --- several keys --------------------------------------------------------------------
+        return self._future(Delete(request_id, key))
 
     def write(
         self,
@@ -348,11 +345,8 @@ class WriteService:
         then: Sequence[WriteOp],
         orelse: Sequence[WriteOp] = (),
     ) -> "Future[Outcome]":
-        """The writes of ``then`` if all comparisons hold, else those of ``orelse``; atomic."""
-        after_index = self._machine.applied_index
-        return self._submit(
-            self._checks.txn(self._prefix + request_id, compares, then, orelse, after_index)
-        )
+        """Apply ``then`` atomically if all comparisons hold, and ``orelse`` otherwise."""
+        return self._future(Transaction(request_id, compares, then, orelse))
 
     async def txn(
         self,
@@ -361,96 +355,44 @@ class WriteService:
         then: Sequence[TxnOp],
         orelse: Sequence[TxnOp],
     ) -> TxnResult:
-        """A transaction that reads as well: it sees the store as its comparisons saw it."""
-        after_index = self._machine.applied_index
-        command = self._checks.txn(self._prefix + request_id, compares, then, orelse, after_index)
-        outcome = await self._submit(command, _reads_of(then, orelse))
+        """Run a transaction and return the result of each operation, including its reads."""
+        outcome = await self._future(Transaction(request_id, compares, then, orelse))
         return await self._txn_reads.any(outcome, then, orelse)
 
     def previous(self, outcome: Outcome, key: bytes) -> Record | None:
-        """What ``key`` held before the write of this outcome. Raises ``Compacted``.
+        """Return the record that ``key`` had just before the write. Raises ``Compacted``.
 
-        Whoever writes a key may not always read it: ask that before the write. After it nothing
-        is refused any more, or an answer would say that it was not applied.
+        This checks no permission. The caller must check read access before the write, because an
+        error after it would wrongly tell the client that the write was not applied.
         """
         return self._machine.get_at(key, revision_before(outcome))
 
-    # --- leases ------------------------------------------------------------------------
+    # --- Leases ------------------------------------------------------------------------
 
     def grant_lease(self, request_id: str, lease: str, ttl_ms: int) -> "Future[Outcome]":
-        """CONFLICT if there is one of this id."""
-        check_lease_id(lease)
-        check_ttl(ttl_ms)
-        return self._submit(
-            LeaseGrant(self._prefix + request_id, lease, ttl_ms, self._machine.applied_index)
-        )
+        """Grant a lease. The outcome is CONFLICT if its id is taken."""
+        return self._future(LeaseGrant(request_id, lease, ttl_ms))
 
     def keep_alive(self, request_id: str, lease: str) -> "Future[Outcome]":
-        """The lease's time begins anew."""
-        check_lease_id(lease)
-        return self._submit(
-            LeaseKeepAlive(self._prefix + request_id, lease, self._machine.applied_index)
-        )
+        """Restart the TTL of a lease."""
+        return self._future(LeaseKeepAlive(request_id, lease))
 
     def revoke_lease(self, request_id: str, lease: str) -> "Future[Outcome]":
-        """End it now; its keys are deleted."""
-        check_lease_id(lease)
-        return self._submit(
-            LeaseRevoke(self._prefix + request_id, lease, self._machine.applied_index)
-        )
+        """Revoke a lease and delete its keys."""
+        return self._future(LeaseRevoke(request_id, lease))
+
+    # --- Administration ----------------------------------------------------------------
 
     def compact(self, request_id: str, revision: int) -> "Future[Outcome]":
-        """Forget what the store held before ``revision``."""
-        if revision < 1:
-            raise InvalidRequest(f"revision {revision}: the first one is 1")
-        return self._submit(
-            Compact(self._prefix + request_id, revision, self._machine.applied_index)
-        )
+        """Discard the history before ``revision``."""
+        return self._future(Compact(request_id, revision))
 
     def set_alarm(self, request_id: str, member: int, *, is_on: bool) -> "Future[Outcome]":
-        """Let the store count as full, on behalf of a member, or no more."""
+        """Raise or clear a member's NOSPACE alarm."""
         if self._machine.level < ALARMS_LEVEL:
-            raise Conflict("a member runs a release that knows no alarms; upgrade it first")
-        after_index = self._machine.applied_index
-        return self._submit(SetAlarm(self._prefix + request_id, member, is_on, after_index))
-
-    # --- users -------------------------------------------------------------------------
+            raise Conflict("a member runs a release that does not support alarms; upgrade it first")
+        return self._future(SetAlarm(request_id, member, is_on))
 
     def change_users(self, request_id: str, change: Change) -> "Future[Outcome]":
-        """USERS_REFUSED if it breaks a rule."""
-        after_index = self._machine.applied_index
-        return self._submit(ChangeUsers(self._prefix + request_id, change, after_index))
-
-    # --- parts -------------------------------------------------------------------------
-
-    def _submit(self, command: Command, reads: Sequence[KeyRange] = ()) -> "Future[Outcome]":
-        """Its ``after_index`` is what is applied now: so far every outcome kept is seen here.
-
-        ``reads`` are keys that its answer shows.
-        """
-        self._fence.check()
-        permissions = TxnReadPermissions(self._permissions, reads) if reads else self._permissions
-        permissions.check_command(command)
-        encoded = encode_command(command)
-        if type(command) is Txn:
-            self._checks.check_command_size(encoded)
-        # What may be done twice is never answered from what another command of that id did.
-        is_repeatable = type(command) in REPEATABLE
-        first = None if is_repeatable else self._machine.outcome(command.request_id)
-        done = self._futures.new()
-        if first is None:
-            weight = _weight_of(command, self._machine)
-            self._proposals.submit(command.request_id, encoded, done, weight, permissions)
-            return done
-        told_id = first.request_id.removeprefix(self._permissions.prefix)
-        done.set_result(Repeated.of(replace(first, request_id=told_id)))
-        return done
-
-
-def _reads_of(then: Sequence[TxnOp], orelse: Sequence[TxnOp]) -> Sequence[KeyRange]:
-    """Whichever branch is taken."""
-    return [op.range for op in (*then, *orelse) if isinstance(op, Get)]
-
-
-def _weight_of(command: Command, machine: StateMachine) -> int:
-    return 1 if type(command) in _LIGHT else weight_of(command, machine)
+        """Change users, roles or tokens. The outcome is USERS_REFUSED if the change is invalid."""
+        return self._future(ChangeUsers(request_id, change))

@@ -26,14 +26,15 @@ from msgspec.structs import replace
 
 from kvorum.compiling import mypyc_attr
 from kvorum.errors import OutcomeUnknown
+from kvorum.mvcc.commands import CompareAndSet, Delete, Put
 from kvorum.mvcc.types import SUCCESS_MESSAGE, Outcome, Status
 from kvorum.node.auth.login import Caller
 from kvorum.node.authenticator import Guard
 from kvorum.node.options import RANGE_KEYS_MAX
 from kvorum.node.service import KvService
 from kvorum.node.status import Leadership
-from kvorum.node.txn_results import is_light
-from kvorum.node.types import ReadResult, Staleness
+from kvorum.node.txn_results import Transaction, is_light
+from kvorum.node.types import KeyQuery, ReadResult, Staleness
 from kvorum.rest.asgi import (
     CLOSE,
     JSON_TYPE,
@@ -424,7 +425,7 @@ class _Read(FastRequest):
         if self._is_stale:
             self.set_result(kv.get_stale(self.request_id, self._key))
         else:
-            kv.get_for(self, self.request_id, self._key)
+            kv.read(KeyQuery(self.request_id, self._key), self)
 
     def from_template(self, templates: ResponseTemplates) -> bytes:
         return b"" if self._head.accept or self._head.if_none_match else templates.read(self.result)
@@ -448,13 +449,12 @@ class _Write(FastRequest):
             self.kv = authorize_write(kv, write)
             submit_write(self.kv, request_id, write).add_done_callback(self._follow)
         elif new is None:
-            kv.delete_for(self, request_id, key)
+            kv.submit(Delete(request_id, key), self)
         elif write.expected is not None:
-            kv.compare_and_set_for(self, request_id, key, write.expected, new.value)
+            kv.submit(CompareAndSet(request_id, key, write.expected, new.value), self)
         else:
-            kv.put_for(
-                self, request_id, key, new.value, lease=new.lease, content_type=new.content_type
-            )
+            put = Put(request_id, key, new.value, lease=new.lease, content_type=new.content_type)
+            kv.submit(put, self)
 
     def from_template(self, templates: ResponseTemplates) -> bytes:
         outcome, write = self.result, self._write
@@ -500,7 +500,7 @@ class _Txn(FastRequest):
             )
             self._task.add_done_callback(self._follow)
         else:
-            kv.txn_for(self, self.request_id, txn.compares, txn.then, txn.orelse)
+            kv.submit(Transaction(self.request_id, txn.compares, txn.then, txn.orelse), self)
 
     def response(self) -> EncodedResponse:
         kv, result, txn = self.kv, self.result, self._txn

@@ -14,9 +14,8 @@ from msgspec import UNSET
 
 from kvorum.errors import InvalidRequest
 from kvorum.mvcc.types import EVERYTHING, KeyRange, Record, prefix_range
-from kvorum.node.access import Waiter
 from kvorum.node.service import KvService
-from kvorum.node.types import KeyRead
+from kvorum.node.types import KeyRead, RangeQuery, Waiter
 from kvorum.rest.keys import key_value, staleness_fields
 from kvorum.rest.schemas import PAGE_LIMIT, KeysResponse, KeyValue, common_fields
 from kvorum.rest.types import Cursor, LevelCursor, Listing, ListQuery
@@ -160,8 +159,7 @@ def read_page(
     kv: KvService, waiter: Waiter[KeyRead], request_id: str, query: ListQuery, listing: Listing
 ) -> None:
     """Start reading a page. ``waiter`` receives it."""
-    kv.range_for(
-        waiter,
+    page = RangeQuery(
         request_id,
         listing.rest,
         revision=listing.revision,
@@ -172,6 +170,7 @@ def read_page(
         containing=query.contains,
         value_bytes_max=query.value_bytes_max,
     )
+    kv.read(page, waiter)
 
 
 # --- Responses -------------------------------------------------------------------------

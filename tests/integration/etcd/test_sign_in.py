@@ -19,7 +19,7 @@ from kvorum.mvcc.commands import (
     SetMode,
 )
 from kvorum.mvcc.types import EVERYTHING, prefix_range, single_key
-from kvorum.node.audit import TOLD_KEY_BYTES_MAX, Audit
+from kvorum.node.audit import LOGGED_KEY_BYTES_MAX, Audit
 from kvorum.node.auth.admin import NewToken
 from kvorum.node.authenticator import Guard
 from kvorum.node.types import ADDRESS
@@ -124,7 +124,7 @@ async def test_the_audit_log_has_the_beginnings_of_long_keys() -> None:
         told.clear()
         request = pb.DeleteRangeRequest(key=b"a" * 1_000_000, range_end=b"z" * 1_000_000)
         await node.ask("DeleteRange", "root", request)
-    start, end = "a" * TOLD_KEY_BYTES_MAX, "z" * TOLD_KEY_BYTES_MAX
+    start, end = "a" * LOGGED_KEY_BYTES_MAX, "z" * LOGGED_KEY_BYTES_MAX
     assert [event.keys for event in told] == [(f"{start}… … {end}…",)]
 
 

@@ -9,6 +9,7 @@ from asyncio import Future
 import pytest
 
 from kvorum.errors import NoLeader, OutcomeUnknown, Rejected
+from kvorum.mvcc.commands import Put
 from kvorum.mvcc.types import Outcome
 from kvorum.raft.messages import AppendEntries
 from tests.integration.node.clients import assert_same_state, value, write
@@ -289,7 +290,7 @@ async def test_a_node_that_lags_takes_new_writes() -> None:
             await asyncio.sleep(2)
         service, outcome = cluster[late].service, Future[Outcome]()
         assert machine.outcome("0") is None
-        service.put_for(outcome, service.new_request_id(), b"late", b"1")
+        service.submit(Put(service.new_request_id(), b"late", b"1"), outcome)
         await cluster.until(lambda: machine.get(b"late") is not None)
         network.release()
         assert (await outcome).success

@@ -14,16 +14,19 @@ from kvorum.mvcc.commands import (
     Access,
     AddRole,
     AddUser,
+    CompareAndSet,
+    Delete,
     GrantPermission,
     GrantRole,
     Permission,
+    Put,
     PutOp,
 )
 from kvorum.mvcc.types import EVERYTHING, single_key
 from kvorum.node.auth.login import Caller
 from kvorum.node.service import KvService
-from kvorum.node.txn_results import Get
-from kvorum.node.types import Action
+from kvorum.node.txn_results import Get, Transaction
+from kvorum.node.types import Action, KeyQuery, RangeQuery
 from kvorum.raft.membership import AddLearner
 from kvorum.raft.types import NodeId
 from kvorum.tls.peer_certificate import PeerCertificate
@@ -50,25 +53,23 @@ class Waiter:
 W: Any = Waiter()
 RULES: dict[str, tuple[Access | str | None, Call]] = {
     "put": (WRITE, lambda s: s.put("1", b"k", b"1")),
-    "put_for": (WRITE, lambda s: s.put_for(W, "2", b"k", b"1")),
+    "submit": (WRITE, lambda s: s.submit(Put("n", b"k", b"1"), W)),
+    "read": (READ, lambda s: s.read(KeyQuery("o", b"k"), W)),
     "compare_and_set": (BOTH, lambda s: s.compare_and_set("3", b"k", b"1", b"2")),
-    "compare_and_set_for": (BOTH, lambda s: s.compare_and_set_for(W, "4", b"k", b"1", b"2")),
+    "submit CompareAndSet": (BOTH, lambda s: s.submit(CompareAndSet("4", b"k", b"1", b"2"), W)),
     "delete": (WRITE, lambda s: s.delete("5", b"k")),
-    "delete_for": (WRITE, lambda s: s.delete_for(W, "6", b"k")),
+    "submit Delete": (WRITE, lambda s: s.submit(Delete("6", b"k"), W)),
     "write": (WRITE, lambda s: s.write("7", (), (PutOp(b"k", b"1"),))),
     "txn": (READ, lambda s: s.txn("8", (), (), (Get(single_key(b"k"), 1),))),
-    "txn_for": (READ, lambda s: s.txn_for(W, "9", (), (), (Get(single_key(b"k"), 1),))),
+    "submit Transaction": (
+        READ,
+        lambda s: s.submit(Transaction("9", (), (), (Get(single_key(b"k"), 1),)), W),
+    ),
     "get": (READ, lambda s: s.get("a", b"k")),
-    "get_for": (READ, lambda s: s.get_for(W, "b", b"k")),
     "get_stale": (READ, lambda s: s.get_stale("c", b"k")),
     "read_at": (READ, lambda s: s.read_at("d", b"k", 1)),
     "range": (READ, lambda s: s.range("e", single_key(b"k"), limit=1)),
-    "range_for": (
-        READ,
-        lambda s: s.range_for(
-            W, "f", single_key(b"k"), revision=0, limit=1, reverse=False, stale=False
-        ),
-    ),
+    "read RangeQuery": (READ, lambda s: s.read(RangeQuery("f", single_key(b"k"), 1), W)),
     "history": (READ, lambda s: s.history("ga", b"k", limit=1)),
     "level": (ALL, lambda s: s.level("gb", b"", b"/", b"", limit=1)),
     "count": (READ, lambda s: s.count("g", single_key(b"k"))),
@@ -108,7 +109,7 @@ OF_ANY_USER = frozenset(
 )
 """They tell nothing of keys, or only what is the user's own."""
 ELSEWHERE = frozenset(("previous", "txn_result"))
-"""``previous`` takes reading, after a write; ``txn_result`` tells what ``txn_for`` was asked."""
+"""``previous`` is authorized before the write, and ``txn_result`` by ``submit``."""
 
 
 async def is_refused(call: Call, service: KvService) -> bool:
@@ -130,7 +131,7 @@ def test_there_is_a_rule_for_every_method() -> None:
     methods = {name for name in dir(KvService) if callable(getattr(KvService, name))}
     methods |= {line.split(" = ")[0].strip()[5:] for line in offered.splitlines() if " = " in line}
     public = {name for name in methods if not name.startswith("_")} - {"locks", "elections"}
-    assert public == RULES.keys() | OF_ANY_USER | ELSEWHERE
+    assert public == {name.split()[0] for name in RULES} | OF_ANY_USER | ELSEWHERE
 
 
 @in_virtual_time

@@ -31,7 +31,7 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.types import Outcome, Status, prefix_range, single_key
 from kvorum.node.auth.login import Caller
 from kvorum.node.service import KvService
-from kvorum.node.txn_results import Get
+from kvorum.node.txn_results import Get, Transaction
 from kvorum.raft.membership import AddLearner
 from kvorum.raft.messages import AppendEntries, InstallSnapshot, Message
 from kvorum.raft.types import NodeId
@@ -171,7 +171,7 @@ async def test_a_node_that_lags_reads_in_no_transaction_under_a_right_that_is_go
         reads = (Get(single_key(b"jobs/1"), 1),)
         done: asyncio.Future[Outcome] = asyncio.get_running_loop().create_future()
         if is_direct:
-            ann.txn_for(done, "late", (), reads, ())
+            ann.submit(Transaction("late", (), reads), done)
         txn = done if is_direct else asyncio.ensure_future(ann.txn("late", (), reads, ()))
         await bench.proposed()
         cluster.network.release()

@@ -187,6 +187,7 @@ def node_context(
         log=ManualLog(),
         snapshots=MemorySnapshots(),
         metrics=MemberMetrics(registry or CollectorRegistry()),
+        tracing=None,
         name_of=str,
         wake=lambda: None,
     )
@@ -204,7 +205,7 @@ class Bench:
         self.leadership = self.context.leadership
         self.leadership.report(OTHER)
         self.wakes = 0
-        self.proposals = Proposals(self.context, self._wake)
+        self.proposals = Proposals(self.context, self._wake, lambda _count: None)
         self.timers = FakeTimers()
         self.reads = LinearizableReads(self.context, RoundPause(self.timers.later, self._wake))
 

@@ -36,7 +36,7 @@ async def test_what_costs_much_to_compare_weighs_as_much_whoever_waits() -> None
     bench = ServiceBench()
     large = b'"%s"' % (b"x" * (bench.options.value_bytes_max - 2))
     future: asyncio.Future[Outcome] = asyncio.get_running_loop().create_future()
-    bench.service.compare_and_set_for(future, "a", b"k", large, b"1")
+    bench.service.submit(CompareAndSet("a", b"k", large, b"1"), future)
     _ = bench.service.compare_and_set("b", b"k", large, b"1")
     weights = [write.weight for write in bench.proposals.writes._by_age]
     assert weights[0] == weights[1] > 1
@@ -87,6 +87,13 @@ async def test_a_write_says_that_it_is_younger_than_what_is_applied_here() -> No
     bench.core.state.leader_commit = Index(7)
     _ = bench.service.put("a", b"k", b"1")
     assert [command.after_index for command in bench.proposed()] == [1]
+
+
+async def test_a_write_with_a_generated_id_has_no_attempt_below_the_commit_index() -> None:
+    bench = ServiceBench([entry(1, 1, batch("x"))], commit=1, applied=1)
+    bench.core.state.leader_commit = Index(7)
+    bench.service.submit(Put("a", b"k", b"1", after_index=99), asyncio.Future())
+    assert bench.proposed() == [Put("a", b"k", b"1", after_index=7)]
 
 
 async def test_a_request_id_that_was_applied_is_answered_without_the_log() -> None:

@@ -19,7 +19,6 @@ from kvorum.health_issues import HealthIssue
 from kvorum.mvcc.commands import Command, encode_batch, encode_command
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Outcome
-from kvorum.node.access import Waiter
 from kvorum.node.linearizable import Read
 from kvorum.node.member import Member, Ports
 from kvorum.node.overview import MemberReport, MemberStatus, Overview, Overviews, RoleChange
@@ -34,7 +33,7 @@ from kvorum.node.status import (
     MemberView,
     PeerProgress,
 )
-from kvorum.node.types import Staleness
+from kvorum.node.types import Staleness, Waiter
 from kvorum.node.watches.watch import Watch
 from kvorum.raft.membership import Change, ChangeRefused, Membership, address_of, begin, leave_joint
 from kvorum.raft.types import Entry, EntryId, HardState, Index, NodeId, Ticket

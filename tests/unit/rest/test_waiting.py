@@ -18,7 +18,7 @@ class SilentService:
     def new_request_id(self) -> str:
         return "r"
 
-    def put_for(self, *_: object, **__: object) -> None:
+    def submit(self, *_: object) -> None:
         pass
 
 

@@ -11,6 +11,7 @@ from kvorum.mvcc.types import Outcome
 from kvorum.node.member import Member, Ports
 from kvorum.node.options import NodeOptions
 from kvorum.node.ports import Origin
+from kvorum.node.tracing import NodeTracing
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import (
     AppendEntries,
@@ -50,6 +51,7 @@ class DriverBench:
         entries: Sequence[Entry] = (),
         node_options: NodeOptions = OPTIONS,
         membership: Membership = VOTERS,
+        tracing: NodeTracing | None = None,
     ) -> None:
         self.clock = FakeClock()
         self.log, self.peers, self.snapshots = ManualLog(), RecordingPeers(), MemorySnapshots()
@@ -66,6 +68,7 @@ class DriverBench:
                 clock=self.clock,
                 random_ticks=lambda _low, high: high,
                 name_of=str,
+                tracing=tracing,
             ),
             self.metrics,
         )

@@ -1,11 +1,15 @@
 """Parts that tell of sampled requests do what the plain ones do."""
 
+import pytest
+
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.node.applier import Applier
 from kvorum.node.log_time import LogTime
-from kvorum.node.tracing import NodeTracing, TracedApplier, TracedLog, log_store
-from kvorum.raft.types import EntryId, HardState, Index, Term
+from kvorum.node.tracing import NodeTracing
+from kvorum.raft.types import EntryId, Index, Term
 from tests.support.recorded_spans import RecordedSpans
-from tests.unit.node.fakes import Bench, ManualLog, batch, entry, node_context, settle
+from tests.unit.node.fakes import OTHER, Bench, batch, entry, node_context
+from tests.unit.node.loop.driver_bench import DriverBench, append_from
 
 
 class ApplierBench(Bench):
@@ -15,9 +19,8 @@ class ApplierBench(Bench):
         self.tracing = NodeTracing(self.spans, str)
         self.machine = StateMachine()
         log_time = LogTime(self.clock, lambda: False)
-        self.applier = TracedApplier(
-            self.tracing, node_context(machine=self.machine), self.proposals, log_time
-        )
+        context = node_context(machine=self.machine, tracing=self.tracing)
+        self.applier = Applier(context, self.proposals, log_time)
 
     def follow(self, index: int) -> None:
         place = EntryId(Term(1), Index(index))
@@ -49,20 +52,16 @@ def test_a_snapshot_ends_what_it_took_the_place_of() -> None:
     assert (first.error, second.end_ns) == ("abandoned", None)
 
 
-async def test_a_sync_is_told_with_its_failure() -> None:
-    spans, log = RecordedSpans(), ManualLog()
+async def test_a_failed_sync_ends_its_span_with_the_error() -> None:
+    spans = RecordedSpans()
     tracing = NodeTracing(spans, str)
-    traced = log_store(tracing, log)
-    assert isinstance(traced, TracedLog)
-    assert log_store(None, log) is log
-    tracing.entries.follow(EntryId(Term(1), Index(3)), spans.context(1), 0)
-    written = traced.append(HardState(Term(1)), [entry(1, 3, b"x")])
-    assert log.writes == [(HardState(Term(1)), (entry(1, 3, b"x"),))]
-    spans.time_ns = 5
-    log.fail(OSError("disk"))
-    await settle()
+    async with DriverBench(tracing=tracing) as bench:
+        await bench.follow()
+        tracing.entries.follow(EntryId(Term(1), Index(1)), spans.context(1), 0)
+        await bench.deliver(append_from(OTHER, entry(1, 1, batch("a")), term=1))
+        spans.time_ns = 5
+        bench.log.fail(OSError("disk"))
+        with pytest.raises(OSError, match="disk"):
+            await bench.task
     sync = spans.one("kvorum.fsync")
     assert (sync.start_ns, sync.end_ns, sync.error) == (0, 5, "OSError")
-    assert isinstance(written.exception(), OSError)
-    assert traced.release(Index(2)).done()
-    assert log.released == [2]
