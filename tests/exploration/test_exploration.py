@@ -6,7 +6,7 @@
 import pytest
 
 from kvorum.raft import state as raft_state
-from kvorum.raft.membership import Electorate, Membership, electorates_of
+from kvorum.raft.membership import Membership, Quorum, quorums_of
 from kvorum.raft.messages import Message
 from kvorum.raft.state import State
 from kvorum.raft.types import NodeId
@@ -69,10 +69,10 @@ def test_a_vote_that_is_told_before_it_is_durable_is_found(
 def test_a_change_that_one_majority_decides_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     """§4.3; the missing majority of the incoming voters shows before anything is lost."""
 
-    def outgoing(membership: Membership, node: NodeId) -> tuple[Electorate, ...]:
-        return electorates_of(membership, node)[-1:]
+    def outgoing(membership: Membership, node: NodeId) -> tuple[Quorum, ...]:
+        return quorums_of(membership, node)[-1:]
 
-    monkeypatch.setattr(raft_state, "electorates_of", outgoing)
+    monkeypatch.setattr(raft_state, "quorums_of", outgoing)
     world, result = explore(Bounds(led=1, terms=1, ticks=0, entries=0, messages=2, changes=1))
     assert "decided by each majority" in result.violation, tell(world, result)
 

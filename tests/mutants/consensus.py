@@ -8,7 +8,7 @@ CONSENSUS = (
         "vote-not-synced",
         "a vote leaves before the disk knows of it, and is forgotten in a crash",
         ("explorer", "model", "simulator"),
-        (Edit(election, "answer_vote", "if granted and request.pre:", "if granted:"),),
+        (Edit(election, "respond_to_vote", "if granted and request.pre:", "if granted:"),),
     ),
     Mutant(
         "own-vote-not-synced",
@@ -33,7 +33,7 @@ CONSENSUS = (
         "two-votes-in-a-term",
         "whoever asks gets a vote, whoever else had it before",
         ("model", "simulator", "explorer"),
-        (Edit(election, "why_not", "state.vote in (None, request.sender)", "True"),),
+        (Edit(election, "check_vote", "state.vote in (None, request.sender)", "True"),),
     ),
     Mutant(
         "votes-of-earlier-terms",
@@ -42,9 +42,9 @@ CONSENSUS = (
         (
             Edit(
                 core,
-                "_on_answer",
-                "elif answer.term < state.term:",
-                "elif answer.term < state.term and not isinstance(answer, VoteResponse):",
+                "_on_response",
+                "elif response.term < state.term:",
+                "elif response.term < state.term and not isinstance(response, VoteResponse):",
             ),
         ),
     ),
@@ -55,7 +55,7 @@ CONSENSUS = (
         (
             Edit(
                 election,
-                "why_not",
+                "check_vote",
                 "if request.last < state.log.last",
                 "if request.last.index < state.log.last.index",
             ),
@@ -68,7 +68,7 @@ CONSENSUS = (
         (
             Edit(
                 replication,
-                "_accept",
+                "_acknowledge",
                 "if is_stable and state.durable.term == state.term:",
                 "if True:",
             ),
@@ -94,7 +94,7 @@ CONSENSUS = (
         (
             Edit(
                 replication,
-                "_stored",
+                "_quorum_match",
                 "match.append(state.log.stable)",
                 "match.append(state.log.last_index)",
             ),
@@ -110,7 +110,7 @@ CONSENSUS = (
         "no-no-op",
         "a leader opens its term without an entry",
         ("simulator", "model"),
-        (Edit(replication, "lead", 'state.append_entry(EntryKind.NOOP, b"")', "pass"),),
+        (Edit(replication, "become_leader", 'state.append_entry(EntryKind.NOOP, b"")', "pass"),),
     ),
     Mutant(
         "truncates-on-delayed-append",
@@ -196,9 +196,9 @@ CONSENSUS = (
         (
             Edit(
                 replication,
-                "_on_refused",
-                "progress.refused(min(retry, response.rejected))",
-                "progress.refused(progress.next)",
+                "_on_rejected",
+                "progress.rejected(min(retry, response.rejected))",
+                "progress.rejected(progress.next)",
             ),
         ),
     ),
@@ -222,9 +222,9 @@ CONSENSUS = (
         (
             Edit(
                 core,
-                "_on_leader",
-                "if message.term < state.term or is_ours:",
-                "if is_ours:",
+                "_on_leader_message",
+                "if message.term < state.term or is_own_term:",
+                "if is_own_term:",
             ),
         ),
     ),
@@ -232,7 +232,7 @@ CONSENSUS = (
         "pre-vote-off",
         "a node that hears nobody raises its term at once",
         ("disruption",),
-        (Edit(election, "on_silence", "pre_campaign(state)", "campaign(state)"),),
+        (Edit(election, "on_election_timeout", "pre_campaign(state)", "campaign(state)"),),
     ),
     Mutant(
         "check-quorum-off",

@@ -21,9 +21,7 @@ RECONFIGURATION = (
         "while a membership is joint, the incoming voters decide alone",
         ("explorer", "model", "simulator"),
         (
-            Edit(
-                membership, "electorates_of", "membership.majorities", "membership.majorities[:1]"
-            ),
+            Edit(membership, "quorums_of", "membership.majorities", "membership.majorities[:1]"),
             Edit(
                 membership, "election_result", "membership.majorities", "membership.majorities[:1]"
             ),
@@ -46,15 +44,15 @@ RECONFIGURATION = (
         (
             Edit(
                 replication,
-                "_stored",
-                "for voter in electorate.others]",
-                "for voter in (*electorate.others, *state.membership.learners)]",
+                "_quorum_match",
+                "for voter in quorum.others]",
+                "for voter in (*quorum.others, *state.membership.learners)]",
             ),
             Edit(
                 replication,
-                "_stored",
+                "_quorum_match",
                 "return committed_index(match)",
-                "return sorted(match, reverse=True)[electorate.needed - 1]",
+                "return sorted(match, reverse=True)[quorum.needed - 1]",
             ),
         ),
     ),
@@ -78,7 +76,7 @@ RECONFIGURATION = (
         (
             Edit(
                 election,
-                "_count",
+                "_count_vote",
                 "result = election_result(state.membership, state.votes)",
                 "needed = len(state.membership.voters) // 2 + 1\n"
                 "    result = VoteResult.WON if sum(state.votes.values()) >= needed "
@@ -93,7 +91,7 @@ RECONFIGURATION = (
         (
             Edit(
                 membership,
-                "electorates_of",
+                "quorums_of",
                 "node in voters, majority",
                 "True, majority",
             ),
@@ -103,7 +101,14 @@ RECONFIGURATION = (
         "two-changes-at-a-time",
         "a change begins while the one before is not decided",
         ("model", "explorer"),
-        (Edit(changes, "_resulting", "if state.next_decision is not None:", "if False:"),),
+        (
+            Edit(
+                changes,
+                "_validate_change",
+                "if state.pending_change_index is not None:",
+                "if False:",
+            ),
+        ),
     ),
     Mutant(
         "joint-never-left",
@@ -148,10 +153,10 @@ RECONFIGURATION = (
         "a learner may be chosen to lead, and campaigns",
         ("model", "simulator"),
         (
-            Edit(transfer, "_why_not", "if target in state.membership.learners:", "if False:"),
+            Edit(transfer, "_check_target", "if target in state.membership.learners:", "if False:"),
             Edit(
                 transfer,
-                "_why_not",
+                "_check_target",
                 "if target not in state.membership.voters:",
                 "if target not in state.progress:",
             ),
@@ -181,7 +186,7 @@ RECONFIGURATION = (
         "install-acknowledged-early",
         "an installed snapshot is acknowledged before the log that it replaces is void on disk",
         ("simulator", "model"),
-        (Edit(replication, "_accept", " and state.rebase is None", ""),),
+        (Edit(replication, "_acknowledge", " and state.rebase is None", ""),),
     ),
     Mutant(
         "old-snapshot-installed",
@@ -196,8 +201,8 @@ RECONFIGURATION = (
         (
             Edit(
                 progress.Progress,
-                "must_ask_again",
-                "if self.asked_ticks < patience_ticks or self.silent_ticks >= self.asked_ticks:",
+                "should_resend_chunk",
+                "if self.chunk_ticks < timeout_ticks or self.silent_ticks >= self.chunk_ticks:",
                 "if True:",
             ),
         ),

@@ -70,7 +70,7 @@ REQUESTS = (
         "any-term-vouches",
         "a follower that left this leader's term vouches for its reads there",
         ("rules",),
-        (Edit(read_only, "_confirms_by_itself", "read.term == state.term and ", ""),),
+        (Edit(read_only, "_sender_completes_quorum", "read.term == state.term and ", ""),),
     ),
     Mutant(
         "follower-vouches-for-all",
@@ -80,10 +80,10 @@ REQUESTS = (
             Edit(
                 read_only,
                 "on_read_index",
-                "        state.answer_read(request, state.log.commit)\n",
-                "        state.answer_read(request, state.log.commit)\n"
+                "        state.respond_to_read(request, state.log.commit)\n",
+                "        state.respond_to_read(request, state.log.commit)\n"
                 "        for other in state.reads.drop():\n"
-                "            state.answer_read(other, state.log.commit)\n",
+                "            state.respond_to_read(other, state.log.commit)\n",
             ),
         ),
     ),
@@ -92,8 +92,8 @@ REQUESTS = (
         "a new leader gives out its commit index before an entry of its own term is committed",
         ("model", "simulator"),
         (
-            Edit(read_only, "begin", "state.knows_commit and ", ""),
-            Edit(read_only, "on_read_index", " and state.knows_commit", ""),
+            Edit(read_only, "begin", "state.has_committed_in_term and ", ""),
+            Edit(read_only, "on_read_index", " and state.has_committed_in_term", ""),
         ),
     ),
     Mutant(

@@ -49,15 +49,15 @@ def test_every_mutant_changes_what_is_there(name: str) -> None:
 
 
 def test_a_change_is_seen_by_whoever_imported_the_function() -> None:
-    original = membership.electorates_of
-    assert vars(state)["electorates_of"] is original
+    original = membership.quorums_of
+    assert vars(state)["quorums_of"] is original
     with planted(MUTANTS["joint-counted-once"]):
-        assert vars(state)["electorates_of"] is membership.electorates_of is not original
-    assert vars(state)["electorates_of"] is original
+        assert vars(state)["quorums_of"] is membership.quorums_of is not original
+    assert vars(state)["quorums_of"] is original
 
 
 def test_text_that_is_not_there_is_an_error() -> None:
-    wrong = Mutant("wrong", "", (), (Edit(replication, "lead", "no such text", ""),))
+    wrong = Mutant("wrong", "", (), (Edit(replication, "become_leader", "no such text", ""),))
     with pytest.raises(ValueError, match="0 times"), planted(wrong):
         pass
 

@@ -4,7 +4,7 @@ import pytest
 
 from kvorum.raft.log import ENTRY_OVERHEAD_BYTES
 from kvorum.raft.messages import AppendResponse
-from kvorum.raft.replication import SMALL_PARTS
+from kvorum.raft.replication import SMALL_ENTRY_FRACTION
 from kvorum.raft.types import Ticket
 from tests.support.raft_cores import ack, append_entries, drain, eid, feed, make_core, make_leader
 
@@ -42,8 +42,8 @@ def test_a_leader_refuses_proposals_when_its_own_disk_is_too_far_behind() -> Non
 )
 def test_a_leader_takes_small_proposals_for_longer(waiting: int, size: int, is_taken: bool) -> None:
     """Such as renewals of leases, while others write much."""
-    leader = make_leader(uncommitted_bytes_max=SMALL_PARTS)
-    leader.propose(Ticket(1), b"x" * waiting * SMALL_PARTS)
+    leader = make_leader(uncommitted_bytes_max=SMALL_ENTRY_FRACTION)
+    leader.propose(Ticket(1), b"x" * waiting * SMALL_ENTRY_FRACTION)
     leader.propose(Ticket(2), b"x" * size)
     assert [receipt.entry is not None for receipt in drain(leader).receipts] == [True, is_taken]
 

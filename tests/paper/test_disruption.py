@@ -169,7 +169,7 @@ def test_a_leader_without_a_majority_steps_down() -> None:
     assert (leader.state.role, leader.state.leader) == (Role.FOLLOWER, None)
     assert leader.state.term == 1
     [stepped_down] = drain(leader).told(EventKind.STEP_DOWN)
-    assert "silent" in stepped_down.why
+    assert "silent" in stepped_down.reason
 
 
 @pytest.mark.parametrize("answer", [ack(3, term=1, match=0), refusal(3, term=1, rejected=9)])

@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from kvorum.raft.core import Core
-from kvorum.raft.membership import NOBODY, Membership, Remove
+from kvorum.raft.membership import EMPTY_MEMBERSHIP, Membership, Remove
 from kvorum.raft.messages import AppendEntries, EventKind, Receipt, RequestVote, TimeoutNow
 from kvorum.raft.reconfiguration import PROMOTE_LAG_MAX
 from kvorum.raft.types import NodeId, Role, Ticket
@@ -106,7 +106,9 @@ def test_a_removed_node_says_so_once_and_stops_campaigning() -> None:
 
 def test_who_is_still_to_be_added_was_not_removed() -> None:
     """A new member gets a log in which it does not occur at first."""
-    core = make_core(core_options=replace(options(), node=NodeId("4#3")), membership=NOBODY)
+    core = make_core(
+        core_options=replace(options(), node=NodeId("4#3")), membership=EMPTY_MEMBERSHIP
+    )
     log = (membership_entry(1, 1, voters_up_to(2)), *log_of(1, first=2))
     message = replace(append_entries(2, term=1, commit=2), to=NodeId("4#3"), entries=log)
     out = feed(core, message)

@@ -83,7 +83,7 @@ def test_a_conflict_removes_it_and_all_that_follow() -> None:
     core = make_core(term=2, log=log_of(1, 2, 2, 2))
     out = feed(core, append_entries(2, 2, 3, term=3, prev=eid(1, 1)))
     assert terms_of(core.state.log.page(Index(1), 9)) == [1, 2, 3]
-    assert [event.why for event in out.told(EventKind.TRUNCATE)] == ["from index 3"]
+    assert [event.reason for event in out.told(EventKind.TRUNCATE)] == ["from index 3"]
     assert out.saves[0].entries == log_of(3, first=3), "what agreed is not written again"
 
 

@@ -38,7 +38,7 @@ def test_a_campaign_is_told() -> None:
 def refusal_of(request: RequestVote, **state: int) -> str:
     core = make_core(**state, log=log_of(1, 1))  # type: ignore[arg-type]  # numbers only
     [event] = feed(core, request).told(EventKind.REFUSE_VOTE)
-    return event.why
+    return event.reason
 
 
 def test_the_reason_of_a_refusal_is_the_real_one() -> None:
@@ -52,7 +52,7 @@ def test_a_pre_vote_for_the_current_term_is_refused_for_its_term() -> None:
     core = make_core(term=4, vote=3, log=log_of(1))
     request = vote_request(2, term=4, last=eid(1, 1), pre=True)
     [event] = feed(core, request).told(EventKind.REFUSE_VOTE)
-    assert "term is old" in event.why
+    assert "term is old" in event.reason
 
 
 def test_granting_a_vote_ends_an_own_attempt() -> None:

@@ -224,28 +224,28 @@ def test_no_timeout_passes() -> None:
 def test_a_leader_steps_down_when_it_is_not_fit_to_lead() -> None:
     """Its disk or its event loop stalls: others must not wait for it."""
     leader = leader_heard_by(2, 3)
-    leader.set_able(False)
+    leader.set_eligible(False)
     out = drain(leader)
-    assert [event.why for event in out.told(EventKind.STEP_DOWN)] == ["it is not fit to lead"]
+    assert [event.reason for event in out.told(EventKind.STEP_DOWN)] == ["it is not fit to lead"]
     assert (leader.state.role, leader.state.leader, leader.state.term) == (Role.FOLLOWER, None, 1)
 
 
 def test_a_node_that_is_not_fit_to_lead_does_not_campaign() -> None:
     """Neither by itself nor when it is told to; it votes and follows as ever."""
     core = make_core()
-    core.set_able(False)
+    core.set_eligible(False)
     time_out(core)
     feed(core, timeout_now(term=1))
     assert (core.state.role, drain(core).of(RequestVote)) == (Role.FOLLOWER, [])
     [answer] = feed(core, vote_request(2, term=2)).of(VoteResponse)
     assert answer.granted
-    core.set_able(True)
+    core.set_eligible(True)
     time_out(core)
     assert core.state.role is Role.PRE_CANDIDATE
 
 
 def test_a_leader_that_is_no_longer_fit_steps_down() -> None:
     leader = leader_heard_by(2, 3)
-    leader.set_able(False)
+    leader.set_eligible(False)
     assert leader.state.role is Role.FOLLOWER
     assert drain(leader).of(AppendEntries) == []

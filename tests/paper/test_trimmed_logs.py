@@ -4,7 +4,7 @@
 need not.
 """
 
-from kvorum.raft.compaction import COVERED
+from kvorum.raft.compaction import COVERED_FACTOR
 from kvorum.raft.core import Core
 from kvorum.raft.messages import AppendEntries, ChunkWanted
 from kvorum.raft.progress import CONTRADICTIONS_MAX
@@ -88,9 +88,9 @@ def test_what_a_follower_lacks_goes_in_the_end_if_a_snapshot_covers_it() -> None
     leader = leader_with(behind=1)
     leader.offer(snapshot(1, 7), Index(1))
     all_bytes = leader.state.log.memory_bytes
-    trim(leader, -(-all_bytes // COVERED))
+    trim(leader, -(-all_bytes // COVERED_FACTOR))
     assert leader.state.log.first_index == 1, "it is not too much"
-    trim(leader, (all_bytes - 1) // COVERED)
+    trim(leader, (all_bytes - 1) // COVERED_FACTOR)
     assert leader.state.log.first_index == 3, "an eighth and a bit"
     trim(leader, 0)
     assert leader.state.log.first_index == 8, "the snapshot ends before"

@@ -10,9 +10,9 @@ from kvorum.raft.membership import (
     VoteResult,
     committed_index,
     election_result,
-    electorates_of,
     is_majority,
     majority,
+    quorums_of,
 )
 from kvorum.raft.types import Entry, EntryId, Index, NodeId
 from tests.support.raft_cores import eid, entry, log_of, node_id
@@ -197,7 +197,7 @@ def test_majorities_agree_with_counting_heads(membership: Membership, agreeing: 
     """A leader agrees with itself, but counts only where it is a voter (§4.2.2, §4.3)."""
     nodes = {node_id(number) for number in (1, *agreeing)}
     expected = agree(membership, nodes)
-    counted = is_majority(electorates_of(membership, node_id(1)), nodes.__contains__)
+    counted = is_majority(quorums_of(membership, node_id(1)), nodes.__contains__)
     assert counted == expected
     votes = dict.fromkeys(nodes, True)
     assert (election_result(membership, votes) is VoteResult.WON) == expected

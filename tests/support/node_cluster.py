@@ -23,7 +23,7 @@ from kvorum.node.member import Member, Ports, show_member
 from kvorum.node.options import INCARNATION_BITS, NodeOptions
 from kvorum.node.ports import Origin
 from kvorum.node.tracing import NodeTracing
-from kvorum.raft.membership import NOBODY, Membership
+from kvorum.raft.membership import EMPTY_MEMBERSHIP, Membership
 from kvorum.raft.messages import Message
 from kvorum.raft.types import ORIGIN, Entry, EntryId, HardState, Index, NodeId
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
@@ -377,7 +377,7 @@ class NodeCluster:
                     incarnation=self.random.getrandbits(INCARNATION_BITS),
                     level_max=self.network.levels.get(node, self.options.level_max),
                 ),
-                Membership(self.ids) if node in self.ids else NOBODY,
+                Membership(self.ids) if node in self.ids else EMPTY_MEMBERSHIP,
                 self.disks[node],
                 self.network,
                 random=self.random,

@@ -10,8 +10,8 @@ from kvorum.raft.membership import (
     Promote,
     Remove,
     Replace,
+    added_at_index,
     address_of,
-    index_of_birth,
 )
 from kvorum.raft.messages import Propose
 from kvorum.raft.types import EntryKind, NodeId
@@ -56,7 +56,7 @@ class Changes:
             return
         cores = self._cluster.running.values()
         membership = self._cluster[leaders[0]].running.membership
-        if any(core.state.next_decision for core in cores) or len(membership.voters) < 3:
+        if any(core.state.pending_change_index for core in cores) or len(membership.voters) < 3:
             return  # with a change under way, its new voters may be needed too
         node = membership.voters[which % len(membership.voters)]
         if node in self._cluster.members and not membership.is_joint:
@@ -87,7 +87,7 @@ class Changes:
         number = int(address_of(node))
         if number not in self._cluster.numbers:
             return True
-        return index_of_birth(self._cluster[number].node) < index_of_birth(node)
+        return added_at_index(self._cluster[number].node) < added_at_index(node)
 
     def replace_lost(self, leader: int) -> None:
         """The leader is told of members whose disk is lost; it refuses until they are silent."""

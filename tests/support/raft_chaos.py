@@ -92,7 +92,7 @@ class Chaos:
             (3, lambda who, which: cluster.trim(who, which % 4 * 200)),
             (6, changes.propose),
             (2, lambda who, which: _discard(cluster.transfer(who, changes.pick(which)))),
-            (1, lambda who, which: cluster.set_able(who, able=which % 3 > 0)),
+            (1, lambda who, which: cluster.set_eligible(who, able=which % 3 > 0)),
             (1, lambda who, _: cluster.slow_load(who)),
             (3, lambda who, _: _discard(cluster.load(who))),
             (1, lambda _, which: changes.lose_disk(which)),
@@ -191,7 +191,7 @@ class Chaos:
                 cluster.restart(number)
             cluster.fast_disk(number)
             cluster.fast_load(number)
-            cluster.set_able(number, able=True)
+            cluster.set_eligible(number, able=True)
 
     def _propose_once_a_term(self, leader: int, asked: set[Term]) -> None:
         """Again in a new term: the old leader may have taken the proposal with it."""

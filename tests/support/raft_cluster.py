@@ -14,7 +14,7 @@ from collections.abc import Callable, Mapping, Sequence
 import msgspec
 
 from kvorum.raft.core import Core
-from kvorum.raft.membership import NOBODY, Change, Membership, encode_change
+from kvorum.raft.membership import EMPTY_MEMBERSHIP, Change, Membership, encode_change
 from kvorum.raft.messages import Message, Ready
 from kvorum.raft.types import (
     CoreOptions,
@@ -131,7 +131,7 @@ class Cluster:
     def start(self, node: NodeId) -> Member:
         """Whoever lived at its address before is gone for good, and its disk with it."""
         assert node not in self.members, f"{node} is here already"
-        member = Member(node, Disk(HardState(), (), NOBODY), self._shelf)
+        member = Member(node, Disk(HardState(), (), EMPTY_MEMBERSHIP), self._shelf)
         number = member.number
         if number in self._at:
             self[number].stop()
@@ -162,8 +162,8 @@ class Cluster:
         self._pump(self[number])
         return why_not
 
-    def set_able(self, number: int, *, able: bool) -> None:
-        self[number].running.set_able(able)
+    def set_eligible(self, number: int, *, able: bool) -> None:
+        self[number].running.set_eligible(able)
         self._pump(self[number])
 
     def snapshot(self, number: int, keep: int = 0) -> bool:

@@ -38,7 +38,7 @@ from kvorum.raft.types import (
     RandomTicks,
     Role,
     Term,
-    everybody,
+    always_introduced,
 )
 
 M = TypeVar("M", bound=Message)
@@ -93,7 +93,7 @@ def make_core(
     membership: Membership | None = None,
     random_ticks: RandomTicks = latest,
     core_options: CoreOptions | None = None,
-    is_introduced: IsIntroduced = everybody,
+    is_introduced: IsIntroduced = always_introduced,
     **limits: int,
 ) -> Core:
     """A follower that just started with this on its disk; ``log`` follows ``base``."""

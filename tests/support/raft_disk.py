@@ -8,7 +8,7 @@ from collections.abc import Sequence
 
 from msgspec import Struct
 
-from kvorum.raft.membership import NOBODY, Membership
+from kvorum.raft.membership import EMPTY_MEMBERSHIP, Membership
 from kvorum.raft.messages import Save, Snapshot
 from kvorum.raft.types import ORIGIN, Entry, EntryId, HardState, Index
 
@@ -39,7 +39,10 @@ class Disk:
     """``founding`` is the membership in force before the first entry."""
 
     def __init__(
-        self, hard_state: HardState, entries: Sequence[Entry], founding: Membership = NOBODY
+        self,
+        hard_state: HardState,
+        entries: Sequence[Entry],
+        founding: Membership = EMPTY_MEMBERSHIP,
     ) -> None:
         self.hard_state = hard_state
         self.entries = list(entries)

@@ -90,8 +90,8 @@ class Player:
             "slow-load": lambda rest: cluster.slow_load(int(rest[0])),
             "load": self._load,
             "transfer": self._transfer,
-            "unable": lambda rest: cluster.set_able(int(rest[0]), able=False),
-            "able": lambda rest: cluster.set_able(int(rest[0]), able=True),
+            "unable": lambda rest: cluster.set_eligible(int(rest[0]), able=False),
+            "able": lambda rest: cluster.set_eligible(int(rest[0]), able=True),
         }
 
     def _change(self, number: str, change: Change) -> None:

@@ -144,15 +144,15 @@ def _told(event: Event) -> str:  # noqa: PLR0911 - one line per kind of event
         case EventKind.FOLLOW:
             return f"follow {event.node} term={event.term}"
         case EventKind.VOTE:
-            return f"granted ({event.why})"
+            return f"granted ({event.reason})"
         case EventKind.REFUSE_VOTE | EventKind.REFUSE_APPEND:
-            return f"rejected ({event.why})"
+            return f"rejected ({event.reason})"
         case EventKind.STEP_DOWN | EventKind.TRUNCATE | EventKind.LOST_ENTRIES:
-            return f"{event.kind} ({event.why})"
+            return f"{event.kind} ({event.reason})"
         case EventKind.MEMBERSHIP | EventKind.REMOVED:
-            return f"{event.kind} ({event.why})"
+            return f"{event.kind} ({event.reason})"
         case EventKind.SEND_SNAPSHOT | EventKind.INSTALL_SNAPSHOT | EventKind.TRANSFER_FAILED:
-            return f"{event.kind} {event.node} ({event.why})"
+            return f"{event.kind} {event.node} ({event.reason})"
         case EventKind.TRANSFER:
             return f"{event.kind} {event.node}"
         case _:

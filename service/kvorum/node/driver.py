@@ -383,7 +383,7 @@ class Driver:
         """
         is_overdue = self._ticks_since_batch > self._options.heartbeat_ticks
         if self._leadership.is_leader:
-            return self._saving is not None and not (is_overdue and self._core.state.electors)
+            return self._saving is not None and not (is_overdue and self._core.state.voting_peers)
         return self._proposals.awaits_receipt and not (
             is_overdue and self._is_slow and self._proposals.writes.size_bytes < SMALL_BATCH_BYTES
         )

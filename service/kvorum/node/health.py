@@ -14,7 +14,7 @@ from kvorum.node.context import NodeContext
 from kvorum.node.latency import StallDetector
 from kvorum.node.ports import Clock, Peers, StateMark
 from kvorum.raft.core import Core
-from kvorum.raft.membership import index_of_birth, majority
+from kvorum.raft.membership import added_at_index, majority
 from kvorum.raft.messages import StateHash
 from kvorum.raft.types import Index, NodeId
 
@@ -233,7 +233,7 @@ class Readiness:
             return False, f"the leader ({self._leadership.leader}) cannot be reached: {why}"
         state = self._core.state
         # Before a snapshot has come, the leader may have told of no commit yet.
-        known = max(state.leader_commit, state.log.commit, index_of_birth(state.node))
+        known = max(state.leader_commit, state.log.commit, added_at_index(state.node))
         lag = known - self._machine.applied_index
         self._was_level = self._was_level or lag == 0
         if not self._was_level:

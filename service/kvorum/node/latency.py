@@ -225,9 +225,9 @@ class LatencyMonitor:
     def _time_followers(self, now_s: float) -> None:
         state = self._state
         self._read_round.update(now_s, state.reads.round - state.reads.checking, state.reads.round)
-        if len(self._acks) > len(state.electors):
+        if len(self._acks) > len(state.voting_peers):
             self._acks.clear()
-        for voter in state.electors:
+        for voter in state.voting_peers:
             if voter not in self._acks:
                 self._acks[voter] = _Wait(Peak(self._options, self._clock))
             self._acks[voter].update(now_s, state.progress[voter].match, state.log.last_index)
@@ -260,7 +260,7 @@ class LatencyMonitor:
             and state.progress[voter].is_active(state.options.election_ticks_max)
             and FASTER_FACTOR * max(ack.peak.seconds(), ack.age_s) < writing_s
         ]
-        if any(sum(v in faster for v in each.others) < each.needed for each in state.electorates):
+        if any(sum(v in faster for v in each.others) < each.needed for each in state.quorums):
             return None
         return min(
             faster, key=lambda v: (v in state.failed_successors, self._acks[v].peak.seconds())
@@ -295,16 +295,16 @@ class StallDetector:
         options: NodeOptions,
         clock: Clock,
         metrics: StateMetrics,
-        set_able: Callable[[bool], None],
+        set_eligible: Callable[[bool], None],
         *,
         core: Core,
         monitor: LatencyMonitor,
     ) -> None:
-        """``set_able(False)`` must prevent campaigns, and ``set_able(True)`` allow them."""
+        """``set_eligible(False)`` must prevent campaigns, and ``set_eligible(True)`` allow them."""
         self._timeout_s = options.election_timeout_s_max
         self._clock = clock
         self._metrics = metrics
-        self._set_able = set_able
+        self._set_able = set_eligible
         self._core = core
         self._monitor = monitor
         self._writing_since_s: float | None = None

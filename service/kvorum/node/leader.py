@@ -288,4 +288,4 @@ class Fitness:
 
     def judge(self) -> None:
         """Tell the core, also after the fence was raised."""
-        self._core.set_able(self._is_steady and self._takes_part and self._fence.reason is None)
+        self._core.set_eligible(self._is_steady and self._takes_part and self._fence.reason is None)

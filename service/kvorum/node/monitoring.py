@@ -63,7 +63,7 @@ class WaitTimes:
             return
         now_s = self._clock.monotonic_s()
         patience_ticks = self._state.options.election_ticks_max
-        voters = self._state.electors  # nobody waits for learners, which may be far away
+        voters = self._state.voting_peers  # nobody waits for learners, which may be far away
         for message in messages:
             if type(message) is not AppendEntries or message.to not in voters:
                 continue
@@ -244,13 +244,13 @@ class NodeObserver:
         fields: dict[str, object] = {"term": event.term}
         if event.node is not None:
             fields["peer"] = self._name_of(event.node)
-        if event.why:
-            fields["why"] = event.why
+        if event.reason:
+            fields["why"] = event.reason
         _log.log(level, _MESSAGES[event.kind], extra=fields)
 
     def _level(self, event: Event) -> int:
         kind = event.kind
-        if kind in _ROUTINE or event.why.startswith("pre-vote"):
+        if kind in _ROUTINE or event.reason.startswith("pre-vote"):
             return logging.DEBUG
         if kind in _ALARMING:
             return logging.WARNING
@@ -280,7 +280,7 @@ def active_voters(state: State) -> int | None:
     """Voters that answer, this leader included if it votes; None: it does not lead."""
     if state.role is not Role.LEADER:
         return None
-    others = sum(_answers(state, voter) for voter in state.electors)
+    others = sum(_answers(state, voter) for voter in state.voting_peers)
     return others + state.membership.is_voter(state.node)
 
 
@@ -292,8 +292,8 @@ def quorum_margin(state: State) -> int | None:
     if state.role is not Role.LEADER:
         return None
     return min(
-        one.with_us + sum(_answers(state, voter) for voter in one.others) - one.needed
-        for one in state.electorates
+        one.includes_self + sum(_answers(state, voter) for voter in one.others) - one.needed
+        for one in state.quorums
     )
 
 

@@ -7,7 +7,7 @@ from typing import Protocol
 from msgspec import Struct
 
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.raft.membership import NOBODY, Membership
+from kvorum.raft.membership import EMPTY_MEMBERSHIP, Membership
 from kvorum.raft.messages import Message, Snapshot
 from kvorum.raft.types import ORIGIN, Entry, EntryId, HardState, Index, NodeId
 
@@ -234,5 +234,5 @@ def origin_of(
     """
     if snapshot is not None and machine is not None:
         return Origin(snapshot.membership, machine, hard_state, entries, snapshot.last)
-    bootstrap = Membership(tuple(map(NodeId, first_members))) if first_members else NOBODY
+    bootstrap = Membership(tuple(map(NodeId, first_members))) if first_members else EMPTY_MEMBERSHIP
     return Origin(bootstrap, StateMachine(), hard_state, entries)

@@ -30,12 +30,12 @@ def offer(state: State, snapshot: Snapshot, keep_from: Index) -> None:
         state.has_lost_snapshot = False
     index = min(Index(keep_from - 1), state.snapshot.last.index, log.applied, log.stable)
     for progress in state.progress.values():
-        if progress.snapshot is not None and _is_worth_waiting_for(state, progress):
+        if progress.snapshot is not None and _should_retain_log(state, progress):
             index = min(index, progress.snapshot.last.index)
     state.compact_log(index)
 
 
-def _is_worth_waiting_for(state: State, progress: Progress) -> bool:
+def _should_retain_log(state: State, progress: Progress) -> bool:
     """The follower answers, and what is kept for it is not more than it may cost."""
     assert progress.snapshot is not None, "only while one is being sent"
     kept_bytes = state.log.size_bytes(Index(progress.snapshot.last.index + 1))
@@ -65,16 +65,16 @@ def ensure_snapshot(state: State, peer: NodeId, progress: Progress) -> None:
     base = state.log.base
     if progress.snapshot is not None and progress.snapshot.last.index >= base.index:
         return
-    snapshot = _that_leads_to_the_log(state)
+    snapshot = _usable_snapshot(state)
     progress.send_snapshot(snapshot)
     if snapshot is None:
         return
     what = f"up to index {snapshot.last.index}, {snapshot.size_bytes} bytes"
-    state.tell(EventKind.SEND_SNAPSHOT, peer, what)
-    _want_chunk(state, peer, progress)
+    state.emit(EventKind.SEND_SNAPSHOT, peer, what)
+    _request_chunk(state, peer, progress)
 
 
-def _that_leads_to_the_log(state: State) -> Snapshot | None:
+def _usable_snapshot(state: State) -> Snapshot | None:
     """Memory may let go of entries before a snapshot covers them (see ``trim``)."""
     snapshot = state.snapshot
     return None if snapshot is None or snapshot.last.index < state.log.base.index else snapshot
@@ -82,38 +82,38 @@ def _that_leads_to_the_log(state: State) -> Snapshot | None:
 
 def is_needed(state: State) -> bool:
     """Whether a follower waits for a snapshot, and there is none to send."""
-    return _that_leads_to_the_log(state) is None and any(
+    return _usable_snapshot(state) is None and any(
         progress.awaits_snapshot for progress in state.progress.values()
     )
 
 
 def tick(state: State, peer: NodeId, progress: Progress) -> None:
     """Ask again if no answer came, but not while the follower is silent altogether."""
-    progress.asked_ticks += 1
-    if progress.must_ask_again(state.options.election_ticks_max):
-        _want_chunk(state, peer, progress)
+    progress.chunk_ticks += 1
+    if progress.should_resend_chunk(state.options.election_ticks_max):
+        _request_chunk(state, peer, progress)
 
 
 def on_response(state: State, response: InstallSnapshotResponse) -> None:
     progress = state.progress[response.sender]
-    progress.heard()
+    progress.mark_active()
     snapshot = progress.snapshot
     if snapshot is None or not 0 <= response.offset <= snapshot.size_bytes:
         return
     if (response.last, response.checksum) != (snapshot.last, snapshot.checksum):
         return  # it speaks of an earlier one
-    took_ticks = progress.asked_ticks
-    if progress.has_bytes(response.offset):
+    took_ticks = progress.chunk_ticks
+    if progress.chunk_acknowledged(response.offset):
         # If the bandwidth drops, a chunk may take some times as long, and heartbeats behind it.
-        progress.fit_chunk(took_ticks, max(state.options.election_ticks_min // 4, 1))
-        _want_chunk(state, response.sender, progress)
+        progress.adjust_chunk_size(took_ticks, max(state.options.election_ticks_min // 4, 1))
+        _request_chunk(state, response.sender, progress)
 
 
-def _want_chunk(state: State, peer: NodeId, progress: Progress) -> None:
+def _request_chunk(state: State, peer: NodeId, progress: Progress) -> None:
     assert progress.snapshot is not None, "only while one is being sent"
     state.chunks_wanted.append(
         ChunkWanted(
-            peer, state.term, progress.snapshot, progress.asked_offset, progress.chunk_parts
+            peer, state.term, progress.snapshot, progress.chunk_offset, progress.chunk_parts
         )
     )
 
@@ -126,9 +126,9 @@ def _want_chunk(state: State, peer: NodeId, progress: Progress) -> None:
 #
 # If the log takes much more than that, those go too that a follower lacks and a snapshot covers.
 
-PARTS: Final = 8
+TRIM_FRACTION: Final = 8
 """One part in so many of the log goes at a time: each time costs as much as there are entries."""
-COVERED: Final = 40
+COVERED_FACTOR: Final = 40
 """What a snapshot covers stays for followers until the log takes so many times ``bytes_max``."""
 
 
@@ -139,28 +139,28 @@ def trim(state: State, bytes_max: int) -> None:
         return
     held = (progress.match for progress in state.progress.values())
     index = min(log.applied, log.stable, *held)
-    if PARTS * (index - log.base.index) >= log.last_index - log.base.index:
-        state.compact_log(min(index, _surplus(log, bytes_max - bytes_max // PARTS)))
-    if log.memory_bytes > COVERED * bytes_max:
-        _trim_covered(state, COVERED * bytes_max)
+    if TRIM_FRACTION * (index - log.base.index) >= log.last_index - log.base.index:
+        state.compact_log(min(index, _trim_index(log, bytes_max - bytes_max // TRIM_FRACTION)))
+    if log.memory_bytes > COVERED_FACTOR * bytes_max:
+        _trim_covered(state, COVERED_FACTOR * bytes_max)
 
 
 def _trim_covered(state: State, bytes_max: int) -> None:
     """Whoever lacks these entries gets the snapshot; those behind one on its way stay."""
-    log, patience_ticks = state.log, state.options.election_ticks_max
+    log, timeout_ticks = state.log, state.options.election_ticks_max
     if state.snapshot is None:
         return
     sent = (
         progress.snapshot.last.index
         for progress in state.progress.values()
-        if progress.snapshot is not None and progress.silent_ticks < patience_ticks
+        if progress.snapshot is not None and progress.silent_ticks < timeout_ticks
     )
     index = min(state.snapshot.last.index, log.applied, log.stable, *sent)
     if index > log.base.index:
-        state.compact_log(min(index, _surplus(log, bytes_max - bytes_max // PARTS)))
+        state.compact_log(min(index, _trim_index(log, bytes_max - bytes_max // TRIM_FRACTION)))
 
 
-def _surplus(log: RaftLog, bytes_max: int) -> Index:
+def _trim_index(log: RaftLog, bytes_max: int) -> Index:
     """The last entry that has to go for the others to take at most ``bytes_max``."""
     surplus_bytes = log.memory_bytes - bytes_max
     for entry in log.page(log.first_index, log.last_index):

@@ -49,7 +49,7 @@ from kvorum.raft.types import (
     Role,
     Term,
     Ticket,
-    everybody,
+    always_introduced,
 )
 
 # --- receiving:
@@ -64,9 +64,9 @@ def _step(state: State, message: Message) -> None:
     match message:
         case AppendResponse() | InstallSnapshotResponse() | VoteResponse():
             if message.sender in state.progress or message.sender in state.peers:
-                _on_answer(state, message)
+                _on_response(state, message)
         case AppendEntries() | InstallSnapshot():
-            _on_leader(state, message)
+            _on_leader_message(state, message)
         case RequestVote():
             _on_request_vote(state, message)
         case TimeoutNow():
@@ -75,18 +75,18 @@ def _step(state: State, message: Message) -> None:
             _on_request(state, message)
 
 
-def _adopt(state: State, term: Term, why: str) -> None:
+def _adopt_term(state: State, term: Term, reason: str) -> None:
     """A later term ends whatever we were doing (§3.3)."""
     if term > state.term:
-        state.become_follower(term, None, why)
+        state.become_follower(term, None, reason)
 
 
 # --- consensus -----------------------------------------------------------------------
 
 
-def _on_leader(state: State, message: AppendEntries | InstallSnapshot) -> None:
-    is_ours = message.term == state.term and state.role is Role.LEADER
-    if message.term < state.term or is_ours:
+def _on_leader_message(state: State, message: AppendEntries | InstallSnapshot) -> None:
+    is_own_term = message.term == state.term and state.role is Role.LEADER
+    if message.term < state.term or is_own_term:
         replication.reject_stale_leader(state, message)
         return
     if message.term > state.term or state.role is not Role.FOLLOWER:
@@ -99,46 +99,46 @@ def _on_leader(state: State, message: AppendEntries | InstallSnapshot) -> None:
         replication.on_install_snapshot(state, message)
 
 
-def _on_answer(
-    state: State, answer: AppendResponse | InstallSnapshotResponse | VoteResponse
+def _on_response(
+    state: State, response: AppendResponse | InstallSnapshotResponse | VoteResponse
 ) -> None:
-    if answer.term > state.term and not _is_granted_ahead(answer):
-        _adopt(state, answer.term, f"{answer.sender} is in term {answer.term}")
-    elif answer.term < state.term:
+    if response.term > state.term and not _is_granted_pre_vote(response):
+        _adopt_term(state, response.term, f"{response.sender} is in term {response.term}")
+    elif response.term < state.term:
         return
-    elif isinstance(answer, VoteResponse):
-        election.on_vote(state, answer)
+    elif isinstance(response, VoteResponse):
+        election.on_vote(state, response)
     elif state.role is not Role.LEADER:
         return
-    elif isinstance(answer, AppendResponse):
-        replication.on_append_response(state, answer)
+    elif isinstance(response, AppendResponse):
+        replication.on_append_response(state, response)
     else:
-        compaction.on_response(state, answer)
+        compaction.on_response(state, response)
 
 
-def _is_granted_ahead(answer: AppendResponse | InstallSnapshotResponse | VoteResponse) -> bool:
+def _is_granted_pre_vote(response: AppendResponse | InstallSnapshotResponse | VoteResponse) -> bool:
     """A granted pre-vote speaks of the term that was asked for."""
-    return isinstance(answer, VoteResponse) and answer.pre and answer.granted
+    return isinstance(response, VoteResponse) and response.pre and response.granted
 
 
 def _on_request_vote(state: State, request: RequestVote) -> None:
     if request.term < state.term:
-        refusal = "its term is old"
-    elif request.term > state.term and election.hears_a_leader(state) and not request.transfer:
-        refusal = f"{state.leader} is alive"
+        reason = "its term is old"
+    elif request.term > state.term and election.has_live_leader(state) and not request.transfer:
+        reason = f"{state.leader} is alive"
     elif election.has_no_term_or_entry(state) and request.last != ORIGIN:
-        refusal = "this node has no log yet"
+        reason = "this node has no log yet"
     else:
         if not request.pre:
-            _adopt(state, request.term, f"{request.sender} campaigns")
-        refusal = election.why_not(state, request)
-    election.answer_vote(state, request, refusal)
+            _adopt_term(state, request.term, f"{request.sender} campaigns")
+        reason = election.check_vote(state, request)
+    election.respond_to_vote(state, request, reason)
 
 
 def _on_timeout_now(state: State, message: TimeoutNow) -> None:
     if message.term < state.term:
         return  # somebody else was elected meanwhile
-    _adopt(state, message.term, f"{message.sender} leads")
+    _adopt_term(state, message.term, f"{message.sender} leads")
     election.on_timeout_now(state)
 
 
@@ -209,7 +209,7 @@ class Core:
         entries: Sequence[Entry] = (),
         base: EntryId = ORIGIN,
         *,
-        is_introduced: IsIntroduced = everybody,
+        is_introduced: IsIntroduced = always_introduced,
     ) -> None:
         """Resume from what the disk holds; a new node has an empty state and no entries.
 
@@ -239,7 +239,7 @@ class Core:
         if state.role is Role.LEADER:
             replication.tick(state)
         elif state.election_elapsed >= state.election_deadline and not state.is_persisting_vote:
-            election.on_silence(state)
+            election.on_election_timeout(state)
 
     def step(self, message: Message) -> None:
         """Handle one message from another node.
@@ -253,7 +253,7 @@ class Core:
         """Append ``data``, or ask the leader to; the receipt comes with a later ``ready``.
 
         A batch of commands, with ``MEMBERSHIP`` an encoded change, with ``LEVEL`` (a leader's
-        own only) a level. No receipt comes if the leader's answer is lost: the outcome is then
+        own only) a level. No receipt comes if the leader's response is lost: the outcome is then
         unknown.
         """
         state = self.state
@@ -288,7 +288,7 @@ class Core:
     # --- leadership ------------------------------------------------------------------
 
     def transfer(self, target: NodeId | None) -> str:
-        """Hand leadership to ``target``, None: to the best voter (§3.10); "" or why not.
+        """Hand leadership to ``target``, None: to the best voter (§3.10); "" or reason not.
 
         A follower asks the leader, and learns nothing of a refusal.
         """
@@ -302,11 +302,11 @@ class Core:
         )
         return ""
 
-    def set_able(self, able: bool) -> None:
+    def set_eligible(self, eligible: bool) -> None:
         """Whether this node is fit to lead: if not, it neither campaigns nor stays leader."""
         state = self.state
-        state.is_able = able
-        if not able and state.role is not Role.FOLLOWER:
+        state.is_eligible = eligible
+        if not eligible and state.role is not Role.FOLLOWER:
             state.become_follower(state.term, None, "it is not fit to lead")
 
     # --- snapshots and membership ----------------------------------------------------
@@ -364,7 +364,7 @@ class Core:
         save = None if self._saving else self._next_save()
         committed = self.take_committed(committed_max)
         compaction.trim(state, self.log_bytes_max)
-        state.log.give_back()
+        state.log.free_dropped()
         ready = Ready(
             tuple(state.messages),
             save,
@@ -429,16 +429,16 @@ class Core:
 def quiet_ticks(state: State) -> int:
     """After how many ticks, one at least, something happens if nothing comes in till then."""
     if state.role is Role.LEADER:
-        due = _leads_quietly_for(state)
+        due = _leader_quiet_ticks(state)
     else:
         due = state.election_deadline - state.election_elapsed
     return max(due, 1)
 
 
-def _leads_quietly_for(state: State) -> int:
+def _leader_quiet_ticks(state: State) -> int:
     reads = state.reads
-    is_patient = reads.checking and reads.witnesses is not None  # else everybody was asked
-    if is_patient or state.transfer is not None or state.membership.heirs:
+    awaits_witnesses = reads.checking and reads.witnesses is not None  # else everybody was asked
+    if awaits_witnesses or state.transfer is not None or state.membership.heirs:
         return 1
     commit = state.log.commit
     for progress in state.progress.values():

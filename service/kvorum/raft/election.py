@@ -20,7 +20,7 @@ from kvorum.raft.types import ORIGIN, HardState, NodeId, Role, Term
 # --- asking --------------------------------------------------------------------------
 
 
-def on_silence(state: State) -> None:
+def on_election_timeout(state: State) -> None:
     """No leader was heard for the election timeout."""
     if state.may_campaign():
         pre_campaign(state)
@@ -43,8 +43,8 @@ def pre_campaign(state: State) -> None:
     state.leader = None
     state.votes = {}
     state.restart_election_timer()
-    state.tell(EventKind.PRE_CAMPAIGN)
-    for peer in state.electors:
+    state.emit(EventKind.PRE_CAMPAIGN)
+    for peer in state.voting_peers:
         state.send(
             RequestVote(
                 to=peer,
@@ -54,7 +54,7 @@ def pre_campaign(state: State) -> None:
                 pre=True,
             )
         )
-    _count(state, state.node, granted=True)
+    _count_vote(state, state.node, granted=True)
 
 
 def campaign(state: State, *, transfer: bool = False) -> None:
@@ -70,8 +70,8 @@ def campaign(state: State, *, transfer: bool = False) -> None:
     state.votes, state.earlier_votes = {}, {}
     state.has_deferred = False
     state.restart_election_timer(is_contested=True)
-    state.tell(EventKind.CAMPAIGN, is_transfer=transfer)
-    for peer in state.electors:
+    state.emit(EventKind.CAMPAIGN, is_transfer=transfer)
+    for peer in state.voting_peers:
         state.send_after_sync(
             RequestVote(
                 to=peer,
@@ -91,13 +91,13 @@ def on_durable(state: State, hard_state: HardState) -> None:
     if was_persisting_vote and was_slow:
         state.restart_election_timer(is_contested=True)
     if state.role is Role.CANDIDATE and state.durable.term == state.term:
-        _count(state, state.node, granted=True)
+        _count_vote(state, state.node, granted=True)
 
 
 def on_vote(state: State, response: VoteResponse) -> None:
     """An answer of our term, or a pre-vote for the next one; many come too late to matter."""
     if state.role is Role.PRE_CANDIDATE and state.earlier_votes and not response.pre:
-        _count_late(state, response)
+        _count_late_vote(state, response)
         return
     if state.role is not (Role.PRE_CANDIDATE if response.pre else Role.CANDIDATE):
         return
@@ -105,10 +105,10 @@ def on_vote(state: State, response: VoteResponse) -> None:
         return  # granted to an earlier campaign of ours
     if response.pre and state.is_contested:
         return  # this node has deferred to another pre-candidate since it asked
-    _count(state, response.sender, granted=response.granted)
+    _count_vote(state, response.sender, granted=response.granted)
 
 
-def _count_late(state: State, response: VoteResponse) -> None:
+def _count_late_vote(state: State, response: VoteResponse) -> None:
     """Count a vote that arrives after the campaign timed out.
 
     A pre-vote changes neither the term nor the log, so this node is still the candidate that the
@@ -116,10 +116,10 @@ def _count_late(state: State, response: VoteResponse) -> None:
     """
     state.earlier_votes[response.sender] = response.granted
     if election_result(state.membership, state.earlier_votes) is VoteResult.WON:
-        replication.lead(state)
+        replication.become_leader(state)
 
 
-def _count(state: State, voter: NodeId, *, granted: bool) -> None:
+def _count_vote(state: State, voter: NodeId, *, granted: bool) -> None:
     """One more vote in the running campaign: a won pre-vote starts the real one (§9.6)."""
     state.votes[voter] = granted
     result = election_result(state.membership, state.votes)
@@ -128,9 +128,9 @@ def _count(state: State, voter: NodeId, *, granted: bool) -> None:
     elif result is VoteResult.WON and state.role is Role.PRE_CANDIDATE:
         campaign(state)
     elif result is VoteResult.WON:
-        replication.lead(state)
+        replication.become_leader(state)
     elif state.role is Role.CANDIDATE and _is_split(state):
-        state.hasten_next_campaign()
+        state.shorten_election_timeout()
 
 
 def _is_split(state: State) -> bool:
@@ -141,7 +141,7 @@ def _is_split(state: State) -> bool:
 # --- answering -----------------------------------------------------------------------
 
 
-def hears_a_leader(state: State) -> bool:
+def has_live_leader(state: State) -> bool:
     """A live leader was heard within the minimum timeout: votes are refused (§4.2.3).
 
     Without this a node that lost touch could depose a leader that all others hear.
@@ -166,7 +166,7 @@ def has_no_term_or_entry(state: State) -> bool:
     return not state.term and state.log.last == ORIGIN
 
 
-def why_not(state: State, request: RequestVote) -> str:
+def check_vote(state: State, request: RequestVote) -> str:
     """One vote per term (§3.4), only for a log at least as up to date (§3.6.1); "" grants it."""
     if request.pre and request.term <= state.term:
         return "its term is old"
@@ -192,13 +192,13 @@ def _awaits_result(state: State) -> bool:
     )
 
 
-def answer_vote(state: State, request: RequestVote, refusal: str) -> None:
-    """Grant unless there is a ``refusal``; a vote leaves once the disk remembers it (§3.8)."""
-    granted, what = not refusal, "pre-vote" if request.pre else "vote"
+def respond_to_vote(state: State, request: RequestVote, reason: str) -> None:
+    """Grant unless there is a ``reason``; a vote leaves once the disk remembers it (§3.8)."""
+    granted, what = not reason, "pre-vote" if request.pre else "vote"
     if granted:
-        state.tell(EventKind.VOTE, request.sender, what)
+        state.emit(EventKind.VOTE, request.sender, what)
     else:
-        state.tell(EventKind.REFUSE_VOTE, request.sender, f"{what}: {refusal}")
+        state.emit(EventKind.REFUSE_VOTE, request.sender, f"{what}: {reason}")
     if granted and not request.pre:
         state.vote = request.sender
         state.role, state.votes = Role.FOLLOWER, {}  # whoever helps another stops running
@@ -208,7 +208,7 @@ def answer_vote(state: State, request: RequestVote, refusal: str) -> None:
     response = VoteResponse(
         to=request.sender,
         sender=state.node,
-        # A granted pre-vote speaks of the term asked for; a refusal of our own.
+        # A granted pre-vote speaks of the term asked for; a reason of our own.
         term=request.term if granted else state.term,
         granted=granted,
         pre=request.pre,
@@ -219,7 +219,7 @@ def answer_vote(state: State, request: RequestVote, refusal: str) -> None:
     else:
         state.send_after_sync(response)
     if state.role is Role.CANDIDATE and request.term == state.term and not request.pre:
-        _count(state, request.sender, granted=False)  # it votes for itself
+        _count_vote(state, request.sender, granted=False)  # it votes for itself
 
 
 def _defer_to(state: State, request: RequestVote) -> None:

@@ -48,16 +48,16 @@ class RaftLog:
 
     def _set_base(self, base: EntryId) -> None:
         self.base = base
-        self._gone = base.index  # how many entries: the distance of index and position
+        self._offset = base.index  # how many entries: the distance of index and position
 
     @property
     def first_index(self) -> Index:
         """Of the first entry that is here, or would be."""
-        return Index(self._gone + 1)
+        return Index(self._offset + 1)
 
     @property
     def last_index(self) -> Index:
-        return Index(self._gone + len(self._entries))
+        return Index(self._offset + len(self._entries))
 
     @property
     def last(self) -> EntryId:
@@ -65,7 +65,7 @@ class RaftLog:
 
     def term_at(self, index: Index) -> Term | None:
         """Term of an entry; that of ``base`` is known too; None if there is no such entry."""
-        at = index - self._gone
+        at = index - self._offset
         if at > 0:
             return self._entries[at - 1].term if at <= len(self._entries) else None
         return None if at else self.base.term
@@ -76,7 +76,7 @@ class RaftLog:
 
     def slice(self, first: Index, bytes_max: int) -> tuple[Entry, ...]:
         """Entries from ``first`` on: at least one if there is one, then up to ``bytes_max``."""
-        begin = first - 1 - self._gone
+        begin = first - 1 - self._offset
         assert begin >= 0, "those before are gone"
         end, size = begin, 0
         while end < len(self._entries):
@@ -88,12 +88,12 @@ class RaftLog:
 
     def page(self, first: Index, limit: int) -> Sequence[Entry]:
         """At most ``limit`` of the entries here from ``first`` on."""
-        begin = max(first - 1 - self._gone, 0)
+        begin = max(first - 1 - self._offset, 0)
         return self._entries[begin : begin + limit]
 
     def size_bytes(self, first: Index) -> int:
         """Data of the entries here from ``first`` on."""
-        begin = max(first - 1 - self._gone, 0)
+        begin = max(first - 1 - self._offset, 0)
         return sum(len(entry.data) for entry in self._entries[begin:])
 
     # --- changing it -----------------------------------------------------------------
@@ -111,7 +111,7 @@ class RaftLog:
         delayed message cannot remove what a later one brought. Returns the index
         of the first entry removed, None if none was.
         """
-        begin = prev - self._gone
+        begin = prev - self._offset
         assert begin >= 0, "what was compacted is not replaced"
         for offset, entry in enumerate(entries):
             at = begin + offset
@@ -139,7 +139,7 @@ class RaftLog:
         assert index <= min(self.applied, self.stable), "only what is done with may go"
         term = self.term_at(index)
         assert term is not None, "it is gone already"
-        count = index - self._gone
+        count = index - self._offset
         dropped = self._entries[:count]
         self.memory_bytes -= memory_of(dropped)
         self._dropped += dropped
@@ -155,7 +155,7 @@ class RaftLog:
         self._set_base(base)
         self.commit = self.applied = self.stable = base.index
 
-    def give_back(self) -> None:
+    def free_dropped(self) -> None:
         """Free some of the memory of what was dropped: all of it at once would be a pause."""
         if self._dropped:
             del self._dropped[-FREED_MAX:]
@@ -171,7 +171,7 @@ class RaftLog:
         if term is None:
             return EntryId(Term(0), Index(self.last_index + 1))
         first = bisect_left(self._entries, term, key=_term_of)
-        return EntryId(term, Index(self._gone + first + 1))
+        return EntryId(term, Index(self._offset + first + 1))
 
     def next_to_try(self, conflict: EntryId) -> Index:
         """Where a leader should probe next, given a follower's conflict.
@@ -180,7 +180,7 @@ class RaftLog:
         """
         if not conflict.term:
             return conflict.index  # their log is too short: its end
-        end = Index(self._gone + bisect_right(self._entries, conflict.term, key=_term_of))
+        end = Index(self._offset + bisect_right(self._entries, conflict.term, key=_term_of))
         if self.term_at(end) == conflict.term:
             return Index(end + 1)  # our last entry of that term may agree with theirs
         # All of ours after ``end`` are of later terms than anything theirs up to there.
@@ -202,12 +202,12 @@ class RaftLog:
 
         At most ``limit``, and those after the first only within ``bytes_max``.
         """
-        begin = end = self.applied - self._gone
-        commit, size = self.commit - self._gone, 0
+        begin = end = self.applied - self._offset
+        commit, size = self.commit - self._offset, 0
         while end < min(commit, begin + limit):
             size += len(self._entries[end].data)
             if size > bytes_max and end > begin:
                 break
             end += 1
-        self.applied = Index(self._gone + end)
+        self.applied = Index(self._offset + end)
         return tuple(self._entries[begin:end])

@@ -33,7 +33,7 @@ def new_member_id(address: str, index: Index) -> NodeId:
     return NodeId(f"{address}#{index:x}")
 
 
-def index_of_birth(node: NodeId) -> Index:
+def added_at_index(node: NodeId) -> Index:
     """Of the entry that added a member; 0 for those that were there from the beginning."""
     return Index(int(node.partition("#")[2] or "0", 16))
 
@@ -80,7 +80,7 @@ class Membership(Struct, frozen=True, forbid_unknown_fields=True):
         return "; ".join(f"{role} {', '.join(ids)}" for role, ids in asdict(self).items() if ids)
 
 
-NOBODY = Membership(())
+EMPTY_MEMBERSHIP = Membership(())
 """What a node knows that was told to join: it waits for a leader's log or snapshot."""
 
 
@@ -111,17 +111,17 @@ class Replace(Struct, frozen=True, tag="replace", forbid_unknown_fields=True):
 Change = AddLearner | Promote | Remove | Replace
 
 
-class ChangeRefused(Exception):
-    """A change that makes no sense in the present membership; the message says why."""
+class ChangeRejected(Exception):
+    """A change that makes no sense in the present membership; the message says reason."""
 
 
 def begin(membership: Membership, change: Change, index: Index) -> Membership:
     """The membership that entry ``index`` puts in force: joint if voters change.
 
-    Raises :class:`ChangeRefused`.
+    Raises :class:`ChangeRejected`.
     """
     if membership.is_joint:
-        raise ChangeRefused("a change of the membership is under way; wait until it is complete")
+        raise ChangeRejected("a change of the membership is under way; wait until it is complete")
     match change:
         case AddLearner(address):
             return _add(membership, address, index)
@@ -144,16 +144,16 @@ def leave_joint(membership: Membership) -> Membership:
 def _add(membership: Membership, address: str, index: Index) -> Membership:
     taken = membership.at_address(address)
     if taken is not None:
-        raise ChangeRefused(f"{address} is the address of member {taken} already")
+        raise ChangeRejected(f"{address} is the address of member {taken} already")
     learner = new_member_id(address, index)
     return replace(membership, learners=(*membership.learners, learner))
 
 
 def _promote(membership: Membership, node: NodeId) -> Membership:
     if node in membership.voters:
-        raise ChangeRefused(f"{node} is a voter already")
+        raise ChangeRejected(f"{node} is a voter already")
     if node not in membership.learners:
-        raise ChangeRefused(f"{node} is no member; add it first")
+        raise ChangeRejected(f"{node} is no member; add it first")
     return Membership(
         voters=(*membership.voters, node),
         outgoing=membership.voters,
@@ -170,9 +170,9 @@ def _remove(membership: Membership, node: NodeId) -> Membership:
             heirs=_without(membership.heirs, node),
         )
     if node not in membership.voters:
-        raise ChangeRefused(f"{node} is no member")
+        raise ChangeRejected(f"{node} is no member")
     if len(membership.voters) == 1:
-        raise ChangeRefused(f"{node} is the last voter: without it nothing could be decided")
+        raise ChangeRejected(f"{node} is the last voter: without it nothing could be decided")
     voters = _without(membership.voters, node)
     return replace(membership, voters=voters, outgoing=membership.voters)
 
@@ -229,7 +229,7 @@ def decode_change(data: bytes) -> Change:
 # The memberships that a log holds, each with the entry from which on it is in force (§4.1).
 
 
-class Memberships:
+class MembershipHistory:
     """In the order of the log; the first one is in force at the log's base."""
 
     def __init__(self, base: Index, membership: Membership, entries: Iterable[Entry]) -> None:
@@ -302,29 +302,29 @@ def committed_index(match: Sequence[Index]) -> Index:
     return sorted(match, reverse=True)[len(match) // 2]
 
 
-class Electorate(Struct, frozen=True):
+class Quorum(Struct, frozen=True):
     """One set of voters as a leader counts it; itself only if it belongs to it (§4.2.2)."""
 
     others: tuple[NodeId, ...]
-    with_us: bool
+    includes_self: bool
     needed: int
 
 
-def electorates_of(membership: Membership, node: NodeId) -> tuple[Electorate, ...]:
+def quorums_of(membership: Membership, node: NodeId) -> tuple[Quorum, ...]:
     """What ``node`` must count to decide anything: a majority of each."""
     return tuple(
-        Electorate(
+        Quorum(
             tuple(voter for voter in voters if voter != node), node in voters, majority(len(voters))
         )
         for voters in membership.majorities
     )
 
 
-def is_majority(electorates: Sequence[Electorate], agrees: Callable[[NodeId], bool]) -> bool:
-    """Whether enough of every electorate agree; a voter agrees with itself."""
+def is_majority(quorums: Sequence[Quorum], agrees: Callable[[NodeId], bool]) -> bool:
+    """Whether enough of every quorum agree; a voter agrees with itself."""
     return all(
-        electorate.with_us + sum(map(agrees, electorate.others)) >= electorate.needed
-        for electorate in electorates
+        quorum.includes_self + sum(map(agrees, quorum.others)) >= quorum.needed
+        for quorum in quorums
     )
 
 
@@ -337,13 +337,13 @@ class VoteResult(StrEnum):
 def election_result(membership: Membership, votes: Mapping[NodeId, bool]) -> VoteResult:
     """Won or lost as soon as the voters still silent cannot change it (§3.4)."""
 
-    def is_won(*, if_silent: bool) -> bool:
+    def is_won(*, if_missing: bool) -> bool:
         """By every majority (§4.3), if those that are silent would all answer so."""
         return all(
-            sum(votes.get(voter, if_silent) for voter in voters) >= majority(len(voters))
+            sum(votes.get(voter, if_missing) for voter in voters) >= majority(len(voters))
             for voters in membership.majorities
         )
 
-    if is_won(if_silent=False):
+    if is_won(if_missing=False):
         return VoteResult.WON
-    return VoteResult.PENDING if is_won(if_silent=True) else VoteResult.LOST
+    return VoteResult.PENDING if is_won(if_missing=True) else VoteResult.LOST

@@ -110,7 +110,7 @@ class Propose(Struct, frozen=True, gc=False, kw_only=True):
 class ProposeResponse(Struct, frozen=True, gc=False, kw_only=True):
     """Leader → follower: where it was appended, or None: it was not.
 
-    ``refusal`` tells people why a change of the membership makes no sense; without
+    ``refusal`` tells people reason a change of the membership makes no sense; without
     one, whatever was refused may be proposed again.
     """
 
@@ -286,7 +286,7 @@ class EventKind(StrEnum):
 
 
 class Event(Struct, frozen=True, gc=False):
-    """Something worth telling: ``node`` is the other party, ``why`` is for people.
+    """Something worth telling: ``node`` is the other party, ``reason`` is for people.
 
     ``is_transfer``: of a campaign that the leader asked for (§3.10).
     """
@@ -294,7 +294,7 @@ class Event(Struct, frozen=True, gc=False):
     kind: EventKind
     term: Term
     node: NodeId | None = None
-    why: str = ""
+    reason: str = ""
     is_transfer: bool = False
 
 

@@ -33,14 +33,14 @@ class Progress:
         "_inflight_bytes",
         "_inflight_bytes_max",
         "_inflight_max",
-        "asked_again",
-        "asked_offset",
-        "asked_ticks",
         "awaits",
+        "chunk_offset",
         "chunk_parts",
+        "chunk_ticks",
         "commit_sent",
         "due",
-        "has_answered",
+        "has_responded",
+        "is_resent",
         "match",
         "next",
         "recent_active",
@@ -59,16 +59,16 @@ class Progress:
         self.waiting = False  # a probe is out
         self.due = True  # a heartbeat must go out even if there is nothing to say
         self.recent_active = True  # heard from since the last quorum check (§6.2)
-        self.has_answered = False  # heard from at all
+        self.has_responded = False  # heard from at all
         self.silent_ticks = 0  # since it was heard, or this began
         self.commit_sent = Index(0)
         self.awaits = Index(0)  # clients there wait for this index, of a proposal or of a read
         self.round_sent = 0
         self.round_acked = 0
         self.snapshot: Snapshot | None = None  # what it is being sent
-        self.asked_offset = 0  # where the chunk begins that was asked for last
-        self.asked_ticks = 0  # and how long ago that was
-        self.asked_again = False  # because no answer came
+        self.chunk_offset = 0  # where the chunk begins that was asked for last
+        self.chunk_ticks = 0  # and how long ago that was
+        self.is_resent = False  # because no answer came
         self.chunk_parts = 1  # of the size that a chunk has at least
         self._contradictions = 0  # since its last acknowledgement
         self._expected = self._expected_next = Index(next_index - 1)  # ends of the leader's log
@@ -79,14 +79,14 @@ class Progress:
 
     # --- whether it lives --------------------------------------------------------------
 
-    def heard(self) -> None:
+    def mark_active(self) -> None:
         """It answered something in this term."""
         self.recent_active = True
-        self.has_answered = True
+        self.has_responded = True
         self.silent_ticks = 0
 
-    def is_active(self, patience_ticks: int) -> bool:
-        return self.has_answered and self.silent_ticks < patience_ticks
+    def is_active(self, timeout_ticks: int) -> bool:
+        return self.has_responded and self.silent_ticks < timeout_ticks
 
     # --- entries -----------------------------------------------------------------------
 
@@ -138,7 +138,7 @@ class Progress:
         self.match = match
         return True
 
-    def is_stale_refusal(self, rejected: Index) -> bool:
+    def is_stale_rejection(self, rejected: Index) -> bool:
         """A refusal that says nothing new: delayed, or overtaken by an answer."""
         if self.state is ProgressState.SNAPSHOT:
             return True  # nothing that could be refused was sent since
@@ -146,14 +146,14 @@ class Progress:
             return rejected != self.next - 1
         return rejected <= self.match or rejected >= self.next
 
-    def refused(self, next_index: Index) -> None:
+    def rejected(self, next_index: Index) -> None:
         """Start over from ``next_index``, one message at a time."""
         self.next = max(Index(self.match + 1), next_index)
         self.state = ProgressState.PROBE
         self.waiting = False
-        self._forget_inflight()
+        self._reset_inflight()
 
-    def _forget_inflight(self) -> None:
+    def _reset_inflight(self) -> None:
         self._inflight.clear()
         self._inflight_bytes = 0
 
@@ -167,7 +167,7 @@ class Progress:
             self._contradictions += 1
         return self._contradictions >= CONTRADICTIONS_MAX
 
-    def forget(self) -> None:
+    def reset_match(self) -> None:
         """Nothing that the follower ever acknowledged counts: it gets everything again."""
         self.match = Index(0)
         self._contradictions = 0
@@ -183,11 +183,11 @@ class Progress:
         """From its first byte on; the follower says if it has some already. None: it waits."""
         self.state = ProgressState.SNAPSHOT
         self.snapshot = snapshot
-        self.asked_offset = self.asked_ticks = 0
-        self.asked_again, self.chunk_parts = False, 1
-        self._forget_inflight()
+        self.chunk_offset = self.chunk_ticks = 0
+        self.is_resent, self.chunk_parts = False, 1
+        self._reset_inflight()
 
-    def has_bytes(self, offset: int) -> bool:
+    def chunk_acknowledged(self, offset: int) -> bool:
         """The follower has that many of the snapshot; true if it should get the next ones now.
 
         An answer that brings nothing new counts only after an answer was missing: it may be
@@ -195,19 +195,19 @@ class Progress:
         the acknowledgement of the last entry is what remains to come.
         """
         assert self.snapshot is not None, "asked only while one is being sent"
-        if offset <= self.asked_offset and not self.asked_again:
+        if offset <= self.chunk_offset and not self.is_resent:
             return False
-        self.asked_offset, self.asked_ticks, self.asked_again = offset, 0, False
+        self.chunk_offset, self.chunk_ticks, self.is_resent = offset, 0, False
         return offset < self.snapshot.size_bytes
 
-    def must_ask_again(self, patience_ticks: int) -> bool:
+    def should_resend_chunk(self, timeout_ticks: int) -> bool:
         """Whether an answer is missing although the follower was heard since."""
-        if self.asked_ticks < patience_ticks or self.silent_ticks >= self.asked_ticks:
+        if self.chunk_ticks < timeout_ticks or self.silent_ticks >= self.chunk_ticks:
             return False
-        self.asked_ticks, self.asked_again, self.chunk_parts = 0, True, 1
+        self.chunk_ticks, self.is_resent, self.chunk_parts = 0, True, 1
         return True
 
-    def fit_chunk(self, took_ticks: int, wanted_ticks: int) -> None:
+    def adjust_chunk_size(self, took_ticks: int, wanted_ticks: int) -> None:
         """The next chunk and its answer should take about so long: heartbeats wait behind it."""
         if took_ticks <= wanted_ticks:
             self.chunk_parts = min(self.chunk_parts + 1, CHUNK_PARTS_MAX)

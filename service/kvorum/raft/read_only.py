@@ -14,13 +14,13 @@ from kvorum.raft.membership import is_majority
 from kvorum.raft.messages import ReadIndex
 from kvorum.raft.state import ReadRequest, State
 
-PATIENCE_TICKS = 2
+WITNESS_TIMEOUT_TICKS = 2
 """So that at least one whole tick has passed since a round began."""
 
 
 def begin(state: State) -> None:
     """Open a round for the reads that wait, unless one is out."""
-    if state.knows_commit and state.reads.begin(state.log.commit):
+    if state.has_committed_in_term and state.reads.begin(state.log.commit):
         confirm(state)  # with a single voter there is nobody to ask
 
 
@@ -28,7 +28,7 @@ def tick(state: State) -> None:
     reads = state.reads
     if reads.checking:
         reads.waited_ticks += 1
-        if reads.waited_ticks >= PATIENCE_TICKS:
+        if reads.waited_ticks >= WITNESS_TIMEOUT_TICKS:
             reads.witnesses = None
 
 
@@ -42,33 +42,33 @@ def confirm(state: State) -> None:
     if not reads.checking:
         return
     progress = state.progress
-    if not is_majority(state.electorates, lambda v: progress[v].round_acked >= reads.round):
+    if not is_majority(state.quorums, lambda v: progress[v].round_acked >= reads.round):
         return
     if reads.witnesses is None:
-        first = (peer for peer in state.electors if progress[peer].round_acked == reads.round)
+        first = (peer for peer in state.voting_peers if progress[peer].round_acked == reads.round)
         reads.witnesses = frozenset(first)
     index, requests = reads.confirm()
     for request in requests:
-        state.answer_read(request, index)
+        state.respond_to_read(request, index)
 
 
 def on_read_index(state: State, read: ReadIndex) -> None:
     """A member asks for reads of its own."""
     request = ReadRequest(read.sender, read.ticket)
     if read.sender not in state.progress:
-        state.answer_read(request, None)
-    elif _confirms_by_itself(state, read) and state.knows_commit:
-        state.answer_read(request, state.log.commit)
+        state.respond_to_read(request, None)
+    elif _sender_completes_quorum(state, read) and state.has_committed_in_term:
+        state.respond_to_read(request, state.log.commit)
     else:
         state.reads.add(request)
 
 
-def _confirms_by_itself(state: State, read: ReadIndex) -> bool:
+def _sender_completes_quorum(state: State, read: ReadIndex) -> bool:
     """Whether its sender and this node are all that a round could ask for.
 
     Both were in this term after the reads had arrived, so no majority had elected a later
     leader by then, and whatever was committed by then is committed here.
     """
     return read.term == state.term and is_majority(
-        state.electorates, lambda voter: voter == read.sender
+        state.quorums, lambda voter: voter == read.sender
     )

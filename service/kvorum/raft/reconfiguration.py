@@ -7,17 +7,17 @@ is refused with a reason; what was accepted is carried through by whoever leads.
 from kvorum.raft import transfer
 from kvorum.raft.membership import (
     Change,
-    ChangeRefused,
+    ChangeRejected,
     Membership,
     Promote,
     Replace,
     begin,
     decode_change,
-    electorates_of,
     encode_change,
     encode_membership,
     is_majority,
     leave_joint,
+    quorums_of,
 )
 from kvorum.raft.progress import Progress
 from kvorum.raft.state import State
@@ -28,28 +28,28 @@ PROMOTE_LAG_MAX = 100
 
 
 def propose(state: State, data: bytes) -> tuple[EntryId | None, str]:
-    """Append the membership that a change leads to; else why it is refused.
+    """Append the membership that a change leads to; else reason it is refused.
 
     Without a reason the change may be proposed again: leadership is new.
     """
-    if not state.knows_commit:
+    if not state.has_committed_in_term:
         return None, ""
     try:
-        membership = _resulting(state, decode_change(data))
-    except (ChangeRefused, ValueError) as refused:
-        return None, str(refused)
+        membership = _validate_change(state, decode_change(data))
+    except (ChangeRejected, ValueError) as error:
+        return None, str(error)
     return state.append_entry(EntryKind.MEMBERSHIP, encode_membership(membership)), ""
 
 
-def _resulting(state: State, change: Change) -> Membership:
-    if state.next_decision is not None:
-        raise ChangeRefused("a change of the membership is under way; wait until it is complete")
+def _validate_change(state: State, change: Change) -> Membership:
+    if state.pending_change_index is not None:
+        raise ChangeRejected("a change of the membership is under way; wait until it is complete")
     membership = begin(state.membership, change, Index(state.log.last_index + 1))
     if isinstance(change, Promote):
         _require_caught_up(state, change.node)
         _require_introduction(state, change.node)
     elif isinstance(change, Replace):
-        _require_silence(state, change.node)
+        _require_inactive(state, change.node)
     _require_majorities(state, membership)
     return membership
 
@@ -58,9 +58,9 @@ def _require_caught_up(state: State, learner: NodeId) -> None:
     """A voter that lacks much of the log would hold up every decision that needs it (§4.2.1)."""
     progress = state.progress[learner]
     if not progress.is_active(state.options.election_ticks_max):
-        raise ChangeRefused(f"{learner} does not answer; it can be promoted once it does")
+        raise ChangeRejected(f"{learner} does not answer; it can be promoted once it does")
     if not _is_caught_up(state, progress):
-        raise ChangeRefused(
+        raise ChangeRejected(
             f"{learner} has not caught up: it holds the log up to index {progress.match} "
             f"of {state.log.last_index}; try again later"
         )
@@ -77,19 +77,19 @@ def _require_introduction(state: State, learner: NodeId) -> None:
     An empty data directory may take the id of a learner; of a voter it would forget the votes.
     """
     if not state.is_introduced(learner):
-        raise ChangeRefused(
+        raise ChangeRejected(
             f"{learner} has not introduced itself yet; it does so as soon as it runs and reaches "
             "the leader"
         )
 
 
-def _require_silence(state: State, node: NodeId) -> None:
+def _require_inactive(state: State, node: NodeId) -> None:
     """Whoever answers has its disk."""
-    progress, patience = state.progress.get(node), state.options.election_ticks_max
-    if progress is None or progress.is_active(patience):
-        raise ChangeRefused(f"{node} is running: it has not lost its disk")
-    if progress.silent_ticks < patience:
-        raise ChangeRefused(f"{node} may be running; try again in a moment")
+    progress, timeout = state.progress.get(node), state.options.election_ticks_max
+    if progress is None or progress.is_active(timeout):
+        raise ChangeRejected(f"{node} is running: it has not lost its disk")
+    if progress.silent_ticks < timeout:
+        raise ChangeRejected(f"{node} may be running; try again in a moment")
 
 
 def _require_majorities(state: State, membership: Membership) -> None:
@@ -98,17 +98,19 @@ def _require_majorities(state: State, membership: Membership) -> None:
     One that needs voters which lack much of the log would, too, until they have caught up. If
     decisions wait for as many of them already, the change does no harm.
     """
-    patience = state.options.election_ticks_max
+    timeout = state.options.election_ticks_max
 
     def is_active(node: NodeId) -> bool:
-        return node in state.progress and state.progress[node].is_active(patience)
+        return node in state.progress and state.progress[node].is_active(timeout)
 
     def is_ready(node: NodeId) -> bool:
         return is_active(node) and _is_caught_up(state, state.progress[node])
 
-    electorates = electorates_of(membership, state.node)  # the incoming one, then the present one
-    awaited = [each.needed - each.with_us - sum(map(is_ready, each.others)) for each in electorates]
-    if not is_majority(electorates, is_active) or awaited[0] > max(awaited[-1], 0):
+    quorums = quorums_of(membership, state.node)  # the incoming one, then the present one
+    awaited = [
+        each.needed - each.includes_self - sum(map(is_ready, each.others)) for each in quorums
+    ]
+    if not is_majority(quorums, is_active) or awaited[0] > max(awaited[-1], 0):
         voters = dict.fromkeys(voter for voters in membership.majorities for voter in voters)
         missing = [v for v in voters if v != state.node and not is_ready(v)]
         what = (
@@ -116,7 +118,7 @@ def _require_majorities(state: State, membership: Membership) -> None:
             if len(missing) == 1
             else "do not answer or have not caught up"
         )
-        raise ChangeRefused(
+        raise ChangeRejected(
             f"no majority could decide this change now: {', '.join(missing)} {what}"
         )
 
@@ -126,7 +128,7 @@ def _require_majorities(state: State, membership: Membership) -> None:
 
 def proceed(state: State) -> None:
     """The commit index moved: the next step of a change may be due."""
-    if state.next_decision is not None:
+    if state.pending_change_index is not None:
         return
     if state.membership.is_joint:
         final = leave_joint(state.membership)

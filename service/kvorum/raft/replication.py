@@ -6,7 +6,7 @@ commit index and the read round (:mod:`kvorum.raft.read_only`) together.
 """
 
 from kvorum.raft import compaction, read_only, reconfiguration, transfer
-from kvorum.raft.membership import Electorate, committed_index, is_majority
+from kvorum.raft.membership import Quorum, committed_index, is_majority
 from kvorum.raft.messages import AppendEntries, AppendResponse, EventKind, InstallSnapshot, Snapshot
 from kvorum.raft.progress import Progress, ProgressState
 from kvorum.raft.state import ReadQueue, State
@@ -14,11 +14,11 @@ from kvorum.raft.types import ORIGIN, Entry, EntryId, EntryKind, Index, NodeId, 
 
 # --- replication
 
-SMALL_PARTS = 512
+SMALL_ENTRY_FRACTION = 512
 """An entry is small if so many of them fit into what may wait."""
 
 
-def lead(state: State) -> None:
+def become_leader(state: State) -> None:
     """Won: begin the term with a no-op, which lets older entries commit (§3.6.2)."""
     state.role = Role.LEADER
     state.leader = state.node
@@ -27,12 +27,12 @@ def lead(state: State) -> None:
     state.heartbeat_elapsed = state.lag_check_elapsed = 0
     state.reads = ReadQueue()
     state.refresh_progress()
-    state.tell(EventKind.LEADER)
+    state.emit(EventKind.LEADER)
     state.append_entry(EntryKind.NOOP, b"")
 
 
 def propose(state: State, data: bytes, kind: EntryKind) -> tuple[EntryId | None, str]:
-    """Append an entry, or the membership that a change leads to; else None, and perhaps why.
+    """Append an entry, or the membership that a change leads to; else None, and perhaps reason.
 
     Nothing is taken while leadership is handed over, or while too much waits for a majority or for
     our own disk: a majority of others decides without that, and needs it as soon as one of them is
@@ -45,7 +45,7 @@ def propose(state: State, data: bytes, kind: EntryKind) -> tuple[EntryId | None,
         return reconfiguration.propose(state, data)
     waiting_from = Index(min(state.log.commit, state.log.stable) + 1)
     bytes_max = state.options.uncommitted_bytes_max
-    if len(data) <= bytes_max // SMALL_PARTS:
+    if len(data) <= bytes_max // SMALL_ENTRY_FRACTION:
         bytes_max *= 2
     if state.log.size_bytes(waiting_from) >= bytes_max:
         return None, ""
@@ -53,13 +53,13 @@ def propose(state: State, data: bytes, kind: EntryKind) -> tuple[EntryId | None,
 
 
 def tick(state: State) -> None:
-    """Heartbeats at their interval; patience with those who do not answer."""
+    """Heartbeats at their interval; timeout with those who do not answer."""
     state.heartbeat_elapsed += 1
     if state.heartbeat_elapsed >= state.options.heartbeat_ticks:
         state.heartbeat_elapsed = 0
         heartbeat(state)
     elif state.log.commit == state.log.last_index:
-        spread_commit(state)
+        broadcast_commit(state)
     read_only.tick(state)
     timeout = state.options.election_ticks_max + state.delays.silence_ticks
     state.lag_check_elapsed += 1
@@ -130,7 +130,7 @@ def _send_append(
             to=peer,
             sender=state.node,
             term=state.term,
-            prev=_before(state, progress),
+            prev=_prev_entry(state, progress),
             entries=entries,
             commit=state.log.commit,
             round=state.reads.round,
@@ -138,7 +138,7 @@ def _send_append(
     )
 
 
-def _before(state: State, progress: Progress) -> EntryId:
+def _prev_entry(state: State, progress: Progress) -> EntryId:
     """What precedes the next entry; with a snapshot under way, what every log begins with.
 
     That makes a heartbeat which any follower accepts, and learns nothing new from.
@@ -151,7 +151,7 @@ def _before(state: State, progress: Progress) -> EntryId:
     return EntryId(term, prev)
 
 
-def spread_commit(state: State) -> None:
+def broadcast_commit(state: State) -> None:
     """Tell those who have not heard it yet how far the log is committed.
 
     Followers learn it from the next append for free, and at once if a client of
@@ -182,14 +182,14 @@ def on_append_response(state: State, response: AppendResponse) -> None:
     progress = state.progress[response.sender]
     if response.match > state.log.last_index or response.round > state.reads.round:
         return  # acknowledges what this leader never sent
-    progress.heard()
+    progress.mark_active()
     if response.round > progress.round_acked:
         progress.round_acked = response.round
         read_only.confirm(state)
     if response.success:
         _on_accepted(state, progress, response.match)
     elif response.conflict:
-        _on_refused(state, progress, response, response.conflict)
+        _on_rejected(state, progress, response, response.conflict)
 
 
 def _on_accepted(state: State, progress: Progress, match: Index) -> None:
@@ -199,39 +199,39 @@ def _on_accepted(state: State, progress: Progress, match: Index) -> None:
         advance_commit(state)
 
 
-def _on_refused(
+def _on_rejected(
     state: State, progress: Progress, response: AppendResponse, conflict: EntryId
 ) -> None:
     if progress.is_below_acknowledged(conflict):
-        state.tell(
+        state.emit(
             EventKind.LOST_ENTRIES,
             response.sender,
             f"it had acknowledged index {progress.match}",
         )
-        progress.forget()
-    if not progress.is_stale_refusal(response.rejected):
+        progress.reset_match()
+    if not progress.is_stale_rejection(response.rejected):
         retry = state.log.next_to_try(conflict)
-        progress.refused(min(retry, response.rejected))
+        progress.rejected(min(retry, response.rejected))
 
 
 def advance_commit(state: State) -> None:
     """Commit what every majority stores, if it is of our own term (§3.6.2, Figure 3.7)."""
     log = state.log
-    index = _stored(state, state.electorates[0])
-    for electorate in state.electorates[1:]:
-        index = min(index, _stored(state, electorate))
+    index = _quorum_match(state, state.quorums[0])
+    for quorum in state.quorums[1:]:
+        index = min(index, _quorum_match(state, quorum))
     if index > log.commit and log.term_at(index) == state.term:
         state.commit_to(index)
-        if state.membership.is_joint or not state.electorates[0].with_us:
+        if state.membership.is_joint or not state.quorums[0].includes_self:
             reconfiguration.proceed(state)
             read_only.confirm(state)  # with fewer voters enough may have answered already
 
 
-def _stored(state: State, electorate: Electorate) -> Index:
+def _quorum_match(state: State, quorum: Quorum) -> Index:
     """What its majority stores. Our own disk counts up to ``stable``, not to the log's end."""
     progress = state.progress
-    match = [progress[voter].match for voter in electorate.others]
-    if electorate.with_us:
+    match = [progress[voter].match for voter in quorum.others]
+    if quorum.includes_self:
         match.append(state.log.stable)
     return committed_index(match)
 
@@ -239,7 +239,7 @@ def _stored(state: State, electorate: Electorate) -> Index:
 def is_quorum_active(state: State) -> bool:
     """Has every majority been heard since the last call (§6.2)?"""
     progress = state.progress
-    is_active = is_majority(state.electorates, lambda voter: progress[voter].recent_active)
+    is_active = is_majority(state.quorums, lambda voter: progress[voter].recent_active)
     for one in progress.values():
         one.recent_active = False
     return is_active
@@ -256,20 +256,20 @@ def on_append_entries(state: State, append: AppendEntries) -> None:
     log = state.log
     skip = max(log.base.index - append.prev.index, 0)
     if not skip and not log.contains(append.prev):
-        _tell_conflict(state, append)
+        _reject_append(state, append)
         return
     # What a snapshot here covers is committed, hence the same in the leader's log.
     prev, entries = Index(append.prev.index + skip), append.entries[skip:]
     removed = state.splice_entries(prev, entries)
     if removed is not None:
-        state.tell(EventKind.TRUNCATE, append.sender, f"from index {removed}")
+        state.emit(EventKind.TRUNCATE, append.sender, f"from index {removed}")
     end = Index(prev + len(entries))
     state.commit_to(max(log.commit, min(append.commit, end)))
     match = end if entries else min(end, log.stable)
-    _accept(state, append.sender, match, append.round)
+    _acknowledge(state, append.sender, match, append.round)
 
 
-def _accept(state: State, leader: NodeId, match: Index, read_round: int = 0) -> None:
+def _acknowledge(state: State, leader: NodeId, match: Index, read_round: int = 0) -> None:
     """Acknowledge what is durable.
 
     A heartbeat is answered at once with what the disk holds already; entries are
@@ -285,10 +285,10 @@ def _accept(state: State, leader: NodeId, match: Index, read_round: int = 0) -> 
         state.send_after_sync(response)
 
 
-def _tell_conflict(state: State, append: AppendEntries) -> None:
+def _reject_append(state: State, append: AppendEntries) -> None:
     """The log does not hold ``prev``: say where the leader should look next (§3.5)."""
     conflict = state.log.conflict_at(append.prev)
-    state.tell(
+    state.emit(
         EventKind.REFUSE_APPEND,
         append.sender,
         f"no {append.prev.term}/{append.prev.index}: try {conflict.term}/{conflict.index}",
@@ -314,7 +314,7 @@ def reject_stale_leader(state: State, message: AppendEntries | InstallSnapshot) 
     With pre-vote a node that is ahead in term cannot depose it by campaigning, so
     it must learn from the answer that its time is over (§9.6).
     """
-    state.tell(EventKind.REFUSE_APPEND, message.sender, f"it does not lead term {state.term}")
+    state.emit(EventKind.REFUSE_APPEND, message.sender, f"it does not lead term {state.term}")
     state.send_after_sync(
         AppendResponse(
             to=message.sender,
@@ -333,7 +333,7 @@ def on_install_snapshot(state: State, message: InstallSnapshot) -> None:
     """A chunk from the leader of our term, for whoever collects it here (§5.3)."""
     state.election_elapsed = 0
     if _is_covered(state, message.snapshot):
-        _accept(state, message.sender, message.snapshot.last.index)
+        _acknowledge(state, message.sender, message.snapshot.last.index)
     else:
         state.chunks.append(message)
 
@@ -348,9 +348,9 @@ def install(state: State, snapshot: Snapshot) -> bool:
     if _is_covered(state, snapshot):
         return False
     state.restart_log(snapshot)
-    state.tell(EventKind.INSTALL_SNAPSHOT, state.leader, f"up to index {snapshot.last.index}")
+    state.emit(EventKind.INSTALL_SNAPSHOT, state.leader, f"up to index {snapshot.last.index}")
     if state.leader is not None:
-        _accept(state, state.leader, snapshot.last.index)
+        _acknowledge(state, state.leader, snapshot.last.index)
     return True
 
 

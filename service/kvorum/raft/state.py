@@ -5,7 +5,13 @@ from collections.abc import Sequence
 from msgspec import Struct
 
 from kvorum.raft.log import RaftLog
-from kvorum.raft.membership import NOBODY, Membership, Memberships, electorates_of, index_of_birth
+from kvorum.raft.membership import (
+    EMPTY_MEMBERSHIP,
+    Membership,
+    MembershipHistory,
+    added_at_index,
+    quorums_of,
+)
 from kvorum.raft.messages import (
     AppendResponse,
     ChunkWanted,
@@ -137,12 +143,14 @@ class State:
         self.leader_commit = Index(0)  # what it said it had committed; ours may lag behind
         self.durable = hard_state  # term and vote that the disk holds
 
-        self.is_able = True  # whether the node is fit to lead
+        self.is_eligible = True  # whether the node is fit to lead
         self.election_elapsed = 0  # ticks since a leader was heard, or a campaign began
         self.heartbeat_elapsed = 0
         self.lag_check_elapsed = 0  # a leader measures lag every half election timeout
         self._random_ticks = random_ticks
-        self._haste = options.heartbeat_ticks if options.has_run else 0  # see the timer's restart
+        self._startup_ticks = (
+            options.heartbeat_ticks if options.has_run else 0
+        )  # see the timer's restart
         self.delays = Delays()
         self.is_contested = False  # the timer is waiting for the outcome of an election
         self.has_deferred = False  # to another node's pre-vote, in this term
@@ -166,10 +174,10 @@ class State:
         self.chunks: list[InstallSnapshot] = []
         self.chunks_wanted: list[ChunkWanted] = []
 
-        self.memberships = Memberships(base.index, membership, entries)
+        self.memberships = MembershipHistory(base.index, membership, entries)
         self.is_removed = False
         self.use_latest_membership()
-        self.note_decided_membership()
+        self.on_membership_committed()
 
     @property
     def node(self) -> NodeId:
@@ -207,13 +215,13 @@ class State:
         self.use_latest_membership()
         if self.membership != before:
             index = self.memberships.latest_index
-            self.tell(EventKind.MEMBERSHIP, why=f"since {index}: {self.membership.describe()}")
+            self.emit(EventKind.MEMBERSHIP, reason=f"since {index}: {self.membership.describe()}")
 
     def commit_to(self, index: Index) -> None:
         """Everything up to ``index`` is decided; so is, maybe, another membership."""
         self.log.commit = index
-        if self.next_decision is not None and self.next_decision <= index:
-            self.note_decided_membership()
+        if self.pending_change_index is not None and self.pending_change_index <= index:
+            self.on_membership_committed()
 
     def compact_log(self, index: Index) -> None:
         """Entries up to ``index`` leave memory."""
@@ -230,7 +238,7 @@ class State:
         self.has_lost_snapshot = False
         self.memberships.restart(snapshot.last.index, snapshot.membership)
         self._change_membership()
-        self.note_decided_membership()
+        self.on_membership_committed()
 
     # --- membership ----------------------------------------------------------------------
 
@@ -239,21 +247,21 @@ class State:
         membership, node = self.memberships.latest, self.node
         self.membership = membership
         self.peers = membership.peers_of(node)
-        self.electors = tuple(peer for peer in self.peers if membership.is_voter(peer))
-        self.electorates = electorates_of(membership, node)
-        self.next_decision = self.memberships.after(self.log.commit)
+        self.voting_peers = tuple(peer for peer in self.peers if membership.is_voter(peer))
+        self.quorums = quorums_of(membership, node)
+        self.pending_change_index = self.memberships.after(self.log.commit)
         if self.role is Role.LEADER:
             self.refresh_progress()
 
-    def note_decided_membership(self) -> None:
+    def on_membership_committed(self) -> None:
         """The commit index passed an entry that changes the membership."""
         commit = self.log.commit
-        self.next_decision = self.memberships.after(commit)
+        self.pending_change_index = self.memberships.after(commit)
         decided = self.memberships.at(commit)
-        was_here = decided != NOBODY and index_of_birth(self.node) <= commit
+        was_here = decided != EMPTY_MEMBERSHIP and added_at_index(self.node) <= commit
         if was_here and self.node not in decided.members and not self.is_removed:
             self.is_removed = True
-            self.tell(EventKind.REMOVED, why="it is no member of its cluster any more")
+            self.emit(EventKind.REMOVED, reason="it is no member of its cluster any more")
         if self.role is Role.LEADER:
             self.refresh_progress()
 
@@ -263,7 +271,7 @@ class State:
         One that is leaving still may until that is decided: perhaps nobody else who could
         complete the change has as much of the log (§4.2.2).
         """
-        if not self.is_able:
+        if not self.is_eligible:
             return False
         return any(m.is_voter(self.node) for m in self.memberships.since(self.log.commit))
 
@@ -313,15 +321,15 @@ class State:
         ):
             self.messages_after_sync.pop()
 
-    def tell(
+    def emit(
         self,
         kind: EventKind,
         node: NodeId | None = None,
-        why: str = "",
+        reason: str = "",
         *,
         is_transfer: bool = False,
     ) -> None:
-        self.events.append(Event(kind, self.term, node, why, is_transfer))
+        self.events.append(Event(kind, self.term, node, reason, is_transfer))
 
     def take_messages(self) -> Sequence[Message]:
         """Those that may leave at once, before ``ready()`` puts the rest together."""
@@ -348,11 +356,11 @@ class State:
         somebody leads, or real votes are on their way.
         """
         low, high = self.options.election_ticks_min, self.options.election_ticks_max
-        if is_contested or self._haste >= low:
-            self._haste = 0
-        if self._haste:
-            low, high = self._haste, min(2 * self._haste, high)
-            self._haste *= 2
+        if is_contested or self._startup_ticks >= low:
+            self._startup_ticks = 0
+        if self._startup_ticks:
+            low, high = self._startup_ticks, min(2 * self._startup_ticks, high)
+            self._startup_ticks *= 2
         self.is_contested = is_contested
         self.election_elapsed = 0
         self.election_timeout = self._random_ticks(low, high)
@@ -381,7 +389,7 @@ class State:
             return False
         return (self.term, self.vote) != (self.durable.term, self.durable.vote)
 
-    def hasten_next_campaign(self) -> None:
+    def shorten_election_timeout(self) -> None:
         """Votes were split: if nobody leads soon, run again before a whole timeout is over.
 
         At random again (§3.4), and not before those votes that can still decide had the time to
@@ -394,11 +402,11 @@ class State:
         wait = self._random_ticks(low, low + self.options.election_ticks_min)
         self.election_timeout = min(self.election_timeout, self.election_elapsed + wait)
 
-    def become_follower(self, term: Term, leader: NodeId | None, why: str) -> None:
+    def become_follower(self, term: Term, leader: NodeId | None, reason: str) -> None:
         """Follow ``leader`` (if known) in ``term``; whatever this node led is over."""
         assert term >= self.term, "terms never go back"
         if self.role is Role.LEADER:
-            self._clear_leadership(why)
+            self._clear_leadership(reason)
         if term > self.term:
             self.term, self.vote, self.leader = term, None, None
             self.has_deferred = False
@@ -410,13 +418,13 @@ class State:
     def follow(self, leader: NodeId | None) -> None:
         """Note who leads this term; tell it once."""
         if leader is not None and leader != self.leader:
-            self.tell(EventKind.FOLLOW, leader)
-            if self._haste:
+            self.emit(EventKind.FOLLOW, leader)
+            if self._startup_ticks:
                 self.restart_election_timer(is_contested=True)
         self.leader = leader
 
-    def _clear_leadership(self, why: str) -> None:
-        self.tell(EventKind.STEP_DOWN, why=why)
+    def _clear_leadership(self, reason: str) -> None:
+        self.emit(EventKind.STEP_DOWN, reason=reason)
         self.progress = {}
         self.departing = {}
         self.transfer = None
@@ -424,16 +432,16 @@ class State:
         self.is_resigning = False
         self.chunks_wanted.clear()
         for request in self.reads.drop():
-            self.answer_read(request, None)
+            self.respond_to_read(request, None)
 
     # --- reads -----------------------------------------------------------------------
 
     @property
-    def knows_commit(self) -> bool:
+    def has_committed_in_term(self) -> bool:
         """An entry of its own term is committed: only then a leader knows what is (§4.1, §6.4)."""
         return self.log.term_at(self.log.commit) == self.term
 
-    def answer_read(self, request: ReadRequest, index: Index | None) -> None:
+    def respond_to_read(self, request: ReadRequest, index: Index | None) -> None:
         """Tell whoever asked: safe at ``index``, or (None) ask again."""
         if request.origin == self.node:
             self.read_states.append(ReadState(request.ticket, index))

@@ -17,18 +17,18 @@ def begin(state: State, target: NodeId | None) -> str:
     assert state.role is Role.LEADER, "only a leader has something to hand over"
     if state.transfer is not None:
         return f"leadership is being handed to {state.transfer.target} already"
-    refusal = _why_not(state, target)
-    if refusal:
-        return refusal
+    reason = _check_target(state, target)
+    if reason:
+        return reason
     chosen = target or best_successor(state)
     if chosen is None:
         return "no other voter answers"
     state.transfer = Transfer(chosen)
-    state.tell(EventKind.TRANSFER, chosen)
+    state.emit(EventKind.TRANSFER, chosen)
     return ""
 
 
-def _why_not(state: State, target: NodeId | None) -> str:
+def _check_target(state: State, target: NodeId | None) -> str:
     if target is None:
         return ""
     if target == state.node:
@@ -44,11 +44,11 @@ def _why_not(state: State, target: NodeId | None) -> str:
 
 def best_successor(state: State) -> NodeId | None:
     """The voter that answers and has the most of the log; those that failed in this term last."""
-    patience = state.options.election_ticks_max
+    timeout = state.options.election_ticks_max
     active = [
         voter
         for voter in state.membership.voters
-        if voter != state.node and state.progress[voter].is_active(patience)
+        if voter != state.node and state.progress[voter].is_active(timeout)
     ]
     return max(
         active,
@@ -66,7 +66,7 @@ def tick(state: State) -> None:
     if transfer.elapsed >= state.options.election_ticks_max + state.delays.transfer_ticks:
         state.transfer = None
         state.failed_successors.add(transfer.target)
-        state.tell(EventKind.TRANSFER_FAILED, transfer.target, "it did not take over in time")
+        state.emit(EventKind.TRANSFER_FAILED, transfer.target, "it did not take over in time")
 
 
 def proceed(state: State) -> None:

@@ -83,7 +83,7 @@ IsIntroduced = Callable[[NodeId], bool]
 """Whether it is on record, decided and applied here, which data directory a member has."""
 
 
-def everybody(_member: NodeId) -> bool:
+def always_introduced(_member: NodeId) -> bool:
     """For a core without a state machine that keeps such records."""
     return True
 

@@ -9,7 +9,7 @@ from msgspec import Struct
 
 from kvorum.errors import KvorumError, SnapshotDamaged, StartError
 from kvorum.node.options import NodeOptions
-from kvorum.raft.membership import NOBODY, Membership, address_of
+from kvorum.raft.membership import EMPTY_MEMBERSHIP, Membership, address_of
 from kvorum.raft.messages import Message
 from kvorum.raft.types import NodeId
 from kvorum.testing.checks import InvariantBroken, Invariants, require
@@ -97,7 +97,7 @@ class SimulatedCluster:
         self.newcomers = crowd.newcomers()
         self.watchers = crowd.watchers()
         self.lost: list[NodeId] = []  # members whose disk is gone for ever
-        self._decided: tuple[int, Membership] = (0, NOBODY)
+        self._decided: tuple[int, Membership] = (0, EMPTY_MEMBERSHIP)
         self._client_tasks: list[asyncio.Task[None]] = []
         self._watcher_tasks: list[asyncio.Task[None]] = []
         self._context = copy_context()
@@ -242,7 +242,7 @@ class SimulatedCluster:
             key=lambda core: (core.state.term, core.state.memberships.latest_index),
             default=None,
         )
-        return NOBODY if latest is None else latest.membership
+        return EMPTY_MEMBERSHIP if latest is None else latest.membership
 
     @property
     def decided_membership(self) -> Membership:

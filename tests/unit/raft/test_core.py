@@ -1,7 +1,7 @@
 """What the driver may rely on, and what it must not do."""
 
 from kvorum.raft.core import Core
-from kvorum.raft.membership import NOBODY, Membership
+from kvorum.raft.membership import EMPTY_MEMBERSHIP, Membership
 from kvorum.raft.messages import AppendEntries
 from kvorum.raft.types import HardState, Role, Ticket
 from tests.support.raft_cores import (
@@ -25,7 +25,7 @@ from tests.support.raft_cores import (
 
 def test_a_core_may_be_told_of_nobody() -> None:
     """A node that is to join waits for a leader, and does not campaign (§4.2.1)."""
-    core = Core(options(9), NOBODY, latest, HardState())
+    core = Core(options(9), EMPTY_MEMBERSHIP, latest, HardState())
     time_out(core)
     assert (core.state.role, drain(core).messages) == (Role.FOLLOWER, [])
     feed(core, append_entries(2, 1, to=9, term=1))

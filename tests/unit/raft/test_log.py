@@ -152,5 +152,5 @@ def test_what_was_dropped_is_freed_little_by_little() -> None:
     log.compact(Index(count))
     assert log.first_index == count + 1
     for left in (2 * FREED_MAX, FREED_MAX, 0, 0):
-        log.give_back()
+        log.free_dropped()
         assert len(log._dropped) == left

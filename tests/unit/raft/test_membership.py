@@ -4,7 +4,7 @@ import pytest
 
 from kvorum.raft.membership import (
     Membership,
-    Memberships,
+    MembershipHistory,
     VoteResult,
     committed_index,
     election_result,
@@ -22,10 +22,10 @@ def change(index: int, voters: int) -> Entry:
     return Entry(Term(1), Index(index), EntryKind.MEMBERSHIP, data)
 
 
-def three() -> Memberships:
+def three() -> MembershipHistory:
     """Of 1, 2 and 3 voters since the entries 4 (the base), 6 and 9."""
     entries = [entry(1, 5), change(6, 2), entry(1, 7), entry(1, 8), change(9, 3)]
-    return Memberships(Index(4), voters_up_to(1), entries)
+    return MembershipHistory(Index(4), voters_up_to(1), entries)
 
 
 def sizes(known: tuple[Membership, ...]) -> list[int]:

@@ -73,10 +73,10 @@ def test_an_ack_ahead_of_what_was_sent_moves_next() -> None:
 def test_refused_starts_over_above_match() -> None:
     progress = make_progress(replicating=True)
     progress.sent(Index(9), 10)
-    progress.refused(Index(2))
+    progress.rejected(Index(2))
     assert (progress.state, progress.next, progress.inflight) == (ProgressState.PROBE, 5, 0)
     assert progress.may_send_entries()
-    progress.refused(Index(7))
+    progress.rejected(Index(7))
     assert progress.next == 7
     progress.accepted(Index(6))
     progress.sent(Index(7), 99)
@@ -85,17 +85,17 @@ def test_refused_starts_over_above_match() -> None:
 
 def test_stale_refusals() -> None:
     probing = make_progress()
-    assert [probing.is_stale_refusal(Index(i)) for i in (3, 4, 5)] == [True, False, True]
+    assert [probing.is_stale_rejection(Index(i)) for i in (3, 4, 5)] == [True, False, True]
     replicating = make_progress(replicating=True)
     replicating.sent(Index(7), 1)
-    stale = [replicating.is_stale_refusal(Index(i)) for i in (3, 4, 5, 7, 8)]
+    stale = [replicating.is_stale_rejection(Index(i)) for i in (3, 4, 5, 7, 8)]
     assert stale == [True, True, False, False, True]
 
 
 def test_who_never_answered_is_neither_active_nor_long_silent() -> None:
     progress = make_progress()
     assert (progress.is_active(3), progress.silent_ticks) == (False, 0)
-    progress.heard()
+    progress.mark_active()
     progress.silent_ticks = 2
     assert progress.is_active(3)
     progress.silent_ticks = 3
@@ -113,7 +113,7 @@ def test_no_entries_while_a_snapshot_is_sent() -> None:
     progress = sending_snapshot()
     assert (progress.state, progress.inflight) == (ProgressState.SNAPSHOT, 0)
     assert not progress.may_send_entries()
-    assert progress.is_stale_refusal(Index(5)), "it refuses what was sent before"
+    assert progress.is_stale_rejection(Index(5)), "it refuses what was sent before"
 
 
 def test_an_acknowledgement_ends_a_snapshot() -> None:
@@ -124,50 +124,50 @@ def test_an_acknowledgement_ends_a_snapshot() -> None:
 
 def test_only_news_asks_for_the_next_chunk() -> None:
     progress = sending_snapshot()
-    assert [progress.has_bytes(size) for size in (0, 40, 40, 30, 60)] == [
+    assert [progress.chunk_acknowledged(size) for size in (0, 40, 40, 30, 60)] == [
         False,
         True,
         False,
         False,
         True,
     ]
-    assert not progress.has_bytes(100), "everything is there"
-    assert progress.asked_offset == 100
+    assert not progress.chunk_acknowledged(100), "everything is there"
+    assert progress.chunk_offset == 100
 
 
 def test_after_a_missing_answer_any_answer_counts_once() -> None:
     progress = sending_snapshot()
-    progress.has_bytes(40)
-    progress.asked_ticks, progress.silent_ticks = 5, 1
-    assert progress.must_ask_again(5)
-    assert not progress.must_ask_again(5), "the patience begins anew"
-    assert progress.has_bytes(20)
-    assert not progress.has_bytes(10)
+    progress.chunk_acknowledged(40)
+    progress.chunk_ticks, progress.silent_ticks = 5, 1
+    assert progress.should_resend_chunk(5)
+    assert not progress.should_resend_chunk(5), "the patience begins anew"
+    assert progress.chunk_acknowledged(20)
+    assert not progress.chunk_acknowledged(10)
 
 
 def test_chunks_grow_while_their_answers_come_in_time() -> None:
     """Otherwise a distant follower gets one small chunk per round trip, whatever its bandwidth."""
     progress = sending_snapshot()
     for _ in range(2 * CHUNK_PARTS_MAX):
-        progress.fit_chunk(25, 25)
+        progress.adjust_chunk_size(25, 25)
     assert progress.chunk_parts == CHUNK_PARTS_MAX
-    progress.fit_chunk(100, 25)
+    progress.adjust_chunk_size(100, 25)
     assert progress.chunk_parts == CHUNK_PARTS_MAX // 4, "heartbeats waited behind it"
-    progress.fit_chunk(9999, 25)
+    progress.adjust_chunk_size(9999, 25)
     assert progress.chunk_parts == 1
 
 
 def test_after_a_missing_answer_chunks_are_small_again() -> None:
     progress = sending_snapshot()
-    progress.fit_chunk(0, 25)
-    progress.asked_ticks = 5
-    assert progress.must_ask_again(5)
+    progress.adjust_chunk_size(0, 25)
+    progress.chunk_ticks = 5
+    assert progress.should_resend_chunk(5)
     assert progress.chunk_parts == 1
 
 
 def test_who_is_silent_is_not_asked_again() -> None:
     progress = sending_snapshot()
-    progress.asked_ticks = progress.silent_ticks = 9
-    assert not progress.must_ask_again(5)
-    progress.heard()
-    assert progress.must_ask_again(5)
+    progress.chunk_ticks = progress.silent_ticks = 9
+    assert not progress.should_resend_chunk(5)
+    progress.mark_active()
+    assert progress.should_resend_chunk(5)

@@ -35,7 +35,14 @@ from kvorum.node.status import (
 )
 from kvorum.node.types import Staleness, Waiter
 from kvorum.node.watches.watch import Watch
-from kvorum.raft.membership import Change, ChangeRefused, Membership, address_of, begin, leave_joint
+from kvorum.raft.membership import (
+    Change,
+    ChangeRejected,
+    Membership,
+    address_of,
+    begin,
+    leave_joint,
+)
 from kvorum.raft.types import Entry, EntryId, HardState, Index, NodeId, Ticket
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 from tests.support.memory_snapshots import MemorySnapshots
@@ -386,7 +393,7 @@ class FakeService(KvService):
         if self.failure is None:
             try:
                 self.change(change)
-            except ChangeRefused as refusal:
+            except ChangeRejected as refusal:
                 raise Conflict(str(refusal)) from refusal
         return await self._future(self.members())
 

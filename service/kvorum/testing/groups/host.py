@@ -8,7 +8,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from kvorum.raft.membership import Membership, address_of, index_of_birth
+from kvorum.raft.membership import Membership, added_at_index, address_of
 from kvorum.raft.messages import (
     AppendEntries,
     AppendResponse,
@@ -88,7 +88,7 @@ class Host:
     def bury(self, group: Group) -> None:
         """This member is none any more, and never will be again."""
         replica = self.replicas.pop(group)
-        self._buried[group] = index_of_birth(replica.node)
+        self._buried[group] = added_at_index(replica.node)
 
     def dissolve(self, group: Group) -> None:
         """The group exists no more."""
@@ -100,7 +100,7 @@ class Host:
         replica = self.replicas.get(group)
         if replica is None or replica.node in decided.members:
             return
-        if index_of_birth(replica.node) <= index:
+        if added_at_index(replica.node) <= index:
             self.bury(group)
 
     def ask(self, group: Group, ask: Callable[[Replica], None]) -> bool:
@@ -151,9 +151,9 @@ class Host:
 
     def _addressee(self, group: Group, here: Replica | None, message: Message) -> Replica | None:
         """The replica that is meant; a later member has to wait until the one here is buried."""
-        birth = index_of_birth(message.to)
+        birth = added_at_index(message.to)
         if here is not None and here.node != message.to:
-            if birth > index_of_birth(here.node) or not _was_never_added(here, message):
+            if birth > added_at_index(here.node) or not _was_never_added(here, message):
                 return None
             del self.replicas[group]
         elif here is not None:

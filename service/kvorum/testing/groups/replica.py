@@ -11,7 +11,7 @@ from typing import Final
 from msgspec import Struct
 
 from kvorum.raft.core import Core
-from kvorum.raft.membership import NOBODY, Membership, address_of
+from kvorum.raft.membership import EMPTY_MEMBERSHIP, Membership, address_of
 from kvorum.raft.messages import (
     ChunkWanted,
     EventKind,
@@ -89,7 +89,7 @@ class Replica:
             node=node, heartbeat_ticks=1, election_ticks_min=low, election_ticks_max=high
         )
         if founding is None:
-            self.core = Core(options, NOBODY, random_ticks, HardState())
+            self.core = Core(options, EMPTY_MEMBERSHIP, random_ticks, HardState())
         else:
             members = Membership(tuple(map(NodeId, founding.nodes)))
             self.core = Core(options, members, random_ticks, HardState(FIRST.term), base=FIRST)

@@ -6,7 +6,7 @@ from kvorum.node.monitoring import (
     quorum_margin,
     replication_sample,
 )
-from kvorum.raft.membership import Membership, electorates_of
+from kvorum.raft.membership import Membership, quorums_of
 from kvorum.raft.progress import Progress
 from kvorum.raft.state import State
 from kvorum.raft.types import Index, NodeId, Role
@@ -20,14 +20,14 @@ def be(state: State, membership: Membership, *answering: NodeId) -> None:
     """Lead ``membership``, of which only those answer."""
     state.membership = membership
     state.peers = membership.peers_of(state.node)
-    state.electors = tuple(peer for peer in state.peers if membership.is_voter(peer))
-    state.electorates = electorates_of(membership, state.node)
+    state.voting_peers = tuple(peer for peer in state.peers if membership.is_voter(peer))
+    state.quorums = quorums_of(membership, state.node)
     state.role = Role.LEADER
     state.progress = {
         peer: Progress(Index(1), inflight_max=8, inflight_bytes_max=1 << 20) for peer in state.peers
     }
     for peer in answering:
-        state.progress[peer].heard()
+        state.progress[peer].mark_active()
 
 
 async def test_the_margin_is_what_may_fail_before_writes_stop() -> None:
