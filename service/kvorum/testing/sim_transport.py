@@ -187,7 +187,7 @@ class SimulatedTransport:
             connection = self._accept(hello, caller)
         else:
             self._handshake.take_id(hello, rejection)
-        done = partial(caller.check_reply, link, attempt, reply, connection)
+        done = partial(caller.conclude, link, attempt, reply, connection)
         self._network.dial(self.address, caller.address, lambda _: caller.gate.call_soon(done))
 
     def _check(self, hello: Hello) -> Rejection | None:
@@ -207,7 +207,7 @@ class SimulatedTransport:
         self._dial(link)
         return connection
 
-    def check_reply(
+    def conclude(
         self, link: Link, attempt: int, reply: HelloReply, connection: Connection | None
     ) -> None:
         """The answer to a call of this node."""
