@@ -5,7 +5,7 @@ from kvorum.mvcc.apply import Execution, Quota, Writes
 from kvorum.mvcc.leases import Leases
 from kvorum.mvcc.outcome_table import OutcomeTable
 from kvorum.mvcc.store import StoreReads
-from kvorum.node import lock_queue, txn_results
+from kvorum.node import locks, txn_results
 from kvorum.node.locks import Claims
 from kvorum.node.log_time import EmptyBatches, LogTime
 from kvorum.node.reads import ReadService
@@ -138,7 +138,7 @@ NODES = (
         "queue-by-key",
         "whoever has the smallest lease id holds the lock",
         ("simulator",),
-        (Edit(lock_queue, "_age", "record.create_revision, key", "0, key"),),
+        (Edit(locks, "_age", "record.create_revision, key", "0, key"),),
     ),
     Mutant(
         "nobody-waits-for-a-lock",

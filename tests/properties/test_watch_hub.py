@@ -15,8 +15,7 @@ from hypothesis import strategies as st
 
 from kvorum.errors import Compacted, WatchEnded
 from kvorum.mvcc.types import Event, KeyRange, prefix_range, single_key
-from kvorum.node.watches import fanout as watch_fanout
-from kvorum.node.watches import feed, index
+from kvorum.node.watches import fanout, feed
 from kvorum.node.watches import feed as watch_feed
 from kvorum.node.watches.feed import Selector
 from tests.support.fake_history import HubKit
@@ -36,10 +35,10 @@ RANGES = (
 @pytest.fixture(autouse=True)
 def small_steps(monkeypatch: pytest.MonkeyPatch) -> None:
     """So that few events make many slices, turns and full buffers."""
-    monkeypatch.setattr(watch_fanout, "ROOM_WORK_MAX", 30)
-    monkeypatch.setattr(watch_fanout, "COLLECT_EVENTS", 3)
-    monkeypatch.setattr(watch_fanout, "WORK_MAX", 30)
-    monkeypatch.setattr(index, "LENGTHS_MAX", 2)
+    monkeypatch.setattr(fanout, "ROOM_WORK_MAX", 30)
+    monkeypatch.setattr(fanout, "COLLECT_EVENTS", 3)
+    monkeypatch.setattr(fanout, "WORK_MAX", 30)
+    monkeypatch.setattr(fanout, "LENGTHS_MAX", 2)
     monkeypatch.setattr(feed, "SLICE_EVENTS", 4)
     monkeypatch.setattr(feed, "SLICES_MAX", 3)
     monkeypatch.setattr(feed, "LOOKS_MAX", 2)

@@ -21,8 +21,16 @@ from kvorum.http2.calls import CallFailed, Handlers, Status, StreamCall, StreamH
 from kvorum.mvcc.commands import Access, Compare, DeleteOp, Field, PutOp, Relation
 from kvorum.mvcc.types import KeyRange, Outcome, prefix_range, single_key
 from kvorum.mvcc.types import Status as WriteStatus
-from kvorum.node.lock_queue import ClaimQueue, ClaimQueues, Item, until_gone
-from kvorum.node.locks import LeaderWatch, Renewal, insist_on_withdrawal, revoke
+from kvorum.node.locks import (
+    ClaimQueue,
+    ClaimQueues,
+    Item,
+    LeaderWatch,
+    Renewal,
+    insist_on_withdrawal,
+    revoke,
+    until_gone,
+)
 from kvorum.node.service import KvService
 
 _TTL_MS: Final = 60_000

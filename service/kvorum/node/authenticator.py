@@ -6,7 +6,9 @@ check, and there is no other way to the store.
 
 import asyncio
 import hmac
+import logging
 import secrets
+from collections.abc import Callable, Sequence
 from functools import partial
 from math import inf
 from typing import Final
@@ -21,19 +23,176 @@ from kvorum.errors import (
     Unauthenticated,
     UserLimited,
 )
-from kvorum.mvcc.auth import ROOT, User
+from kvorum.mvcc.auth import LOGINS_MAX, ROOT, User
 from kvorum.mvcc.commands import AddToken, Mode, RevokeTokens
+from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.access import UNRESTRICTED, Permissions
 from kvorum.node.audit import AuthAuditor, audited
 from kvorum.node.auth.admin import NewToken, new_secret
-from kvorum.node.auth.login import REMEMBERED_S, Caller, SignIn, claimed_by
+from kvorum.node.auth.login import REMEMBERED_S, Caller, SignIn, TokenUses, claimed_by
 from kvorum.node.auth.permissions import SIGN_IN, AnonymousPermissions, UserPermissions, prefix_of
-from kvorum.node.auth.tracking import Crowding, RequestRates, TokenUses, Visitors
 from kvorum.node.context import NodeContext
+from kvorum.node.ports import Clock
 from kvorum.node.service import Components, KvService
 from kvorum.node.types import ADDRESS, Identity
 from kvorum.security import MergedRoles, token_text
 from kvorum.tls.peer_certificate import PeerCertificate
+
+# --- tracking:
+# Who would be refused if users were not optional: to be seen to before they count.
+
+# --- visitors
+
+VISITORS_MAX: Final = 1000
+"""Different ones; others are counted together."""
+CLIENT_RETENTION_S: Final = 86_400.0
+"""After so long: a job that runs once a day is still there."""
+
+
+class Visitor(Struct, frozen=True):
+    """``user``: who they say they are; "": they do not."""
+
+    user: str
+    address: str
+    reason: str
+
+
+class Seen(Struct, frozen=True):
+    """How often, and how long ago the last time was."""
+
+    visitor: Visitor
+    requests: int
+    age_s: float
+
+
+OTHERS: Final = Visitor("", "", "others")
+
+
+class Visitors:
+    """Of one node, since it started."""
+
+    def __init__(self, clock: Clock) -> None:
+        self._clock = clock
+        self._seen: dict[Visitor, tuple[int, float]] = {}  # the one seen last is the last
+
+    def seen(self) -> Sequence[Seen]:
+        """Those of the last day, the latest first."""
+        now_s = self._clock.monotonic_s()
+        self._forget(now_s)
+        return [
+            Seen(visitor, requests, now_s - last_s)
+            for visitor, (requests, last_s) in reversed(self._seen.items())
+        ]
+
+    def note(self, user: str, address: str, reason: str) -> None:
+        now_s = self._clock.monotonic_s()
+        visitor = Visitor(user, address, reason)
+        if visitor not in self._seen and len(self._seen) >= VISITORS_MAX:
+            self._forget(now_s)
+            if len(self._seen) >= VISITORS_MAX:
+                visitor = OTHERS
+        requests, _ = self._seen.pop(visitor, (0, 0.0))
+        self._seen[visitor] = (requests + 1, now_s)
+
+    def _forget(self, now_s: float) -> None:
+        """Only those that are over are looked at."""
+        while self._seen:
+            oldest = next(iter(self._seen))
+            if now_s - self._seen[oldest][1] < CLIENT_RETENTION_S:
+                return
+            del self._seen[oldest]
+
+
+# --- request_rates:
+# How many requests a second each user may send to this node.
+
+USERS_MAX: Final = 10_000
+"""One more, and the one who came first begins anew."""
+WAIT_S_MAX: Final = 2.0
+"""For a place: leases of some seconds are renewed by requests that wait for one."""
+_ROUNDING_S: Final = 1e-6
+
+
+class RequestRates:
+    """As many at once as a second allows, then one whenever the next is due."""
+
+    def __init__(self, per_s: int, clock: Clock) -> None:
+        self._gap_s = 1 / per_s
+        self._clock = clock
+        self._due_s: dict[int, float] = {}  # by the user's number: when all that came was allowed
+
+    def take(self, user: int) -> float:
+        """0 if one more is allowed now, and counted; else in how many seconds it will be."""
+        now_s = self._clock.monotonic_s()
+        wait_s = self._wait_s(user, now_s)
+        if not wait_s:
+            self._count(user, now_s)
+        return wait_s
+
+    def book(self, user: int) -> float:
+        """Counts one more in any case; in how many seconds it is allowed."""
+        now_s = self._clock.monotonic_s()
+        wait_s = self._wait_s(user, now_s)
+        if wait_s < WAIT_S_MAX:  # else the line is long enough
+            self._count(user, now_s)
+        return min(wait_s, WAIT_S_MAX)
+
+    def _wait_s(self, user: int, now_s: float) -> float:
+        wait_s = self._due_s.get(user, 0.0) - now_s - (1 - self._gap_s)
+        return wait_s if wait_s > _ROUNDING_S else 0.0
+
+    def _count(self, user: int, now_s: float) -> None:
+        if user not in self._due_s and len(self._due_s) >= USERS_MAX:
+            del self._due_s[next(iter(self._due_s))]
+        self._due_s[user] = max(self._due_s.get(user, 0.0), now_s) + self._gap_s
+
+
+# --- crowding:
+# Tells when a user has so many logins that those in use end each other.
+
+_IN_USE_MS: Final = 600_000
+"""Since the last use, of which the log hears once in a while."""
+_QUIET_MS: Final = 600_000
+
+_log = logging.getLogger("kvorum.node")
+
+
+class Crowding:
+    def __init__(self, machine: StateMachine, now_ms: Callable[[], int]) -> None:
+        """``now_ms``: the log's time."""
+        self._machine = machine
+        self._now_ms = now_ms
+        self._quiet_until_ms = 0
+
+    def look(self, user: User) -> None:
+        """Before another login."""
+        now_ms = self._now_ms()
+        if now_ms < self._quiet_until_ms:
+            return
+        tokens = self._machine.users.tokens.of_user(user.number)
+        used_ms = [one.used_ms for one in tokens if one.is_login]
+        if len(used_ms) >= LOGINS_MAX and now_ms - min(used_ms) < _IN_USE_MS:
+            self._quiet_until_ms = now_ms + _QUIET_MS
+            _log.warning(
+                "user %r has %d logins in use, the most there can be: each new one ends another, "
+                "whose client has to sign in again. Let clients keep theirs, and spread them over "
+                "several users",
+                user.name,
+                LOGINS_MAX,
+            )
+
+
+# --- token_uses:
+# When tokens were used: told to the log together, once in a while.
+#
+# A login ends if nobody uses it. A watch that is open is use, too.
+
+
+# --- narrowing:
+# What follows, on every node, when a right is taken away.
+
+
+# --- authenticator
 
 SERVICES_MAX: Final = 4096
 """Of callers that are remembered; one more, and the one who came first has to be looked up anew."""

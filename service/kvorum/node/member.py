@@ -16,9 +16,8 @@ from kvorum.errors import Conflict, Rejected, Stopped
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.applier import Applier, LogMemory
 from kvorum.node.audit import Audit
-from kvorum.node.auth.admin import UsersParts, obstacle
-from kvorum.node.auth.login import Passwords
-from kvorum.node.auth.tracking import Narrowing, TokenUses
+from kvorum.node.auth.admin import Narrowing, UsersParts, obstacle
+from kvorum.node.auth.login import Passwords, TokenUses
 from kvorum.node.authenticator import Guard
 from kvorum.node.context import NodeContext
 from kvorum.node.driver import BatchDelay, Driver, Scheduler
@@ -34,7 +33,7 @@ from kvorum.node.housekeeping import FirstRevision, FormatLevel, PeriodicWork, S
 from kvorum.node.latency import LatencyMonitor, StallDetector
 from kvorum.node.leader import Fence, Fitness, KnownLeader
 from kvorum.node.linearizable import LinearizableReads, RoundPause
-from kvorum.node.lock_queue import ClaimQueues
+from kvorum.node.locks import ClaimQueues
 from kvorum.node.log_time import EmptyBatches, LeaseGrace, LogTime, Stamps
 from kvorum.node.membership import LeaderHandover, MembershipChanges
 from kvorum.node.monitoring import (

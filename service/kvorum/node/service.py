@@ -16,8 +16,7 @@ from kvorum.node.context import NodeContext
 from kvorum.node.health import Drain, FirstUsers, Readiness
 from kvorum.node.housekeeping import FirstRevision
 from kvorum.node.linearizable import LinearizableReads
-from kvorum.node.lock_queue import ClaimQueues
-from kvorum.node.locks import Claims
+from kvorum.node.locks import ClaimQueues, Claims
 from kvorum.node.log_time import LogTime
 from kvorum.node.membership import LeaderHandover, MembershipChanges
 from kvorum.node.overview import Overviews, Reports

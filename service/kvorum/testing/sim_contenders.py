@@ -14,8 +14,7 @@ from typing import Final, TypeVar
 from kvorum.errors import InvalidRequest, OutcomeUnknown, Rejected
 from kvorum.mvcc.commands import Compare, Field, PutOp, Relation
 from kvorum.mvcc.types import Status
-from kvorum.node.lock_queue import Claim
-from kvorum.node.locks import Claims
+from kvorum.node.locks import Claim, Claims
 from kvorum.node.service import KvService
 from kvorum.testing.linearizability import Answer, Kind, Operation
 from kvorum.testing.sim_clients import Actor, Ask, Line, Machine

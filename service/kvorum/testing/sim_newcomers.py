@@ -10,8 +10,7 @@ from collections.abc import Sequence
 from random import Random
 
 from kvorum.errors import KvorumError, OutcomeUnknown
-from kvorum.node.lock_queue import Claim
-from kvorum.node.locks import lease_of_request
+from kvorum.node.locks import Claim, lease_of_request
 from kvorum.node.service import KvService
 from kvorum.node.types import ReadResult
 from kvorum.testing.sim_clients import Actor, Line, Machine

@@ -2,9 +2,11 @@
 
 import asyncio
 import hmac
+import logging
 import os
 import secrets
 import threading
+from asyncio import Future
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -17,12 +19,17 @@ from argon2 import PasswordHasher
 from argon2.exceptions import InvalidHashError, VerificationError
 from msgspec import Struct
 
-from kvorum.errors import Overloaded, PasswordsWait, Unauthenticated
+from kvorum.errors import Overloaded, PasswordsWait, Rejected, Unauthenticated
 from kvorum.mvcc.auth import User
+from kvorum.mvcc.commands import ChangeUsers, UseTokens, encode_command
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.auth.permissions import SIGN_IN
+from kvorum.mvcc.types import Outcome
+from kvorum.node.auth.permissions import SIGN_IN, UserPermissions
+from kvorum.node.context import NodeContext
 from kvorum.node.ports import Clock
+from kvorum.node.proposals import Proposals
 from kvorum.node.types import Identity
+from kvorum.node.watches.hub import WatchHub
 from kvorum.security import (
     NAME_CHARACTERS_MAX,
     PASSWORD_BYTES_MAX,
@@ -409,3 +416,68 @@ def _remember(memory: dict[bytes, _T], mark: bytes, what: _T) -> None:
     if len(memory) >= REMEMBERED_MAX:
         del memory[next(iter(memory))]
     memory[mark] = what
+
+
+_log = logging.getLogger("kvorum.node")
+
+
+USAGE_INTERVAL_S: Final = 60.0
+
+
+USAGE_BATCH_MAX: Final = 500
+"""In one entry of the log, which holds up every node for some milliseconds."""
+
+
+USAGE_PAUSE_S: Final = 0.1
+"""Between such entries: all tokens that there can be are told within half a minute."""
+
+
+class TokenUses:
+    def __init__(self, context: NodeContext, proposals: Proposals, hub: WatchHub) -> None:
+        self._incarnation = context.options.incarnation
+        self._told = 0
+        self._machine = context.machine
+        self._proposals = proposals
+        self._hub = hub
+        self._clock = context.clock
+        self._used: dict[str, None] = {}
+        self._untold: list[str] = []  # of those that were used until the last interval ended
+        self._due_s = 0.0
+
+    def note(self, permissions: UserPermissions) -> None:
+        """Somebody was served by them."""
+        if permissions.identity.token:
+            self._used[permissions.identity.token] = None
+
+    def look(self) -> None:
+        """At every tick."""
+        now_s = self._clock.monotonic_s()
+        if not self._machine.users.tokens or now_s < self._due_s:
+            return
+        if not self._untold:
+            for permissions in {watch.permissions for watch in self._hub.watches}:
+                if isinstance(permissions, UserPermissions):
+                    self.note(permissions)
+            self._untold, self._used = list(self._used), {}
+        told = tuple(self._untold[-USAGE_BATCH_MAX:])
+        del self._untold[-USAGE_BATCH_MAX:]
+        self._due_s = now_s + (USAGE_PAUSE_S if self._untold else USAGE_INTERVAL_S)
+        if told:
+            self._tell(told)
+
+    def _tell(self, tokens: tuple[str, ...]) -> None:
+        self._told += 1
+        request_id = f"{self._incarnation:x}-uses-{self._told:x}"
+        command = ChangeUsers(request_id, UseTokens(tokens), self._machine.applied_index)
+        future: Future[Outcome] = Future()
+        try:
+            self._proposals.submit(request_id, encode_command(command), future, len(tokens))
+        except Rejected as error:  # they will be used again, or end
+            _log.debug("uses of tokens were not told: %s", error)
+        else:
+            future.add_done_callback(_log_failure)
+
+
+def _log_failure(future: "Future[Outcome]") -> None:
+    if not future.cancelled() and (error := future.exception()) is not None:
+        _log.debug("uses of tokens were not told: %s", error)

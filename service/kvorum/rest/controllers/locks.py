@@ -14,8 +14,7 @@ from msgspec import UNSET, Raw, UnsetType
 from kvorum.errors import Conflict, Full, InvalidRequest, WatchEnded
 from kvorum.mvcc.commands import Access
 from kvorum.mvcc.types import prefix_range
-from kvorum.node.lock_queue import Claim
-from kvorum.node.locks import Claims, LeaderWatch
+from kvorum.node.locks import Claim, Claims, LeaderWatch
 from kvorum.node.service import KvService
 from kvorum.rest.asgi import cancel_on_disconnect
 from kvorum.rest.controllers.leases import LeaseId, TtlSeconds

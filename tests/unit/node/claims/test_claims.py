@@ -23,9 +23,8 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Outcome
-from kvorum.node import lock_queue
-from kvorum.node.lock_queue import PAGE_KEYS, ClaimQueues
-from kvorum.node.locks import Claims
+from kvorum.node import locks
+from kvorum.node.locks import PAGE_KEYS, ClaimQueues, Claims
 from kvorum.node.types import KeyCount, KeyRead
 from kvorum.node.watches.watch import Watch
 
@@ -176,7 +175,7 @@ async def test_a_queue_has_a_bound_that_those_in_it_do_not_feel(
     keys = Keys()
     claims = claims_of(keys)
     held = await claims.acquire("n", "a", wait_s=0, request_id="one")
-    monkeypatch.setattr(lock_queue, "CLAIMS_MAX", 1)
+    monkeypatch.setattr(locks, "CLAIMS_MAX", 1)
     with pytest.raises(Overloaded, match="waiting on 'n'"):
         await claims.acquire("n", "b", wait_s=0, request_id="two")
     assert (await claims.acquire("n", "a", wait_s=0, request_id="three")).token == held.token

@@ -7,8 +7,7 @@ import pytest
 from kvorum.errors import Compacted, Overloaded, WatchEnded
 from kvorum.mvcc.commands import LeaseGrant
 from kvorum.mvcc.types import KeyRange
-from kvorum.node.lock_queue import Claim
-from kvorum.node.locks import LeaderWatch
+from kvorum.node.locks import Claim, LeaderWatch
 from kvorum.node.watches.watch import Watch
 from tests.support.virtual_time import in_virtual_time
 from tests.unit.rest.fake_service import FakeService

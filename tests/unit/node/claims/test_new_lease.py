@@ -14,9 +14,8 @@ from kvorum.errors import (
     Stopped,
 )
 from kvorum.mvcc.commands import LeaseGrant, Put, SetAlarm
-from kvorum.node import lock_queue
-from kvorum.node.lock_queue import Claim
-from kvorum.node.locks import revoke
+from kvorum.node import locks
+from kvorum.node.locks import Claim, revoke
 from tests.support.virtual_time import in_virtual_time
 from tests.unit.rest.fake_service import FakeService
 
@@ -146,7 +145,7 @@ async def test_an_id_of_another_request_makes_no_lease(service: FakeService) -> 
 async def test_the_lease_goes_if_the_queue_is_full(
     service: FakeService, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(lock_queue, "CLAIMS_MAX", 1)
+    monkeypatch.setattr(locks, "CLAIMS_MAX", 1)
     await service.locks.acquire("n", "holder", wait_s=0)
     with pytest.raises(Overloaded):
         await acquire(service, is_repeatable=True)

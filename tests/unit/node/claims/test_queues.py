@@ -12,8 +12,8 @@ from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed, Status
 from kvorum.mvcc.commands import Begin, Command, Delete, LeaseGrant, LeaseRevoke, Put
 from kvorum.mvcc.types import prefix_range
-from kvorum.node import lock_queue
-from kvorum.node.lock_queue import ClaimQueues
+from kvorum.node import locks
+from kvorum.node.locks import ClaimQueues
 from tests.unit.etcd.fake_calls import ask
 from tests.unit.etcd.node_services import node_services
 from tests.unit.rest.fake_service import FakeService
@@ -125,7 +125,7 @@ async def turns() -> None:
 async def test_a_lock_of_etcds_clients_is_waited_for_by_so_many(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(lock_queue, "CLAIMS_MAX", 1)
+    monkeypatch.setattr(locks, "CLAIMS_MAX", 1)
     lock = by_etcd(Counted(lease_id(1), lease_id(2)))
     await lock(lease_id(1))
     with pytest.raises(CallFailed) as caught:

@@ -5,7 +5,7 @@ import pytest
 from kvorum.mvcc.auth import LOGINS_MAX, change_users
 from kvorum.mvcc.commands import AddToken, AddUser
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.auth.tracking import Crowding
+from kvorum.node.authenticator import Crowding
 
 HOUR_MS = 3_600_000
 

@@ -1,6 +1,6 @@
 """So many requests a second for each user."""
 
-from kvorum.node.auth.tracking import USERS_MAX, WAIT_S_MAX, RequestRates
+from kvorum.node.authenticator import USERS_MAX, WAIT_S_MAX, RequestRates
 from tests.unit.node.fakes import FakeClock
 
 

@@ -6,8 +6,8 @@ from typing import cast
 from kvorum.mvcc.auth import change_users
 from kvorum.mvcc.commands import AddToken, AddUser, ChangeUsers, UseTokens, decode_batch
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.node.auth.login import USAGE_BATCH_MAX, USAGE_INTERVAL_S, USAGE_PAUSE_S, TokenUses
 from kvorum.node.auth.permissions import UserPermissions
-from kvorum.node.auth.tracking import INTERVAL_S, PAUSE_S, TOLD_MAX, TokenUses
 from kvorum.node.types import Identity
 from tests.support.fake_history import HubKit
 from tests.unit.node.fakes import STAMP, Bench, node_context
@@ -20,7 +20,7 @@ async def test_many_uses_are_told_bit_by_bit_and_each_once() -> None:
     uses = TokenUses(
         node_context(machine=machine, clock=bench.clock), bench.proposals, HubKit().hub
     )
-    used = [f"t{number}" for number in range(2 * TOLD_MAX + 1)]
+    used = [f"t{number}" for number in range(2 * USAGE_BATCH_MAX + 1)]
 
     def use_all() -> None:
         for token in used:
@@ -39,15 +39,15 @@ async def test_many_uses_are_told_bit_by_bit_and_each_once() -> None:
 
     use_all()
     first = told()
-    assert len(first) == TOLD_MAX
+    assert len(first) == USAGE_BATCH_MAX
     assert told() == [], "others have a turn"
     use_all()
-    bench.clock.advance(PAUSE_S)
+    bench.clock.advance(USAGE_PAUSE_S)
     second = told()
-    bench.clock.advance(PAUSE_S)
+    bench.clock.advance(USAGE_PAUSE_S)
     third = told()
     assert sorted(first + second + third) == sorted(used)
-    bench.clock.advance(PAUSE_S)
+    bench.clock.advance(USAGE_PAUSE_S)
     assert told() == [], "what was used since then is told after the interval"
-    bench.clock.advance(INTERVAL_S)
-    assert len(told()) == TOLD_MAX
+    bench.clock.advance(USAGE_INTERVAL_S)
+    assert len(told()) == USAGE_BATCH_MAX

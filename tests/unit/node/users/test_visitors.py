@@ -1,6 +1,6 @@
 """Who would be refused if users counted."""
 
-from kvorum.node.auth.tracking import FORGOTTEN_S, OTHERS, VISITORS_MAX, Visitors
+from kvorum.node.authenticator import CLIENT_RETENTION_S, OTHERS, VISITORS_MAX, Visitors
 from tests.unit.node.fakes import FakeClock
 
 
@@ -9,14 +9,14 @@ def test_the_latest_comes_first_and_who_stays_away_is_forgotten() -> None:
     visitors = Visitors(clock)
     for user in ("ann", "bob", "ann", "cid"):
         visitors.note(user, "10.0.0.7", "it has no right")
-        clock.advance(FORGOTTEN_S / 4)
+        clock.advance(CLIENT_RETENTION_S / 4)
     found = [(one.visitor.user, one.requests, one.age_s) for one in visitors.seen()]
     assert found == [
-        ("cid", 1, FORGOTTEN_S / 4),
-        ("ann", 2, FORGOTTEN_S / 2),
-        ("bob", 1, FORGOTTEN_S * 3 / 4),
+        ("cid", 1, CLIENT_RETENTION_S / 4),
+        ("ann", 2, CLIENT_RETENTION_S / 2),
+        ("bob", 1, CLIENT_RETENTION_S * 3 / 4),
     ]
-    clock.advance(FORGOTTEN_S / 2)
+    clock.advance(CLIENT_RETENTION_S / 2)
     assert [one.visitor.user for one in visitors.seen()] == ["cid"]
 
 
@@ -27,6 +27,6 @@ def test_a_crowd_is_counted_together_until_some_are_forgotten() -> None:
         visitors.note(f"u{number}", "", "")
     assert (visitors.seen()[0].visitor, visitors.seen()[0].requests) == (OTHERS, 5)
     assert len(visitors.seen()) == VISITORS_MAX + 1
-    clock.advance(FORGOTTEN_S)
+    clock.advance(CLIENT_RETENTION_S)
     visitors.note("new", "", "")
     assert [one.visitor.user for one in visitors.seen()] == ["new"]

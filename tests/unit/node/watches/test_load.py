@@ -8,12 +8,10 @@ import pytest
 
 from kvorum.errors import Overloaded, WatchEnded
 from kvorum.mvcc.types import Event, KeyRange, prefix_range, single_key
-from kvorum.node.watches import fanout as watch_fanout
+from kvorum.node.watches import fanout
 from kvorum.node.watches import hub as watch_hub
-from kvorum.node.watches import index as watch_places
-from kvorum.node.watches import index as watch_ranges
+from kvorum.node.watches.fanout import FeedIndex
 from kvorum.node.watches.feed import Change, Selector
-from kvorum.node.watches.index import FeedIndex
 from kvorum.node.watches.watch import Watch
 from tests.support.fake_history import HubKit
 
@@ -62,7 +60,7 @@ class TestLargeRevision:
     async def test_takes_many_turns_and_is_told_whole(
         self, kit: HubKit, monkeypatch: pytest.MonkeyPatch
     ) -> None:
-        monkeypatch.setattr(watch_fanout, "WORK_MAX", 1000)
+        monkeypatch.setattr(fanout, "WORK_MAX", 1000)
         watches = [kit.hub.open(pair(number)) for number in range(500)]
         wide = kit.hub.open(ALL)
         looks = counted(kit, monkeypatch)
@@ -89,7 +87,7 @@ class TestLargeRevision:
             measured.append(event.key)
             return len(event.key)
 
-        monkeypatch.setattr(watch_fanout, "event_bytes", event_bytes)
+        monkeypatch.setattr(fanout, "event_bytes", event_bytes)
         watch = kit.hub.open(ALL)
         write_many(kit, 3)
         await take(watch, kit.put(b"a"))
@@ -98,7 +96,7 @@ class TestLargeRevision:
     async def test_watches_that_come_and_go_meanwhile(
         self, kit: HubKit, monkeypatch: pytest.MonkeyPatch
     ) -> None:
-        monkeypatch.setattr(watch_fanout, "WORK_MAX", 100)
+        monkeypatch.setattr(fanout, "WORK_MAX", 100)
         first, leaving = kit.hub.open(ALL), kit.hub.open(prefix_range(b"k"))
         write_many(kit, 100)
         await asyncio.sleep(0)
@@ -119,7 +117,7 @@ class TestLargeRevision:
     async def test_the_first_watch_after_all_others_left(
         self, kit: HubKit, monkeypatch: pytest.MonkeyPatch
     ) -> None:
-        monkeypatch.setattr(watch_fanout, "WORK_MAX", 100)
+        monkeypatch.setattr(fanout, "WORK_MAX", 100)
         leaving = kit.hub.open(ALL)
         write_many(kit, 100)
         await asyncio.sleep(0)
@@ -180,7 +178,7 @@ class TestEntriesThatForgetTheOneBefore:
         assert [change.revision for change in await take(watch, revision)] == [revision]
 
     async def test_hold_the_loop_for_a_bounded_time(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        monkeypatch.setattr(watch_fanout, "ROOM_WORK_MAX", 1000)
+        monkeypatch.setattr(fanout, "ROOM_WORK_MAX", 1000)
         kit = HubKit(buffer_bytes_max=100_000)
         watch = kit.hub.open(single_key(b"other"))
         looks = counted(kit, monkeypatch)
@@ -196,7 +194,7 @@ class TestEntriesThatForgetTheOneBefore:
 
 class TestRanges:
     async def test_only_so_many_at_once(self, kit: HubKit, monkeypatch: pytest.MonkeyPatch) -> None:
-        monkeypatch.setattr(watch_places, "RANGES_MAX", 3)
+        monkeypatch.setattr(fanout, "RANGES_MAX", 3)
         watches = [kit.hub.open(pair(number)) for number in range(3)]
         kit.hub.open(pair(0))  # what is watched already may be watched by more
         kit.put(b"a")
@@ -215,7 +213,7 @@ class TestRanges:
     async def test_those_that_read_the_past_count_too(
         self, kit: HubKit, monkeypatch: pytest.MonkeyPatch
     ) -> None:
-        monkeypatch.setattr(watch_places, "RANGES_MAX", 1)
+        monkeypatch.setattr(fanout, "RANGES_MAX", 1)
         kit.put(b"a")
         behind = kit.hub.open(pair(0), from_revision=1)
         with pytest.raises(Overloaded):
@@ -226,8 +224,8 @@ class TestRanges:
     async def test_prefixes_of_many_lengths_are_ranges(
         self, kit: HubKit, monkeypatch: pytest.MonkeyPatch
     ) -> None:
-        monkeypatch.setattr(watch_places, "LENGTHS_MAX", 1)
-        monkeypatch.setattr(watch_places, "RANGES_MAX", 1)
+        monkeypatch.setattr(fanout, "LENGTHS_MAX", 1)
+        monkeypatch.setattr(fanout, "RANGES_MAX", 1)
         short, long = kit.hub.open(prefix_range(b"a")), kit.hub.open(prefix_range(b"ab"))
         kit.hub.open(prefix_range(b"b"))
         with pytest.raises(Overloaded):
@@ -242,7 +240,7 @@ class TestRanges:
         self, kit: HubKit, monkeypatch: pytest.MonkeyPatch
     ) -> None:
         """Although a place that would be cheaper becomes free."""
-        monkeypatch.setattr(watch_places, "LENGTHS_MAX", 1)
+        monkeypatch.setattr(fanout, "LENGTHS_MAX", 1)
         short, long = kit.hub.open(prefix_range(b"a")), kit.hub.open(prefix_range(b"ab"))
         short.close()
         again = kit.hub.open(prefix_range(b"ab"))
@@ -268,8 +266,8 @@ class TestRanges:
     def test_finds_what_asking_each_would_find(
         self, known_max: int, monkeypatch: pytest.MonkeyPatch
     ) -> None:
-        monkeypatch.setattr(watch_ranges, "KNOWN_MAX", known_max)
-        monkeypatch.setattr(watch_places, "LENGTHS_MAX", 2)
+        monkeypatch.setattr(fanout, "KNOWN_MAX", known_max)
+        monkeypatch.setattr(fanout, "LENGTHS_MAX", 2)
         random = Random(1)
         texts = [bytes(random.choices(b"ab\xff", k=random.randrange(4))) for _ in range(40)]
         index = FeedIndex()
