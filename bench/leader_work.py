@@ -178,7 +178,7 @@ async def measure(connections: int, puts: int, rounds: int) -> list[float]:
         MemberMetrics(CollectorRegistry()),
     )
     call_soon = asyncio.get_running_loop().call_soon
-    direct = FastPath(member.guard, RestOptions(version=""), _NoMetrics(), call_soon)
+    direct = FastPath(member.auth, RestOptions(version=""), _NoMetrics(), call_soon)
     found: list[float] = []
     async with asyncio.TaskGroup() as tasks:
         running = tasks.create_task(member.run())

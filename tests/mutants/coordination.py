@@ -6,7 +6,7 @@ from kvorum.mvcc.leases import Leases
 from kvorum.mvcc.outcome_table import OutcomeTable
 from kvorum.mvcc.store import StoreReads
 from kvorum.node import locks, txn_results
-from kvorum.node.locks import Claims
+from kvorum.node.locks import LockService
 from kvorum.node.log_time import EmptyBatches, LogTime
 from kvorum.node.reads import ReadService
 from kvorum.node.watches.fanout import Fanout
@@ -144,13 +144,13 @@ NODES = (
         "nobody-waits-for-a-lock",
         "whoever has made a claim is told that it holds",
         ("simulator",),
-        (Edit(Claims, "_place", "token, position, value", "token, 0, value"),),
+        (Edit(LockService, "_place", "token, position, value", "token, 0, value"),),
     ),
     Mutant(
         "whoever-waits-speaks",
         "a claim that does not lead may proclaim all the same",
         ("simulator",),
-        (Edit(Claims, "proclaim", "claim is None or not claim.is_held", "claim is None"),),
+        (Edit(LockService, "proclaim", "claim is None or not claim.is_held", "claim is None"),),
     ),
     Mutant(
         "nobody-brings-time",

@@ -147,7 +147,7 @@ class Node:
         if self.member.options.requires_client_certificate and caller.certificate is None:
             # Watches are also served on the peer port, which does not ask for client certificates.
             raise Unauthenticated("a client certificate is required; watch at ETCD_ADDRESS")
-        service = await self.member.guard.service_for(caller)
+        service = await self.member.auth.service_for(caller)
         if from_revision is None:
             await reach_present(service)
         return service.watch(keys, from_revision=from_revision, puts=puts, deletes=deletes)

@@ -61,10 +61,10 @@ class EtcdServer:
         """
         self._sockets = sockets
         self._listeners: list[asyncio.Server] = []
-        guard = node.member.guard
-        self._promotions = Promotions(guard.own)
+        auth = node.member.auth
+        self._promotions = Promotions(auth.internal)
         handlers = services(
-            guard,
+            auth,
             self._promotions,
             cluster_id=identity.cluster_id,
             member=identity.member_id,
@@ -78,7 +78,7 @@ class EtcdServer:
         handlers = self._calls.counted(handlers)
         pages = listener_rules(settings, settings.etcd_address or settings.rest_address)
         http = EtcdHttp(
-            guard,
+            auth,
             handlers,
             registry,
             check=lambda scope: pages.check(cast("HTTPScope", scope)),

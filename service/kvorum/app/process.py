@@ -408,10 +408,10 @@ class _Process:
         loop = asyncio.get_running_loop()
         for number in (signal.SIGTERM, signal.SIGINT):
             loop.add_signal_handler(number, self._on_signal)
-        has_open_peers = node.member.guard.has_open_peers
+        has_open_peers = node.member.auth.has_open_peers
         options = rest_options(self._settings, _RELEASE, has_open_peers=has_open_peers)
         rest = create_app(
-            node.member.guard,
+            node.member.auth,
             options,
             registry=self._registry,
             observer=self._metrics.rest,
@@ -464,7 +464,7 @@ class _Process:
 
     def _web(self, node: Node, rest: RestApp, options: RestOptions) -> WebServer:
         tracing, call_soon = self._tracing, asyncio.get_running_loop().call_soon
-        fast_path = FastPath(node.member.guard, options, self._metrics.rest, call_soon, tracing)
+        fast_path = FastPath(node.member.auth, options, self._metrics.rest, call_soon, tracing)
         web = WebServer(
             rest,
             connections_max=self._connections_max,
@@ -486,18 +486,18 @@ class _Process:
         ]
 
     def _auth_tasks(self, node: Node, web: WebServer, tasks: TaskGroup) -> list[Task[None]]:
-        guard, requires_certificate = node.member.guard, self._settings.tls_client_cert_required
+        auth, requires_certificate = node.member.auth, self._settings.tls_client_cert_required
         admin = serve_admin_socket(
             self._settings.data_dir,
             lambda: web.protocol(is_owners=True),
-            lambda: requires_certificate or guard.has_users,
+            lambda: requires_certificate or auth.has_users,
         )
         directory = self._settings.auth_setup_dir
-        setup = [] if directory is None else [set_up_users(guard, partial(read_users, directory))]
-        if guard.has_open_peers:
-            setup.append(warn_of_open_peers(guard, requires_certificate=requires_certificate))
+        setup = [] if directory is None else [set_up_users(auth, partial(read_users, directory))]
+        if auth.has_open_peers:
+            setup.append(warn_of_open_peers(auth, requires_certificate=requires_certificate))
         if self._settings.tls_client_ca_file is not None and not requires_certificate:
-            setup.append(warn_of_anonymous_access(guard, node.has_been_ready))
+            setup.append(warn_of_anonymous_access(auth, node.has_been_ready))
         return [
             tasks.create_task(admin, name="admin socket"),
             *(tasks.create_task(one, name="auth set-up") for one in setup),

@@ -33,7 +33,7 @@ from kvorum.mvcc.auth import BACKUP, OPERATOR, ROOT
 from kvorum.mvcc.commands import Access, GrantPermission, Mode, Permission
 from kvorum.mvcc.types import prefix_range
 from kvorum.node.auth.admin import NewUser
-from kvorum.node.authenticator import Guard
+from kvorum.node.authenticator import Authenticator
 from kvorum.rest.asgi import ASGIApp, HTTPScope, Receive, Scope, Send
 from kvorum.security import PASSWORD_CHARACTERS_MIN, check_password, check_user_name
 from kvorum.settings import Settings
@@ -262,9 +262,9 @@ def _password_in(file: Path) -> str:
     return password
 
 
-async def warn_of_open_peers(guard: Guard, *, requires_certificate: bool) -> None:
+async def warn_of_open_peers(auth: Authenticator, *, requires_certificate: bool) -> None:
     """Log, as soon as clients must authenticate, that the open peer port bypasses that."""
-    while guard.serves_strangers and not requires_certificate:  # noqa: ASYNC110 - a rare change
+    while auth.allows_anonymous and not requires_certificate:  # noqa: ASYNC110 - a rare change
         await asyncio.sleep(_POLL_S)
     _log.warning(
         "clients must authenticate, but anyone who reaches the peer port bypasses that; "
@@ -272,7 +272,7 @@ async def warn_of_open_peers(guard: Guard, *, requires_certificate: bool) -> Non
     )
 
 
-async def warn_of_anonymous_access(guard: Guard, ready: asyncio.Event) -> None:
+async def warn_of_anonymous_access(auth: Authenticator, ready: asyncio.Event) -> None:
     """Log whenever a node with a client CA starts to serve anonymous clients. Runs until cancelled.
 
     A node knows whether authentication is enabled only once it is ``ready``.
@@ -280,14 +280,14 @@ async def warn_of_anonymous_access(guard: Guard, ready: asyncio.Event) -> None:
     await ready.wait()
     was_open = False
     while True:
-        is_open = guard.serves_strangers and not guard.awaits_users
+        is_open = auth.allows_anonymous and not auth.awaits_users
         if is_open and not was_open:
             _log.warning(ANONYMOUS_ACCESS)
         was_open = is_open
         await asyncio.sleep(_POLL_S)
 
 
-async def set_up_users(guard: Guard, read: Callable[[], Sequence[NewUser]]) -> None:
+async def set_up_users(auth: Authenticator, read: Callable[[], Sequence[NewUser]]) -> None:
     """Create the initial users, retrying until this node or another one has done so.
 
     ``read`` is called only if the cluster has no users, so the password files can be deleted
@@ -298,7 +298,7 @@ async def set_up_users(guard: Guard, read: Callable[[], Sequence[NewUser]]) -> N
     warn_at_s, logged = now_s() + _WARN_AFTER_S, ""
     while True:
         try:
-            status = await guard.own.users.status()
+            status = await auth.internal.users.status()
             if status.has_changed:
                 if status.mode is Mode.OFF:
                     _log.warning(
@@ -309,27 +309,27 @@ async def set_up_users(guard: Guard, read: Callable[[], Sequence[NewUser]]) -> N
                     )
                 return
             users = users or read()
-            await guard.founder.users.set_up(users, (_SELFTEST,), (_PERMISSION,))
+            await auth.bootstrap.users.set_up(users, (_SELFTEST,), (_PERMISSION,))
         except UserChangeRefused as error:  # another node was first
             _log.debug("users were set up already: %s", error)
             return
         except Conflict as error:  # a member is absent, or runs an older release
-            reason = guard.first_users.reason() or str(error)
+            reason = auth.first_users.reason() or str(error)
             if reason != logged and now_s() >= warn_at_s:
                 _log.warning("cannot create the users in AUTH_SETUP_DIR yet: %s", reason)
                 logged = reason
         except (Rejected, OutcomeUnknown) as error:
             _log.debug("users are not set up yet: %s", error)
         else:
-            _log_auth_mode(guard, users)
+            _log_auth_mode(auth, users)
             _warn_of_short_passwords(users)
             return
         await asyncio.sleep(_PAUSE_S)
 
 
-def _log_auth_mode(guard: Guard, users: Sequence[NewUser]) -> None:
+def _log_auth_mode(auth: Authenticator, users: Sequence[NewUser]) -> None:
     extra = {"users": [one.name for one in users]}
-    if guard.serves_strangers:
+    if auth.allows_anonymous:
         _log.warning(
             "authentication is optional, because the store was already in use: any client can "
             "still read and write. Once all clients send credentials, run kvorum auth enable "

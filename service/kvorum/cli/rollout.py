@@ -302,7 +302,7 @@ class Rollout:
             self._so_far(),
             self._limits.way_out,
         )
-        wait_s = self._limits.timeout_s if step.is_patient else self._limits.wait_s
+        wait_s = self._limits.timeout_s if step.may_wait else self._limits.wait_s
         self._hold("waiting", step.why, wait_s, failed(message))
 
     def _hold(self, kind: str, why: str, wait_s: float, failure: CommandFailed) -> None:

@@ -207,11 +207,11 @@ class PromoteMember(Struct, frozen=True):
 
 
 class Wait(Struct, frozen=True):
-    """A step that polls again shortly. If ``is_patient``, it may repeat until the timeout."""
+    """A step that polls again shortly. If ``may_wait``, it may repeat until the timeout."""
 
     why: str
     pods: tuple[Replica, ...] = ()  # the members being waited for
-    is_patient: bool = True
+    may_wait: bool = True
 
 
 class Abort(Struct, frozen=True):
@@ -316,7 +316,7 @@ def _unhealthy(view: View, *, force: bool) -> Step | None:
             f"only {healthy} of the {len(voters)} remaining voters are healthy, which is not a "
             "majority: "
         )
-    return _wait_for(unhealthy, message, is_patient=False)
+    return _wait_for(unhealthy, message, may_wait=False)
 
 
 def _ignored_problems(view: View) -> str:
@@ -346,9 +346,9 @@ def _unfinished(view: View) -> Step | None:
     return _wait_for(learners, "no voter can be restarted until there is a third; ")
 
 
-def _wait_for(nodes: Sequence[Replica], message: str = "", *, is_patient: bool = True) -> Wait:
+def _wait_for(nodes: Sequence[Replica], message: str = "", *, may_wait: bool = True) -> Wait:
     problems = "; ".join(replica.problem for replica in nodes)
-    return Wait(message + problems, tuple(nodes), is_patient=is_patient)
+    return Wait(message + problems, tuple(nodes), may_wait=may_wait)
 
 
 def _runs(replica: Replica) -> bool:

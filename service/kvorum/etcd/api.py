@@ -38,7 +38,7 @@ from kvorum.http2.calls import (
 )
 from kvorum.mvcc.types import Record
 from kvorum.node.auth.login import Caller
-from kvorum.node.authenticator import Guard
+from kvorum.node.authenticator import Authenticator
 from kvorum.node.service import KvService
 from kvorum.node.status import MemberView
 
@@ -307,26 +307,26 @@ _AUTHORIZATION: Final = "authorization"
 class Callers:
     """Authenticates calls, and returns a service that is limited to the caller's permissions."""
 
-    def __init__(self, guard: Guard) -> None:
-        self._guard = guard
+    def __init__(self, auth: Authenticator) -> None:
+        self._auth = auth
 
     def cached_service(self, call: Call) -> KvService | None:
         """Return the caller's service if that needs no waiting.
 
         If None, use :meth:`service_for`.
         """
-        guard = self._guard
-        return guard.open if guard.ignores_callers else guard.known(caller_of(call))
+        auth = self._auth
+        return auth.anonymous if auth.ignores_credentials else auth.cached_service(caller_of(call))
 
-    async def service_for(self, call: Call, *, is_patient: bool = False) -> KvService:
+    async def service_for(self, call: Call, *, may_wait: bool = False) -> KvService:
         """Authenticate a call and return its service. On a stream, call it for each message.
 
-        Raises ``CallFailed`` or ``Overloaded``. With ``is_patient``, a user who exceeds the rate
+        Raises ``CallFailed`` or ``Overloaded``. With ``may_wait``, a user who exceeds the rate
         limit is delayed instead of rejected.
         """
         caller = caller_of(call)
         try:
-            return await self._guard.service_for(caller, is_patient=is_patient)
+            return await self._auth.service_for(caller, may_wait=may_wait)
         except Unauthenticated as error:
             raise _authentication_error(caller).error() from error
 

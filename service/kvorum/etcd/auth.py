@@ -41,7 +41,7 @@ from kvorum.mvcc.commands import (
     SetPassword,
 )
 from kvorum.mvcc.types import EVERYTHING, KeyRange, single_key
-from kvorum.node.authenticator import Guard
+from kvorum.node.authenticator import Authenticator
 from kvorum.node.service import KvService
 from kvorum.node.types import Action
 from kvorum.security import NAME_CHARACTERS_MAX
@@ -177,8 +177,8 @@ class Auth:
 class Logins:
     """The ``Authenticate`` method, which issues tokens to unauthenticated clients."""
 
-    def __init__(self, guard: Guard, headers: Headers) -> None:
-        self._guard = guard
+    def __init__(self, auth: Authenticator, headers: Headers) -> None:
+        self._auth = auth
         self._headers = headers
 
     def handlers(self) -> Handlers:
@@ -208,16 +208,16 @@ class Logins:
         request = await messages.receive()
         if request is None:
             return
-        mode = (await self._guard.own.users.status()).mode
-        if mode is Mode.OFF and not self._guard.awaits_users:
+        mode = (await self._auth.internal.users.status()).mode
+        if mode is Mode.OFF and not self._auth.awaits_users:
             raise EtcdError.AUTH_NOT_ENABLED.error()
         address = host_of(messages.call.peer)
         try:
-            token = await self._guard.login(request.name, request.password, address=address)
+            token = await self._auth.login(request.name, request.password, address=address)
         except (Unauthenticated, UserChangeRefused, Overloaded) as error:
-            if self._guard.serves_strangers:
+            if self._auth.allows_anonymous:
                 user = request.name[:NAME_CHARACTERS_MAX]
-                self._guard.visitors.note(user, address, str(error))
+                self._auth.unauthenticated.record(user, address, str(error))
                 raise EtcdError.AUTH_NOT_ENABLED.error() from error
             if isinstance(error, Overloaded):
                 raise

@@ -22,14 +22,14 @@ from kvorum.mvcc.commands import Access, Compare, DeleteOp, Field, PutOp, Relati
 from kvorum.mvcc.types import KeyRange, Outcome, prefix_range, single_key
 from kvorum.mvcc.types import Status as WriteStatus
 from kvorum.node.locks import (
-    ClaimQueue,
-    ClaimQueues,
     Item,
     LeaderWatch,
-    Renewal,
-    insist_on_withdrawal,
+    LeaseRenewal,
+    WaitQueue,
+    WaitQueues,
     revoke,
-    until_gone,
+    wait_for_delete,
+    withdraw_in_background,
 )
 from kvorum.node.service import KvService
 
@@ -60,7 +60,7 @@ class Held(NamedTuple):
 class Candidates:
     """The queue operations of locks and elections, performed for one caller."""
 
-    def __init__(self, node: KvService, leases: LeaseIndex, queues: ClaimQueues) -> None:
+    def __init__(self, node: KvService, leases: LeaseIndex, queues: WaitQueues) -> None:
         """Bind to the caller's service ``node``. ``queues`` is shared by all callers."""
         self._node = node
         self._leases = leases
@@ -81,7 +81,7 @@ class Candidates:
                 return kept
         started_s = asyncio.get_running_loop().time()
         number = lease or await self._new_lease()
-        renewal = None if lease else Renewal(self._node, lease_id(number), _TTL_MS, started_s)
+        renewal = None if lease else LeaseRenewal(self._node, lease_id(number), _TTL_MS, started_s)
         enqueuing = asyncio.ensure_future(
             self._enqueue(prefix, b"%s/%x" % (name, number), number, value)
         )
@@ -90,7 +90,7 @@ class Candidates:
             candidate = await asyncio.shield(enqueuing)
             with self._queues.waiting(prefix):
                 while True:
-                    queue = await self._queues.look_here(self._node, prefix)
+                    queue = await self._queues.read_local(self._node, prefix)
                     predecessor = _predecessor(queue, candidate)
                     if predecessor is None:
                         if renewal is not None:
@@ -98,8 +98,8 @@ class Candidates:
                         self._remember(candidate)
                         return Held(candidate, queue.revision)
                     has_waited, revision = True, queue.revision  # the queue changes at any await
-                    pause_s = _POLL_S if renewal is None else await renewal.go_on()
-                    await until_gone(self._node, predecessor, revision, pause_s)
+                    pause_s = _POLL_S if renewal is None else await renewal.renew_if_due()
+                    await wait_for_delete(self._node, predecessor, revision, pause_s)
         except BaseException:  # includes cancellation by the client
             if lease:
                 enqueuing.add_done_callback(partial(self._withdraw, has_waited=has_waited))
@@ -186,13 +186,13 @@ class Candidates:
             return
         candidate = enqueuing.result()
         if has_waited or candidate.revision == candidate.create_revision:
-            insist_on_withdrawal(self._node, candidate.key, candidate.revision)
+            withdraw_in_background(self._node, candidate.key, candidate.revision)
 
     # --- observing the leader --------------------------------------------------------------
 
     async def first(self, name: bytes) -> Item | None:
         """Return the oldest key in the queue, which is the leader, or None if it is empty."""
-        return (await self._queues.look(self._node, prefix_range(name + b"/"))).first()
+        return (await self._queues.read_linearizable(self._node, prefix_range(name + b"/"))).first()
 
     async def observe(self, name: bytes) -> LeaderWatch[Item | None]:
         """Watch the leader of an election. The caller must close the watch."""
@@ -202,7 +202,7 @@ class Candidates:
         )
 
 
-def _predecessor(queue: ClaimQueue, candidate: Candidate) -> bytes | None:
+def _predecessor(queue: WaitQueue, candidate: Candidate) -> bytes | None:
     """Return the key ahead of the candidate, or None if it is first. Raise if it was deleted."""
     place = queue.place(candidate.key)
     if place is None or place.record.create_revision != candidate.create_revision:
@@ -210,12 +210,12 @@ def _predecessor(queue: ClaimQueue, candidate: Candidate) -> bytes | None:
     return place.before
 
 
-def queues_of(own: KvService) -> ClaimQueues:
+def queues_of(own: KvService) -> WaitQueues:
     """Create the node's queues.
 
     Every key under a name counts, since clients can choose their own.
     """
-    return ClaimQueues(own.watch, lambda _key, _record: True)
+    return WaitQueues(own.watch, lambda _key, _record: True)
 
 
 def with_unknown_status(handlers: Handlers) -> Handlers:

@@ -38,7 +38,7 @@ from kvorum.etcd.slicing import TIME_SLICE_S
 from kvorum.etcd.txn import ALL_OPERATIONS_MAX
 from kvorum.http2.calls import CallFailed, Handlers, Status
 from kvorum.http2.server_calls import read_timeout
-from kvorum.node.authenticator import Guard
+from kvorum.node.authenticator import Authenticator
 from kvorum.node.service import KvService
 from kvorum.tls.peer_certificate import certificate_in
 
@@ -605,15 +605,15 @@ class EtcdHttp:
 
     def __init__(
         self,
-        guard: Guard,
+        auth: Authenticator,
         handlers: Handlers,
         registry: CollectorRegistry,
         *,
         check: Callable[[Scope], None],
     ) -> None:
-        self._node = guard.own
-        self._guard = guard
-        self._callers = Callers(guard)
+        self._node = auth.internal
+        self._auth = auth
+        self._callers = Callers(auth)
         self._registry = registry
         self._gateway = Gateway(handlers)
         self._check = check
@@ -649,7 +649,7 @@ class EtcdHttp:
                 return _VERSIONS
             case "/metrics":
                 rejection = (
-                    None if self._guard.awaits_users else await self._authentication_error(scope)
+                    None if self._auth.awaits_users else await self._authentication_error(scope)
                 )
                 return rejection or self._metrics(scope)
             case path:

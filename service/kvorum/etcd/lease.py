@@ -270,7 +270,7 @@ class KeepAlives:
         """Renew leases concurrently, so that they share a log entry. Return each TTL or error."""
 
         async def renew(number: int) -> int:
-            node = await self._callers.service_for(call, is_patient=True)
+            node = await self._callers.service_for(call, may_wait=True)
             return await renew_lease(node, self._leases, number)
 
         ended = await asyncio.gather(*map(renew, numbers), return_exceptions=True)

@@ -16,7 +16,7 @@ from kvorum.etcd.lease import KeepAlives, LeaseIndex, Leases
 from kvorum.etcd.maintenance import Health, Maintenance
 from kvorum.etcd.watch import Watches
 from kvorum.http2.calls import Handlers, StreamCall, StreamHandler, UnaryCall, UnaryHandler
-from kvorum.node.authenticator import SERVICES_MAX, Guard
+from kvorum.node.authenticator import SERVICES_MAX, Authenticator
 from kvorum.node.service import KvService
 
 CACHED_HANDLERS_MAX: Final = SERVICES_MAX
@@ -103,9 +103,9 @@ class FirstRevision:
     concurrent calls wait for the same writes.
     """
 
-    def __init__(self, guard: Guard) -> None:
-        self._guard = guard
-        self._node = guard.own
+    def __init__(self, auth: Authenticator) -> None:
+        self._auth = auth
+        self._node = auth.internal
         self._made: Future[None] | None = None
         self._waiting: set[Task[None]] = set()
 
@@ -117,11 +117,11 @@ class FirstRevision:
         )
 
     def _unary(self, handler: UnaryHandler) -> UnaryHandler:
-        node, guard = self._node, self._guard
+        node, auth = self._node, self._auth
 
         def handle(call: UnaryCall, request: bytes) -> None:
             # with no users yet, the handler rejects the call
-            if node.revision or guard.awaits_users:
+            if node.revision or auth.awaits_users:
                 handler(call, request)
                 return
             waiting = asyncio.ensure_future(self._call(handler, call, request))
@@ -140,7 +140,7 @@ class FirstRevision:
 
     def _stream(self, handler: StreamHandler) -> StreamHandler:
         async def handle(call: StreamCall) -> None:
-            if not (self._node.revision or self._guard.awaits_users):
+            if not (self._node.revision or self._auth.awaits_users):
                 try:
                     await self._make()
                 except Exception as error:
@@ -175,7 +175,7 @@ class FirstRevision:
 
 
 def services(
-    guard: Guard,
+    auth: Authenticator,
     promotions: Promotions,
     *,
     cluster_id: str,
@@ -191,13 +191,13 @@ def services(
     watch progress notifications. ``ttl_s_min`` is the shortest lease TTL, which must outlast a
     leader election.
     """
-    own, callers = guard.own, Callers(guard)
+    own, callers = auth.internal, Callers(auth)
     headers = Headers(own, cluster_id=cluster_id, member=member)
     leases, queues = LeaseIndex(own), queues_of(own)
     common = SharedState.of_node(own, headers, leases)
 
     def per_caller(make: HandlerFactory) -> Handlers:
-        return PerCallerHandlers(callers, make).handlers(guard.open)
+        return PerCallerHandlers(callers, make).handlers(auth.anonymous)
 
     def concurrency_handlers(node: KvService) -> Handlers:
         candidates = Candidates(node, leases, queues)
@@ -221,8 +221,8 @@ def services(
     return _merge(
         (
             Health(own).handlers(),
-            Logins(guard, headers).handlers(),
-            FirstRevision(guard).wrap(key_handlers),
+            Logins(auth, headers).handlers(),
+            FirstRevision(auth).wrap(key_handlers),
             per_caller(auth_handlers),
             per_caller(lambda node: Cluster(node, headers, promotions, etcd_address_of).handlers()),
             per_caller(lambda node: Maintenance(node, own, headers).handlers()),

@@ -34,7 +34,7 @@ from kvorum.http2.calls import CallFailed, Handlers, Status, host_of
 from kvorum.mvcc.types import Event, KeyRange
 from kvorum.node.service import KvService
 from kvorum.node.types import ADDRESS, is_present, reach_present
-from kvorum.node.watches.feed import Change, Changes, Frames, Resuming, are_kept
+from kvorum.node.watches.feed import Change, Changes, FrameCache, ProgressNotifier, is_cacheable
 from kvorum.node.watches.watch import Watch
 
 _BATCH_MAX: Final = 1000
@@ -92,7 +92,7 @@ class ClientWatch:
             puts=self._puts or is_silent,
             deletes=self._deletes or is_silent,
         )
-        self._is_catching_up = watch.tells_level = self.allows_fragments and watch.feed is None
+        self._is_catching_up = watch.notifies_synced = self.allows_fragments and watch.feed is None
         return watch
 
     @property
@@ -194,8 +194,8 @@ class EventEncoder:
     """Encodes each change once for all streams of the node."""
 
     def __init__(self) -> None:
-        self._plain = Frames(lambda change: _encoded(change.events, with_previous=False))
-        self._with_previous = Frames(lambda change: _encoded(change.events, with_previous=True))
+        self._plain = FrameCache(lambda change: _encoded(change.events, with_previous=False))
+        self._with_previous = FrameCache(lambda change: _encoded(change.events, with_previous=True))
 
     def of(self, changes: Changes, *, with_previous: bool) -> bytes:
         """Return the encoded ``events`` field for ``changes``, to append to an encoded response."""
@@ -392,7 +392,7 @@ class WatchStream:
         authenticate again and resume by themselves.
         """
         try:
-            await self._callers.service_for(self._messages.call, is_patient=True)
+            await self._callers.service_for(self._messages.call, may_wait=True)
         except CallFailed as failure:
             raise CallFailed(Status.UNAVAILABLE, failure.text) from failure
         except KvorumError as error:
@@ -445,7 +445,7 @@ class WatchStream:
         head = pb.WatchResponse(header=header, watch_id=watch.number).SerializeToString()
         with_previous, allows_fragments = watch.with_previous, watch.allows_fragments
         send = self._messages.call.send
-        if are_kept(changes):
+        if is_cacheable(changes):
             events = self._encoder.of(changes, with_previous=with_previous)
             if len(events) <= FRAGMENT_BYTES_MAX or not allows_fragments:
                 await send(head + events)
@@ -526,7 +526,7 @@ async def _next_request(messages: Messages[pb.WatchRequest], callers: Callers) -
     if request.WhichOneof("request_union") != "create_request":
         return request, None
     try:
-        service = await callers.service_for(messages.call, is_patient=True)
+        service = await callers.service_for(messages.call, may_wait=True)
         if not (request.create_request.start_revision or is_present(service)):
             await reach_present(service)
     except (CallFailed, KvorumError) as error:
@@ -605,7 +605,7 @@ class Watches:
         self._progress_s = progress_s
         self._encoder = EventEncoder()
         self._leader_monitor = LeaderMonitor(own)
-        self._resuming = Resuming(own)
+        self._progress_notifier = ProgressNotifier(own)
 
     def handlers(self) -> Handlers:
         return service("etcdserverpb.Watch", stream={"Watch": stream(pb.WatchRequest, self._watch)})
@@ -621,5 +621,5 @@ class Watches:
         watch_stream = WatchStream(
             self._callers, self._headers, self._encoder, messages, progress_s=self._progress_s
         )
-        with self._resuming.of(watch_stream):
+        with self._progress_notifier.register(watch_stream):
             await watch_stream.run()

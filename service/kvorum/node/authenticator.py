@@ -29,7 +29,7 @@ from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.access import UNRESTRICTED, Permissions
 from kvorum.node.audit import AuthAuditor, audited
 from kvorum.node.auth.admin import NewToken, new_secret
-from kvorum.node.auth.login import REMEMBERED_S, Caller, SignIn, TokenUses, claimed_by
+from kvorum.node.auth.login import REMEMBERED_S, Caller, SignIn, TokenUsage, claimed_by
 from kvorum.node.auth.permissions import SIGN_IN, AnonymousPermissions, UserPermissions, prefix_of
 from kvorum.node.context import NodeContext
 from kvorum.node.ports import Clock
@@ -60,7 +60,7 @@ class Visitor(Struct, frozen=True):
 class Seen(Struct, frozen=True):
     """How often, and how long ago the last time was."""
 
-    visitor: Visitor
+    client: Visitor
     requests: int
     age_s: float
 
@@ -75,24 +75,24 @@ class Visitors:
         self._clock = clock
         self._seen: dict[Visitor, tuple[int, float]] = {}  # the one seen last is the last
 
-    def seen(self) -> Sequence[Seen]:
+    def recent(self) -> Sequence[Seen]:
         """Those of the last day, the latest first."""
         now_s = self._clock.monotonic_s()
         self._forget(now_s)
         return [
-            Seen(visitor, requests, now_s - last_s)
-            for visitor, (requests, last_s) in reversed(self._seen.items())
+            Seen(client, requests, now_s - last_s)
+            for client, (requests, last_s) in reversed(self._seen.items())
         ]
 
-    def note(self, user: str, address: str, reason: str) -> None:
+    def record(self, user: str, address: str, reason: str) -> None:
         now_s = self._clock.monotonic_s()
-        visitor = Visitor(user, address, reason)
-        if visitor not in self._seen and len(self._seen) >= VISITORS_MAX:
+        client = Visitor(user, address, reason)
+        if client not in self._seen and len(self._seen) >= VISITORS_MAX:
             self._forget(now_s)
             if len(self._seen) >= VISITORS_MAX:
-                visitor = OTHERS
-        requests, _ = self._seen.pop(visitor, (0, 0.0))
-        self._seen[visitor] = (requests + 1, now_s)
+                client = OTHERS
+        requests, _ = self._seen.pop(client, (0, 0.0))
+        self._seen[client] = (requests + 1, now_s)
 
     def _forget(self, now_s: float) -> None:
         """Only those that are over are looked at."""
@@ -216,18 +216,18 @@ class _Known(Struct, frozen=True, gc=False):
         return self.permissions.identity.user
 
 
-class Guard:
-    def __init__(self, context: NodeContext, components: Components, uses: TokenUses) -> None:
+class Authenticator:
+    def __init__(self, context: NodeContext, components: Components, uses: TokenUsage) -> None:
         machine, clock = context.machine, context.clock
         self._make = partial(KvService, context, components)
-        self.own = self._make(UNRESTRICTED)
+        self.internal = self._make(UNRESTRICTED)
         """For what a front end does by itself, such as answering probes; never for a caller."""
-        self.open = self._make(AnonymousPermissions(machine))
+        self.anonymous = self._make(AnonymousPermissions(machine))
         """For everybody while users do not count. Refuses everything once they do."""
         self._tolerated = self._make(AnonymousPermissions(machine, Mode.OPTIONAL))
-        self.founder = self._make(Permissions(via="AUTH_SETUP_DIR"))
+        self.bootstrap = self._make(Permissions(via="AUTH_SETUP_DIR"))
         """Makes the users that a new cluster begins with."""
-        self.visitors = Visitors(clock)
+        self.unauthenticated = Visitors(clock)
         self._uses = uses
         self._owners = self._make(Permissions(prefix_of(0), ROOT, "owner"))
         self._machine = machine
@@ -242,13 +242,13 @@ class Guard:
         self._metrics = context.metrics.users
         self.first_users = components.first_users
         self._begins_with_users = self._options.begins_with_users
-        self._sign_in = SignIn(machine, components.users.passwords, clock, self.own.catch_up)
+        self._sign_in = SignIn(machine, components.users.passwords, clock, self.internal.catch_up)
         self._crowding = Crowding(machine, components.log_time.now_ms)
         self._known: dict[_Mark, _Known] = {}
         self._key = secrets.token_bytes(32)
 
     @property
-    def ignores_callers(self) -> bool:
+    def ignores_credentials(self) -> bool:
         """Whatever one sends along, the service is ``open``, and nobody is told of the address."""
         if self._is_audited or self._machine.users.counters.mode is not _OFF:
             return False
@@ -269,11 +269,11 @@ class Guard:
         return self._options.has_open_peers
 
     @property
-    def serves_strangers(self) -> bool:
+    def allows_anonymous(self) -> bool:
         """Whether whoever does not say who they are may do anything."""
         return self._machine.users.counters.mode is not Mode.ON
 
-    def known(self, caller: Caller) -> KvService | None:
+    def cached_service(self, caller: Caller) -> KvService | None:
         """The caller's service, if that takes no time; else ask :meth:`service_for`.
 
         While users do not count everybody gets the same one, whatever they send along. Ask again
@@ -282,7 +282,7 @@ class Guard:
         if self._is_audited:
             ADDRESS.set(caller.address)
         if self._machine.users.counters.mode is _OFF:
-            return None if self._begins_with_users and self.awaits_users else self.open
+            return None if self._begins_with_users and self.awaits_users else self.anonymous
         if caller.is_owner:
             return self._owners
         if not caller.authorization and caller.certificate is None:
@@ -292,16 +292,16 @@ class Guard:
             return None
         return known.service
 
-    async def service_for(self, caller: Caller, *, is_patient: bool = False) -> KvService:
+    async def service_for(self, caller: Caller, *, may_wait: bool = False) -> KvService:
         """Raises ``Unauthenticated``; ``Overloaded`` if too many passwords are checked, or wrong.
 
         ``Rejected`` while a new cluster gets its users. ``UserLimited`` if the user sends too many
-        requests; whoever ``is_patient`` is served later instead.
+        requests; whoever ``may_wait`` is served later instead.
 
         While users are optional everybody is served, and noted in ``visitors`` if that would end;
         but a password that has to wait is ``Overloaded`` then, too.
         """
-        known = self.known(caller)
+        known = self.cached_service(caller)
         if known is not None:
             return known
         if self.awaits_users:
@@ -319,13 +319,13 @@ class Guard:
                 raise
             return tolerated
         if self._rates is not None:
-            await self._limit(self._rates, found, caller.address, is_patient=is_patient)
+            await self._limit(self._rates, found, caller.address, may_wait=may_wait)
         return found.service
 
     async def _limit(
-        self, rates: RequestRates, known: _Known, address: str, *, is_patient: bool
+        self, rates: RequestRates, known: _Known, address: str, *, may_wait: bool
     ) -> None:
-        if is_patient and self._machine.users.mode is Mode.ON:
+        if may_wait and self._machine.users.mode is Mode.ON:
             await asyncio.sleep(rates.book(known.user))
             return
         wait_s = rates.take(known.user)
@@ -337,7 +337,7 @@ class Guard:
             "(USER_REQUESTS_PER_S_MAX); send fewer, or several writes as one batch"
         )
         if self._machine.users.mode is not Mode.ON:
-            self.visitors.note(known.permissions.user, address, reason)
+            self.unauthenticated.record(known.permissions.user, address, reason)
             return
         self._metrics.limited.inc("requests")
         raise UserLimited(reason, retry_after_s=wait_s)
@@ -366,7 +366,7 @@ class Guard:
         """The service for everybody, if users are optional; the caller is noted."""
         if self._machine.users.mode is Mode.ON:
             return None
-        self.visitors.note(claimed_by(caller).user, caller.address, reason)
+        self.unauthenticated.record(claimed_by(caller).user, caller.address, reason)
         return self._tolerated
 
     async def login(
@@ -382,10 +382,10 @@ class Guard:
         idle_ms = self._options.token_ttl_s * 1000 + LOGIN_SLACK_MS
         token = AddToken(token_id, user, digest, name, 0, idle_ms, found.generation)
         ended = partial(self._auditor.login, user, address, token_id)
-        await audited(self.own.users.change(token), ended)
+        await audited(self.internal.users.change(token), ended)
         return NewToken(token_id, token_text(token_id, self._machine.applied_index, secret))
 
-    async def by_password(self, user: str, password: str, address: str) -> KvService:
+    async def service_for_password(self, user: str, password: str, address: str) -> KvService:
         """The user's service, as if this request had come by the password alone.
 
         For what a token is not enough for. Raises ``Unauthenticated`` unless it is the user's
@@ -428,7 +428,7 @@ class Guard:
             self._machine,
             self._merged,
             stale_ms_max=self._options.stale_rights_s_max * 1000,
-            tolerated=lambda user, reason: self.visitors.note(user, address, reason),
+            tolerated=lambda user, reason: self.unauthenticated.record(user, address, reason),
             refused=self._auditor.permission_denied,
         )
 

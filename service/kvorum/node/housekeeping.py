@@ -12,7 +12,7 @@ from kvorum.errors import KvorumError
 from kvorum.mvcc.commands import Advertise, Begin, Command, Introduce, encode_command
 from kvorum.mvcc.format_level import BEGIN_LEVEL, CLIENT_ADDRESSES_LEVEL, decode_level, encode_level
 from kvorum.mvcc.types import Outcome
-from kvorum.node.auth.login import TokenUses
+from kvorum.node.auth.login import TokenUsage
 from kvorum.node.context import NodeContext
 from kvorum.node.health import Availability, FullStore
 from kvorum.node.latency import LatencyMonitor, StallDetector
@@ -246,7 +246,7 @@ class PeriodicWork(Struct, eq=False, kw_only=True):
     first_revision: FirstRevision
     availability: Availability
     cut_off: CutOff
-    token_uses: TokenUses
+    token_uses: TokenUsage
     sender: SnapshotSender
     roles: RoleHistory
     reports: Reports

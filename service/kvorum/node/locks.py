@@ -62,7 +62,7 @@ Item = tuple[bytes, Record]
 Counts = Callable[[bytes, Record], bool]
 
 
-class ClaimStore(Protocol):
+class LockStore(Protocol):
     """What claims need of the service."""
 
     @property
@@ -99,7 +99,7 @@ class ClaimStore(Protocol):
     def revoke_lease(self, request_id: str, lease: str) -> "Future[Outcome]": ...
 
 
-class Claim(Struct, frozen=True, gc=False):
+class QueueEntry(Struct, frozen=True, gc=False):
     """Somebody's place in the queue of a lock or an election.
 
     ``token`` (the claim's create revision) grows from each holder to the next: whoever guards
@@ -140,7 +140,7 @@ def _age(key: bytes, record: Record) -> tuple[int, bytes]:
     return record.create_revision, key
 
 
-class ClaimQueue:
+class WaitQueue:
     """All claims on a name, as they were at ``revision``, first come first.
 
     A change of one claim costs next to nothing, however many there are.
@@ -178,9 +178,9 @@ class ClaimQueue:
         before = self._order[position - 1][1] if position else None
         return Place(position, record, before)
 
-    def copy(self) -> "ClaimQueue":
+    def copy(self) -> "WaitQueue":
         """One that changes by itself."""
-        return ClaimQueue(self.keys, self.revision, self.items(len(self)), self._counts)
+        return WaitQueue(self.keys, self.revision, self.items(len(self)), self._counts)
 
     def apply(self, event: Event) -> None:
         """A key of the range has changed."""
@@ -192,7 +192,7 @@ class ClaimQueue:
             insort(self._order, _age(event.key, record))
 
 
-async def until_gone(store: ClaimStore, key: bytes, revision: int, timeout_s: float) -> None:
+async def wait_for_delete(store: LockStore, key: bytes, revision: int, timeout_s: float) -> None:
     """Wait until ``key`` is deleted, at most so long; it was there at ``revision``.
 
     Only the claim right before one's own matters: not everyone is woken at every turn. It may end
@@ -220,12 +220,12 @@ async def until_gone(store: ClaimStore, key: bytes, revision: int, timeout_s: fl
 # and its changes keep it level; so each change costs the same, however long the queue is.
 
 PAGE_KEYS = 1000
-CLAIMS_MAX = 10_000
+QUEUE_LENGTH_MAX = 10_000
 """On one name, roughly: whoever asks for its holder makes the node look at all of them."""
 _ATTEMPTS = 3
 
 
-class ClaimQueues:
+class WaitQueues:
     """For all callers of a node, each of whom looks by the ``store`` that is theirs.
 
     Whoever may not read all claims on a name is refused, also if others have read them already.
@@ -239,24 +239,24 @@ class ClaimQueues:
         self.watch = watch
         self._counts = counts
         # The last one of more than a page, for all who ask.
-        self._long = ClaimQueue(KeyRange(b"", b""), 0, ())
+        self._long = WaitQueue(KeyRange(b"", b""), 0, ())
         self._looking = asyncio.Lock()
         self._waited_in: dict[KeyRange, SharedQueue] = {}
 
-    async def has_room(self, store: ClaimStore, claims: KeyRange, key: bytes) -> bool:
+    async def has_room(self, store: LockStore, claims: KeyRange, key: bytes) -> bool:
         """As this node has it: the bound need not be exact. Whoever is in the queue may stay."""
         queue = await store.count(store.new_request_id(), claims, stale=True)
-        if queue.count < CLAIMS_MAX:
+        if queue.count < QUEUE_LENGTH_MAX:
             return True
         own = await store.count(store.new_request_id(), single_key(key), stale=True)
         return own.count > 0
 
-    async def look(self, store: ClaimStore, claims: KeyRange) -> ClaimQueue:
+    async def read_linearizable(self, store: LockStore, claims: KeyRange) -> WaitQueue:
         """With everything that was acknowledged before; use it before the next wait."""
         await store.catch_up()
-        return await self.look_here(store, claims)
+        return await self.read_local(store, claims)
 
-    async def look_here(self, store: ClaimStore, claims: KeyRange) -> ClaimQueue:
+    async def read_local(self, store: LockStore, claims: KeyRange) -> WaitQueue:
         """As this node has it: everything older than a claim is here once the claim is."""
         shared = self._waited_in.get(claims)
         if shared is None:
@@ -278,8 +278,8 @@ class ClaimQueues:
                 del self._waited_in[claims]
 
     async def follow(
-        self, store: ClaimStore, claims: KeyRange, watch: Callable[..., Watch] | None = None
-    ) -> tuple[ClaimQueue, Watch]:
+        self, store: LockStore, claims: KeyRange, watch: Callable[..., Watch] | None = None
+    ) -> tuple[WaitQueue, Watch]:
         """A queue of one's own, and a watch of what changes from there on, to be closed.
 
         Raises ``Overloaded``.
@@ -295,7 +295,7 @@ class ClaimQueues:
 
     # --- reading ---------------------------------------------------------------------------
 
-    async def read(self, store: ClaimStore, claims: KeyRange) -> ClaimQueue:
+    async def read(self, store: LockStore, claims: KeyRange) -> WaitQueue:
         """As this node has it; it may be shared with others, so it must not be changed."""
         for attempt in range(1, _ATTEMPTS + 1):
             try:
@@ -305,33 +305,33 @@ class ClaimQueues:
                     raise
         raise AssertionError("the last attempt returns or raises")
 
-    async def _read_pages(self, store: ClaimStore, claims: KeyRange) -> ClaimQueue:
+    async def _read_pages(self, store: LockStore, claims: KeyRange) -> WaitQueue:
         """A long queue is read as of one revision; who asks at that one shares what is found."""
         page = await _page(store, claims, 0)
         if not page.more:
-            return ClaimQueue(claims, page.revision, page.items, self._counts)
+            return WaitQueue(claims, page.revision, page.items, self._counts)
         async with self._looking:
             long = self._long
             if (long.keys, long.revision) == (claims, page.revision):
                 await _check_read_permission(store, claims)
             else:
                 items = await _further(store, claims, page)
-                long = self._long = ClaimQueue(claims, page.revision, items, self._counts)
+                long = self._long = WaitQueue(claims, page.revision, items, self._counts)
         return long
 
 
 class SharedQueue:
     """One queue for all who wait in it; followed from the second look on: one is often enough."""
 
-    def __init__(self, queues: ClaimQueues, claims: KeyRange) -> None:
+    def __init__(self, queues: WaitQueues, claims: KeyRange) -> None:
         self.users = 0
         self._queues = queues
         self._claims = claims
         self._looks = 0
-        self._followed: tuple[ClaimQueue, Watch] | None = None
+        self._followed: tuple[WaitQueue, Watch] | None = None
         self._looking = asyncio.Lock()
 
-    async def now(self, store: ClaimStore) -> ClaimQueue:
+    async def now(self, store: LockStore) -> WaitQueue:
         """As this node has it; the next call may change it."""
         revision = store.revision
         self._looks += 1
@@ -354,7 +354,7 @@ class SharedQueue:
             self._followed = None
 
 
-async def _reach(queue: ClaimQueue, watch: Watch, revision: int) -> bool:
+async def _reach(queue: WaitQueue, watch: Watch, revision: int) -> bool:
     """Whether its changes led the queue there; if not, it has to be read anew."""
     try:
         while queue.revision < revision:
@@ -367,7 +367,7 @@ async def _reach(queue: ClaimQueue, watch: Watch, revision: int) -> bool:
     return True
 
 
-async def _further(store: ClaimStore, claims: KeyRange, page: RangePage) -> list[Item]:
+async def _further(store: LockStore, claims: KeyRange, page: RangePage) -> list[Item]:
     """That page and all that follow it, with turns for others in between."""
     items, revision = list(page.items), page.revision
     while page.more:
@@ -378,13 +378,13 @@ async def _further(store: ClaimStore, claims: KeyRange, page: RangePage) -> list
     return items
 
 
-async def _check_read_permission(store: ClaimStore, claims: KeyRange) -> None:
+async def _check_read_permission(store: LockStore, claims: KeyRange) -> None:
     """Refuses whoever may not read, or not any more, what others have read."""
     await _page(store, claims, 0, limit=1)
 
 
 async def _page(
-    store: ClaimStore, keys: KeyRange, revision: int, limit: int = PAGE_KEYS
+    store: LockStore, keys: KeyRange, revision: int, limit: int = PAGE_KEYS
 ) -> RangePage:
     """From memory."""
     request_id = store.new_request_id()
@@ -401,10 +401,10 @@ Leader = TypeVar("Leader")
 
 
 class LeaderWatch(Generic[Leader]):
-    """For one reader, who closes it; front ends make it with what ``ClaimQueues.follow`` gives."""
+    """For one reader, who closes it; front ends make it with what ``WaitQueues.follow`` gives."""
 
     def __init__(
-        self, queue: ClaimQueue, watch: Watch, show: Callable[[Item | None], Leader]
+        self, queue: WaitQueue, watch: Watch, show: Callable[[Item | None], Leader]
     ) -> None:
         """``watch`` begins right after the revision of ``queue``, which nobody else may change.
 
@@ -449,7 +449,7 @@ _PAUSE_S_MAX = 1800.0
 _log = logging.getLogger("kvorum.node")
 
 
-def lease_of_request(request_id: str) -> str:
+def lease_id_for(request_id: str) -> str:
     """The id of a lease that a request makes without naming it: repeated, it means the same."""
     return sha256(request_id.encode()).hexdigest()[:16]
 
@@ -459,7 +459,7 @@ def claim_of_request(request_id: str) -> str:
     return "claim-" + sha256(request_id.encode()).hexdigest()[:32]
 
 
-async def grant(store: ClaimStore, request_id: str, lease: str, ttl_ms: int) -> bool:
+async def grant(store: LockStore, request_id: str, lease: str, ttl_ms: int) -> bool:
     """Whether it is new: a repeated request has it already.
 
     Raises ``Full`` and ``Conflict``: there is no such lease for this request then.
@@ -477,17 +477,17 @@ async def grant(store: ClaimStore, request_id: str, lease: str, ttl_ms: int) -> 
     return type(outcome) is not Repeated
 
 
-class Renewal:
+class LeaseRenewal:
     """Of a lease whose client cannot renew it yet: the answer tells its id."""
 
-    def __init__(self, store: ClaimStore, lease: str, ttl_ms: int, renewed_s: float) -> None:
+    def __init__(self, store: LockStore, lease: str, ttl_ms: int, renewed_s: float) -> None:
         """``renewed_s``: when its time began, by the event loop's clock."""
         self._store = store
         self._lease = lease
         self._ttl_s = ttl_ms / 1000
         self._renewed_s = renewed_s
 
-    async def go_on(self) -> float:
+    async def renew_if_due(self) -> float:
         """Renew the lease if a third of its time is over; the seconds until the next third is.
 
         Raises ``Conflict`` if it has ended, and ``Rejected`` if nobody confirms that it lives on.
@@ -517,7 +517,7 @@ class Renewal:
         return asyncio.get_running_loop().time() - self._renewed_s
 
 
-async def withdraw(store: ClaimStore, key: bytes, revision: int) -> bool:
+async def withdraw(store: LockStore, key: bytes, revision: int) -> bool:
     """Whether the claim made at ``revision`` is certainly gone.
 
     If not it goes later, unless :func:`keep` is faster. A later claim under the same key stays.
@@ -525,22 +525,22 @@ async def withdraw(store: ClaimStore, key: bytes, revision: int) -> bool:
     try:
         await _delete(store, key, revision)
     except KvorumError:
-        insist_on_withdrawal(store, key, revision)
+        withdraw_in_background(store, key, revision)
         return False
     return True
 
 
-def insist_on_withdrawal(store: ClaimStore, key: bytes, revision: int) -> None:
+def withdraw_in_background(store: LockStore, key: bytes, revision: int) -> None:
     """As :func:`withdraw`, without waiting."""
     _insist(lambda: _delete(store, key, revision), f"the claim {key!r}")
 
 
-def _delete(store: ClaimStore, key: bytes, revision: int) -> "Future[Outcome]":
+def _delete(store: LockStore, key: bytes, revision: int) -> "Future[Outcome]":
     unchanged = _unchanged_since(key, revision)
     return store.write(store.new_request_id(), (unchanged,), (DeleteOp(key),))
 
 
-async def keep(store: ClaimStore, key: bytes, lease: str) -> None:
+async def keep(store: LockStore, key: bytes, lease: str) -> None:
     """Once this is done :func:`withdraw` does nothing more, on any node.
 
     The claim is written again as it is. What its holder has proclaimed since stays.
@@ -558,7 +558,7 @@ def _unchanged_since(key: bytes, revision: int) -> Compare:
     return Compare(key, Field.MOD_REVISION, Relation.EQUAL, revision)
 
 
-def revoke(store: ClaimStore, lease: str) -> None:
+def revoke(store: LockStore, lease: str) -> None:
     """Without waiting."""
     _insist(lambda: store.revoke_lease(store.new_request_id(), lease), f"the lease {lease}")
 
@@ -592,10 +592,10 @@ _LOOK_S = 3.0
 """Whoever waits looks at the queue so often: the lease of the claim may have ended."""
 
 
-class Claims:
+class LockService:
     """All claims under one prefix. Names are any text; requests fail as writes and reads do."""
 
-    def __init__(self, prefix: bytes, store: ClaimStore, queues: ClaimQueues) -> None:
+    def __init__(self, prefix: bytes, store: LockStore, queues: WaitQueues) -> None:
         """For one caller; ``queues`` are those of the node."""
         self._prefix = prefix
         self._store = store
@@ -610,7 +610,7 @@ class Claims:
         wait_s: float,
         queue: bool = True,
         request_id: str = "",
-    ) -> Claim:
+    ) -> QueueEntry:
         """Claim, and wait for at most ``wait_s`` until the claim holds.
 
         The claim stays in the queue if it does not hold by then, as long as its lease lives;
@@ -639,8 +639,8 @@ class Claims:
         *,
         wait_s: float,
         queue: bool,
-        renewal: Renewal | None = None,
-    ) -> Claim:
+        renewal: LeaseRenewal | None = None,
+    ) -> QueueEntry:
         """What follows a claim that was written; ``Rejected`` leaves it where it is."""
         if not queue and outcome.status is Status.OTHERWISE:
             claim, _ = await self._place(name, lease)
@@ -649,7 +649,9 @@ class Claims:
         with self._queues.waiting(self._range(name)):
             return await self._wait(name, lease, wait_s, renewal)
 
-    async def _wait(self, name: str, lease: str, wait_s: float, renewal: Renewal | None) -> Claim:
+    async def _wait(
+        self, name: str, lease: str, wait_s: float, renewal: LeaseRenewal | None
+    ) -> QueueEntry:
         """Until the claim holds or time is up; ``Conflict`` if there is none (any more)."""
         is_first_look = True
         deadline_s = asyncio.get_running_loop().time() + wait_s
@@ -674,8 +676,8 @@ class Claims:
             assert before is not None, "whoever does not hold comes after somebody"
             pause_s = min(left_s, _LOOK_S)
             if renewal is not None:
-                pause_s = min(pause_s, await renewal.go_on())
-            await until_gone(self._store, before, claim.revision, pause_s)
+                pause_s = min(pause_s, await renewal.renew_if_due())
+            await wait_for_delete(self._store, before, claim.revision, pause_s)
             is_first_look = False
 
     async def acquire_with_new_lease(
@@ -688,7 +690,7 @@ class Claims:
         queue: bool = True,
         request_id: str,
         is_repeatable: bool,
-    ) -> Claim:
+    ) -> QueueEntry:
         """As :meth:`acquire`, with a lease that is granted for it and revoked if it fails.
 
         The lease is renewed until this returns. Repeated under the same ``request_id`` it means the
@@ -697,12 +699,12 @@ class Claims:
         id (``OutcomeUnknown``) unless the claim is certainly gone. Raises ``Full`` and ``Conflict``
         also if no lease can be granted.
         """
-        lease = lease_of_request(request_id)
+        lease = lease_id_for(request_id)
         await self._check_room(name, lease)  # or each refusal would leave a lease behind
         try:
             began_s = asyncio.get_running_loop().time()
             is_new = await grant(self._store, request_id, lease, ttl_ms)
-            renewal = Renewal(self._store, lease, ttl_ms, began_s if is_new else -inf)
+            renewal = LeaseRenewal(self._store, lease, ttl_ms, began_s if is_new else -inf)
             claimed: Outcome | None = None
             try:
                 claiming = claim_of_request(request_id)
@@ -737,7 +739,9 @@ class Claims:
         outcome = await self._store.write(request_id, (), (DeleteOp(self._key(name, lease)),))
         return outcome.changed > 0
 
-    async def proclaim(self, name: str, lease: str, value: bytes, request_id: str = "") -> Claim:
+    async def proclaim(
+        self, name: str, lease: str, value: bytes, request_id: str = ""
+    ) -> QueueEntry:
         """The holder changes its value, and keeps its token. ``Conflict`` for anybody else."""
         claim, _ = await self._place(name, lease)
         if claim is None or not claim.is_held:
@@ -751,18 +755,18 @@ class Claims:
         if outcome.status is Status.OTHERWISE:
             raise Conflict(f"the lease {lease} does not hold {name!r} any more")
         _check(outcome, lease)
-        return Claim(name, lease, claim.token, 0, value, outcome.revision)
+        return QueueEntry(name, lease, claim.token, 0, value, outcome.revision)
 
-    async def holder(self, name: str) -> Claim | None:
+    async def holder(self, name: str) -> QueueEntry | None:
         """Whoever holds, or leads."""
         claims = await self.queue(name, 1)
         return claims[0] if claims else None
 
-    async def queue(self, name: str, limit: int = PAGE_KEYS) -> tuple[Claim, ...]:
+    async def queue(self, name: str, limit: int = PAGE_KEYS) -> tuple[QueueEntry, ...]:
         """The holder, and those who wait in their order."""
-        found = await self._queues.look(self._store, self._range(name))
+        found = await self._queues.read_linearizable(self._store, self._range(name))
         return tuple(
-            Claim(name, one.lease, one.create_revision, position, one.value, found.revision)
+            QueueEntry(name, one.lease, one.create_revision, position, one.value, found.revision)
             for position, (_, one) in enumerate(found.items(limit))
         )
 
@@ -797,7 +801,7 @@ class Claims:
                 start = key + b"\0"  # somebody put a key here that is no claim
         return tuple(found)
 
-    async def observe(self, name: str) -> LeaderWatch[Claim | None]:
+    async def observe(self, name: str) -> LeaderWatch[QueueEntry | None]:
         """Who holds, or leads, and each change from there on; the caller closes it.
 
         Sees every claim that was acknowledged before. Raises ``Overloaded``.
@@ -812,7 +816,7 @@ class Claims:
 
     async def _check_room(self, name: str, lease: str) -> None:
         if not await self._queues.has_room(self._store, self._range(name), self._key(name, lease)):
-            raise Overloaded(f"{CLAIMS_MAX} claims are waiting on {name!r}; try again later")
+            raise Overloaded(f"{QUEUE_LENGTH_MAX} waiters are queued for {name!r}; retry later")
 
     async def _claim(
         self, request_id: str, name: str, lease: str, value: bytes, *, queue: bool
@@ -826,15 +830,15 @@ class Claims:
         _check(outcome, lease)
         return outcome
 
-    async def _place(self, name: str, lease: str) -> tuple[Claim | None, bytes | None]:
+    async def _place(self, name: str, lease: str) -> tuple[QueueEntry | None, bytes | None]:
         """The claim of ``lease`` with its position, and the key before it."""
-        found = await self._queues.look(self._store, self._range(name))
+        found = await self._queues.read_linearizable(self._store, self._range(name))
         place = found.place(self._key(name, lease))
         if place is None:
             return None, None
         position, record, before = place
         token, value = record.create_revision, record.value
-        return Claim(name, lease, token, position, value, found.revision), before
+        return QueueEntry(name, lease, token, position, value, found.revision), before
 
     async def _taken(self, name: str) -> Conflict:
         holder = await self.holder(name)
@@ -876,10 +880,10 @@ def _still_queued(request_id: str) -> OutcomeUnknown:
     )
 
 
-def _leader(name: str, first: Item | None) -> Claim | None:
+def _leader(name: str, first: Item | None) -> QueueEntry | None:
     """As of its creation, so that the same value proclaimed again is nothing new."""
     if first is None:
         return None
     _, record = first
     token = record.create_revision
-    return Claim(name, record.lease, token, 0, record.value, token)
+    return QueueEntry(name, record.lease, token, 0, record.value, token)

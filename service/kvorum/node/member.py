@@ -16,9 +16,9 @@ from kvorum.errors import Conflict, Rejected, Stopped
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.applier import Applier, LogMemory
 from kvorum.node.audit import Audit
-from kvorum.node.auth.admin import Narrowing, UsersParts, obstacle
-from kvorum.node.auth.login import Passwords, TokenUses
-from kvorum.node.authenticator import Guard
+from kvorum.node.auth.admin import AdminContext, Revocations, obstacle
+from kvorum.node.auth.login import Passwords, TokenUsage
+from kvorum.node.authenticator import Authenticator
 from kvorum.node.context import NodeContext
 from kvorum.node.driver import BatchDelay, Driver, Scheduler
 from kvorum.node.health import (
@@ -33,7 +33,7 @@ from kvorum.node.housekeeping import FirstRevision, FormatLevel, PeriodicWork, S
 from kvorum.node.latency import LatencyMonitor, StallDetector
 from kvorum.node.leader import Fence, Fitness, KnownLeader
 from kvorum.node.linearizable import LinearizableReads, RoundPause
-from kvorum.node.locks import ClaimQueues
+from kvorum.node.locks import WaitQueues
 from kvorum.node.log_time import EmptyBatches, LeaseGrace, LogTime, Stamps
 from kvorum.node.membership import LeaderHandover, MembershipChanges
 from kvorum.node.monitoring import (
@@ -149,7 +149,7 @@ class Member:
             metrics=metrics.watches,
             of_users=UserWatches(per_user, machine, metrics.users) if per_user else None,
         )
-        self._narrowing = Narrowing(context, self.proposals, self.hub)
+        self._revocations = Revocations(context, self.proposals, self.hub)
         self.membership_changes = MembershipChanges(context)
         self.handover = LeaderHandover(context)
 
@@ -165,8 +165,8 @@ class Member:
         )
 
         self.periodic = self._periodic_work()
-        self.guard = Guard(context, self._components(), self.periodic.token_uses)
-        self.service = self.guard.open
+        self.auth = Authenticator(context, self._components(), self.periodic.token_uses)
+        self.service = self.auth.anonymous
         self.driver = self._driver()
         self._heed_fence()
         newest = ports.snapshots.newest
@@ -230,7 +230,7 @@ class Member:
 
     def _on_fence_lowered(self) -> None:
         self.fitness.judge()
-        if self.guard.own.readiness.is_stopping:
+        if self.auth.internal.readiness.is_stopping:
             return
         self.proposals.reopen()
         self.reads.reopen()
@@ -267,7 +267,7 @@ class Member:
             first_revision=FirstRevision(context, proposals=self.proposals),
             availability=self.availability,
             cut_off=CutOff(context, self.stall, self.hub),
-            token_uses=TokenUses(context, self.proposals, self.hub),
+            token_uses=TokenUsage(context, self.proposals, self.hub),
             format_level=FormatLevel(context),
             full_store=FullStore(context),
             sender=SnapshotSender(context, take_another=self._taker.take_another),
@@ -287,13 +287,13 @@ class Member:
             drain=drain,
             availability=self.availability,
         )
-        users = UsersParts(
+        users = AdminContext(
             machine=self.machine,
             passwords=Passwords(),
             now_ms=self.log_time.now_ms,
             obstacle=lambda: obstacle(context.core, context.peers, context.name_of),
             new_request_id=self._new_request_id,
-            pause=self._narrowing.pause,
+            pause=self._revocations.pause,
             wait_ms=int(2 * options.request_timeout_s * 1000),  # doubled in a slow cluster
             key_bytes_max=options.key_bytes_max,
         )
@@ -304,7 +304,7 @@ class Member:
             awaited_reads=RecentReads(),
             log_time=self.log_time,
             hub=self.hub,
-            lock_queues=ClaimQueues(self.hub.open),
+            lock_queues=WaitQueues(self.hub.open),
             users=users,
             first_users=first_users,
             first_revision=first_revision,
@@ -327,7 +327,7 @@ class Member:
             self.state_check,
             self._taker,
             self.periodic.empty_batches,
-            self._narrowing,
+            self._revocations,
             self.hub,
             self._log_memory,
         )

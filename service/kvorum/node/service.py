@@ -11,12 +11,12 @@ from kvorum.mvcc.commands import Access, LeaseKeepAlive
 from kvorum.mvcc.types import EVERYTHING, KeyRange
 from kvorum.node.access import UNRESTRICTED, Need, Permissions
 from kvorum.node.audit import Audit, Auditor
-from kvorum.node.auth.admin import Users, UsersParts
+from kvorum.node.auth.admin import AdminContext, AuthAdmin
 from kvorum.node.context import NodeContext
 from kvorum.node.health import Drain, FirstUsers, Readiness
 from kvorum.node.housekeeping import FirstRevision
 from kvorum.node.linearizable import LinearizableReads
-from kvorum.node.locks import ClaimQueues, Claims
+from kvorum.node.locks import LockService, WaitQueues
 from kvorum.node.log_time import LogTime
 from kvorum.node.membership import LeaderHandover, MembershipChanges
 from kvorum.node.overview import Overviews, Reports
@@ -52,8 +52,8 @@ class Components:
     awaited_reads: RecentReads
     log_time: LogTime
     hub: WatchHub
-    lock_queues: ClaimQueues
-    users: UsersParts
+    lock_queues: WaitQueues
+    users: AdminContext
     first_users: FirstUsers
     first_revision: FirstRevision
     changes: MembershipChanges
@@ -70,7 +70,7 @@ class Components:
 class KvService:
     """The node as REST and gRPC front ends see it; nothing here starts a task.
 
-    Front ends get one from ``Guard`` for each caller. Whatever that one
+    Front ends get one from ``Authenticator`` for each caller. Whatever that one
     may not do raises ``PermissionDenied``, or ``Unauthenticated`` once the credentials have ended.
     Writes and reads are those of :class:`~kvorum.node.writes.WriteService` and
     :class:`~kvorum.node.reads.ReadService`.
@@ -94,7 +94,7 @@ class KvService:
             awaited=components.awaited_reads,
         )
         self._new_request_id = components.new_request_id
-        self.users = Users(components.users, permissions, writes, reads.catch_up)
+        self.users = AuthAdmin(components.users, permissions, writes, reads.catch_up)
         self._permissions = permissions
         self._context = context
         self._components = components
@@ -117,7 +117,7 @@ class KvService:
         self.readiness = components.readiness
         self._offer(writes, reads, components.lock_queues)
 
-    def _offer(self, writes: WriteService, reads: ReadService, queues: ClaimQueues) -> None:
+    def _offer(self, writes: WriteService, reads: ReadService, queues: WaitQueues) -> None:
         """Their methods are the service's own: a call of one costs no second call."""
         self.submit = writes.submit
         self.put = writes.put
@@ -155,8 +155,8 @@ class KvService:
         self.check_role = self._permissions.check_role
         """For what a front end does by itself; raises ``PermissionDenied``."""
 
-        self.locks = Claims(b"_locks/", self, queues)
-        self.elections = Claims(b"_elections/", self, queues)
+        self.locks = LockService(b"_locks/", self, queues)
+        self.elections = LockService(b"_elections/", self, queues)
 
     def new_request_id(self) -> str:
         """An id that no other request of any node has."""

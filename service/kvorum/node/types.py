@@ -16,7 +16,7 @@ from kvorum.tls.peer_certificate import PeerCertificate
 # --- asked
 
 ADDRESS: Final[ContextVar[str | None]] = ContextVar("kvorum.address", default=None)
-"""Where the request comes from that is being served: the guard sets it, for each one.
+"""Where the request comes from that is being served: the authenticator sets it.
 
 None: the node does something by itself, such as looking again at requests that wait.
 """

@@ -12,8 +12,8 @@ from typing import cast
 
 from prometheus_client import CollectorRegistry
 
-from kvorum.node.authenticator import Guard
-from kvorum.node.watches.feed import Resuming
+from kvorum.node.authenticator import Authenticator
+from kvorum.node.watches.feed import ProgressNotifier
 from kvorum.rest.asgi import ASGIApp, BodyReader, HTTPScope, Receive, Scope, Send
 from kvorum.rest.headers import combine_repeated
 from kvorum.rest.middleware import (
@@ -39,7 +39,7 @@ _Loaded = tuple[ASGIApp, Callable[[str], str]]
 
 
 def create_app(
-    auth: Guard,
+    auth: Authenticator,
     options: RestOptions,
     *,
     registry: CollectorRegistry,
@@ -52,7 +52,9 @@ def create_app(
     them.
     """
     bodies = BodyReader(options.unfinished_bytes_max)
-    backend = Backend(auth, options, Probes(auth, registry), bodies, Resuming(auth.own), {})
+    backend = Backend(
+        auth, options, Probes(auth, registry), bodies, ProgressNotifier(auth.internal), {}
+    )
     return RestApp(backend, observer, spans)
 
 
@@ -92,7 +94,7 @@ class RestApp:
         if self._loaded is not None:
             route = self._loaded[1](route)
         backend = self._backend
-        context = RequestContext(backend, method, route, backend.auth.open)
+        context = RequestContext(backend, method, route, backend.auth.anonymous)
         scope.setdefault("state", {})[CONTEXT] = context
         await self._stack(scope, receive, send)
 

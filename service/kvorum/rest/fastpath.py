@@ -29,7 +29,7 @@ from kvorum.errors import OutcomeUnknown
 from kvorum.mvcc.commands import CompareAndSet, Delete, Put
 from kvorum.mvcc.types import SUCCESS_MESSAGE, Outcome, Status
 from kvorum.node.auth.login import Caller
-from kvorum.node.authenticator import Guard
+from kvorum.node.authenticator import Authenticator
 from kvorum.node.options import RANGE_KEYS_MAX
 from kvorum.node.service import KvService
 from kvorum.node.status import Leadership
@@ -617,7 +617,7 @@ class FastPath:
 
     def __init__(
         self,
-        auth: Guard,
+        auth: Authenticator,
         options: RestOptions,
         observer: RestObserver,
         call_soon: Callable[[Callable[[], None]], object],
@@ -653,7 +653,8 @@ class FastPath:
             connection.admission = self._spans.admit(())  # There is no traceparent header.
             if connection.admission is not None:
                 return False
-        kv = self._auth.known(caller)  # Last, because it counts against the user's rate limit.
+        # This check is last, because it counts against the user's rate limit.
+        kv = self._auth.cached_service(caller)
         if kv is None:
             return False
         request.start(kv, connection, self._on_done)
@@ -670,7 +671,7 @@ class FastPath:
 
     def _respond_to_all(self) -> None:
         finished, self._finished = self._finished, []
-        templates, leadership = self._templates, self._auth.own.leadership()
+        templates, leadership = self._templates, self._auth.internal.leadership()
         observe = self._observer.request
         for request in finished:
             connection, status = request.connection, 200

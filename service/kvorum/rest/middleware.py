@@ -15,10 +15,10 @@ from msgspec.structs import replace
 
 from kvorum.errors import InvalidRequest, Rejected, Unauthenticated
 from kvorum.node.auth.login import Caller
-from kvorum.node.authenticator import Guard
+from kvorum.node.authenticator import Authenticator
 from kvorum.node.service import KvService
 from kvorum.node.status import Leadership
-from kvorum.node.watches.feed import Frames, Resuming
+from kvorum.node.watches.feed import FrameCache, ProgressNotifier
 from kvorum.rest.asgi import BodyReader, EncodedResponse, HTTPScope, Message, Receive, Scope, Send
 from kvorum.rest.browser import cookie_token
 from kvorum.rest.errors import ErrorContext, problem_response
@@ -43,12 +43,12 @@ _LEADER_HIDDEN: Final = Leadership(False, "")
 class Backend(Struct, frozen=True):
     """The state that all requests to one node share."""
 
-    auth: Guard
+    auth: Authenticator
     options: RestOptions
     probes: Probes
     bodies: BodyReader
-    resuming: Resuming
-    watch_frames: dict[tuple[bool, int], Frames]
+    progress_notifier: ProgressNotifier
+    watch_frames: dict[tuple[bool, int], FrameCache]
     """Encoded watch events, by the ``previous`` and ``preview`` parameters."""
 
 
@@ -75,7 +75,7 @@ def error_response(scope: HTTPScope, error: Exception) -> EncodedResponse:
     context = context_of(scope)
     auth, kv = context.backend.auth, context.kv
     leadership = (
-        _LEADER_HIDDEN if kv is auth.open and not auth.serves_strangers else kv.leadership()
+        _LEADER_HIDDEN if kv is auth.anonymous and not auth.allows_anonymous else kv.leadership()
     )
     return problem_response(
         error,
@@ -130,8 +130,8 @@ class AuthMiddleware:
             # A keep-alive over the rate limit is delayed: rejecting it could expire the lease.
             may_wait = context.route == "/leases/{id}/keepalive"
             try:
-                context.kv = auth.known(caller) or await auth.service_for(
-                    caller, is_patient=may_wait
+                context.kv = auth.cached_service(caller) or await auth.service_for(
+                    caller, may_wait=may_wait
                 )
             except (InvalidRequest, Rejected) as error:
                 response = error_response(scope, error)
@@ -155,7 +155,7 @@ def caller_of(scope: HTTPScope) -> Caller:
     return replace(caller, authorization=b", ".join(sent)) if sent else caller
 
 
-def _is_public(path: str, auth: Guard) -> bool:
+def _is_public(path: str, auth: Authenticator) -> bool:
     """Return whether a path needs no credentials.
 
     The console's files contain no cluster data. Metrics are public until a new cluster has its
@@ -166,14 +166,14 @@ def _is_public(path: str, auth: Guard) -> bool:
     return path == "/metrics" and auth.awaits_users
 
 
-async def _optional_login(auth: Guard, caller: Caller) -> KvService:
+async def _optional_login(auth: Authenticator, caller: Caller) -> KvService:
     """Ignore missing or invalid credentials, which must not make a node appear unready."""
     if caller == Caller(address=caller.address):
-        return auth.open
+        return auth.anonymous
     try:
         return await auth.service_for(caller)
     except (InvalidRequest, Rejected):
-        return auth.open
+        return auth.anonymous
 
 
 def _is_script(headers: dict[bytes, bytes]) -> bool:

@@ -6,7 +6,7 @@ from typing import Final
 from prometheus_client import CollectorRegistry
 from prometheus_client.exposition import choose_encoder
 
-from kvorum.node.authenticator import Guard
+from kvorum.node.authenticator import Authenticator
 from kvorum.node.service import KvService
 from kvorum.rest.asgi import TEXT_TYPE, EncodedResponse
 from kvorum.rest.errors import NOT_READY, RETRY_SOON, RequestFailed
@@ -20,7 +20,7 @@ _POLL_S: Final = 0.02
 class Probes:
     """The readiness probe and the metrics of one node."""
 
-    def __init__(self, auth: Guard, registry: CollectorRegistry) -> None:
+    def __init__(self, auth: Authenticator, registry: CollectorRegistry) -> None:
         self._auth = auth
         self._registry = registry
         self._has_been_ready = False
@@ -34,13 +34,13 @@ class Probes:
         loop = asyncio.get_running_loop()
         deadline_s = loop.time() + start_wait_ms / 1000
         while True:
-            ready, reason = self._auth.open.is_ready()
+            ready, reason = self._auth.anonymous.is_ready()
             self._has_been_ready = self._has_been_ready or ready
             if self._has_been_ready or loop.time() >= deadline_s:
                 break
             await asyncio.sleep(_POLL_S)  # Readiness has no event to wait for.
         text = "ok" if ready else "not ready"
-        if kv is not self._auth.open or self._auth.serves_strangers:
+        if kv is not self._auth.anonymous or self._auth.allows_anonymous:
             text += ("" if ready else f": {reason}") + (f"\n{_raft_state(kv)}" if verbose else "")
         if not ready:
             raise RequestFailed(NOT_READY, text, RETRY_SOON)

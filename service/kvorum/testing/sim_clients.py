@@ -15,7 +15,7 @@ from msgspec import Struct
 
 from kvorum.errors import KvorumError, OutcomeUnknown, Rejected
 from kvorum.mvcc.types import Outcome
-from kvorum.node.authenticator import Guard
+from kvorum.node.authenticator import Authenticator
 from kvorum.node.service import KvService
 from kvorum.node.types import ReadResult
 from kvorum.testing.history import ANSWERS, History, Read
@@ -43,7 +43,7 @@ class Process(Protocol):
     @property
     def service(self) -> KvService: ...
     @property
-    def guard(self) -> Guard: ...
+    def guard(self) -> Authenticator: ...
     @property
     def is_leader(self) -> bool: ...
 

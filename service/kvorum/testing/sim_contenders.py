@@ -14,7 +14,7 @@ from typing import Final, TypeVar
 from kvorum.errors import InvalidRequest, OutcomeUnknown, Rejected
 from kvorum.mvcc.commands import Compare, Field, PutOp, Relation
 from kvorum.mvcc.types import Status
-from kvorum.node.locks import Claim, Claims
+from kvorum.node.locks import LockService, QueueEntry
 from kvorum.node.service import KvService
 from kvorum.testing.linearizability import Answer, Kind, Operation
 from kvorum.testing.sim_clients import Actor, Ask, Line, Machine
@@ -106,9 +106,9 @@ class Contender(Actor):
                 break
         return True
 
-    async def _acquired(self, lease: str) -> Claim | None:
+    async def _acquired(self, lease: str) -> QueueEntry | None:
         """The claim once it holds, or however it stands when patience ends."""
-        claim: Claim | None = None
+        claim: QueueEntry | None = None
         for _ in range(_ATTEMPTS):
             wait_s, queue = self._random.random() * 1.4, self._random.random() < 0.9
             claim = await self._tell_of(
@@ -124,7 +124,7 @@ class Contender(Actor):
             await asyncio.sleep(self._random.random() * 0.1)
         return claim
 
-    async def _write_guarded(self, claim: Claim) -> None:
+    async def _write_guarded(self, claim: QueueEntry) -> None:
         request_id, stem = self._new_id(), self._stem()
         own, token = stem + claim.lease.encode(), claim.token
         stands = Compare(own, Field.CREATE_REVISION, Relation.EQUAL, token)
@@ -138,12 +138,14 @@ class Contender(Actor):
             if outcome.status is Status.SUCCESS:
                 self._told.guarded.append(Guarded(stem, claim.lease, token, outcome.revision))
 
-    async def _proclaim(self, claim: Claim) -> None:
+    async def _proclaim(self, claim: QueueEntry) -> None:
         """Whoever waits is to be refused."""
         value = b'"%d"' % self._count
         await self._tell_of(lambda claims: claims.proclaim(self._wants, claim.lease, value))
 
-    async def _tell_of(self, ask: Callable[[Claims], Awaitable[Claim]]) -> Claim | None:
+    async def _tell_of(
+        self, ask: Callable[[LockService], Awaitable[QueueEntry]]
+    ) -> QueueEntry | None:
         """The claim that it gives, if it does, noted down for being judged."""
         start = self._loop.time()
         claim = await self._ask(ask)
@@ -161,7 +163,7 @@ class Contender(Actor):
 
     # --- parts -----------------------------------------------------------------------------
 
-    async def _ask(self, ask: Callable[[Claims], Awaitable[T]]) -> T | None:
+    async def _ask(self, ask: Callable[[LockService], Awaitable[T]]) -> T | None:
         def begin(service: KvService) -> "Future[T]":
             return asyncio.ensure_future(ask(service.elections if self._leads else service.locks))
 

@@ -68,7 +68,7 @@ class ProcessFaults(_MachineFaults):
                 self._faults.later(lambda: cluster.start(machine))
 
         async def end() -> None:
-            member.guard.own.readiness.announce_stop()
+            member.auth.internal.readiness.announce_stop()
             member.hub.close()
             await member.hand_over()
             await asyncio.sleep(requests_end_s)

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from random import Random
 
 from kvorum.errors import KvorumError, OutcomeUnknown
-from kvorum.node.locks import Claim, lease_of_request
+from kvorum.node.locks import QueueEntry, lease_id_for
 from kvorum.node.service import KvService
 from kvorum.node.types import ReadResult
 from kvorum.testing.sim_clients import Actor, Line, Machine
@@ -38,7 +38,7 @@ class Newcomer(Actor):
         request_id, is_repeatable = self._new_id(), self._random.random() < 0.5
         wait_s, queue = self._random.random() * 1.5, self._random.random() < 0.7
 
-        def ask(service: KvService) -> "Future[Claim]":
+        def ask(service: KvService) -> "Future[QueueEntry]":
             claiming = service.locks.acquire_with_new_lease(
                 _NAME,
                 _TTL_MS,
@@ -56,7 +56,7 @@ class Newcomer(Actor):
                 pass
             except KvorumError:
                 if not is_repeatable:
-                    await self._look(_STEM + lease_of_request(request_id).encode())
+                    await self._look(_STEM + lease_id_for(request_id).encode())
                     return
             else:
                 self._told.claimed.append(
@@ -78,7 +78,7 @@ class Newcomer(Actor):
             return
         self._told.absent.append(Absent(key, read.revision))
 
-    async def _leave(self, claim: Claim) -> None:
+    async def _leave(self, claim: QueueEntry) -> None:
         await asyncio.sleep(self._random.random())
         if self._random.random() < 0.5:
             return  # as if it had died

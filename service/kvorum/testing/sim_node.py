@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from prometheus_client import CollectorRegistry
 
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.authenticator import Guard
+from kvorum.node.authenticator import Authenticator
 from kvorum.node.member import Member, Ports
 from kvorum.node.options import INCARNATION_BITS, NodeOptions
 from kvorum.node.ports import LogStore, Origin
@@ -90,8 +90,8 @@ class RunningNode:
         self.id: NodeId = member.options.member
         self.core: Core = member.core
         self.machine: StateMachine = member.machine
-        self.guard: Guard = member.guard
-        self.service: KvService = member.guard.own  # for all who are no users
+        self.guard: Authenticator = member.auth
+        self.service: KvService = member.auth.internal  # for all who are no users
         self.when_gone = process.when_gone
 
     @property

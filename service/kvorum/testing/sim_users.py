@@ -33,7 +33,7 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.types import Outcome, prefix_range
 from kvorum.node.auth.login import Caller
 from kvorum.node.auth.permissions import prefix_of
-from kvorum.node.authenticator import Guard
+from kvorum.node.authenticator import Authenticator
 from kvorum.node.service import KvService
 from kvorum.node.types import ReadResult
 from kvorum.security import ID_BYTES, SECRET_BYTES, digest_of, token_text
@@ -55,9 +55,9 @@ _LOOK_S: Final = 0.3
 
 
 class _Caller(Actor):
-    """Whoever calls methods of a node's guard."""
+    """Whoever calls methods of a node's auth."""
 
-    async def _ask(self, ask: Callable[[Guard], Coroutine[object, object, T]]) -> T:
+    async def _ask(self, ask: Callable[[Authenticator], Coroutine[object, object, T]]) -> T:
         machine = self._random.choice(self._machines)
 
         def begin(_service: KvService) -> "Future[T]":
@@ -192,26 +192,26 @@ class Guest(_Caller):
 # --- at the node -----------------------------------------------------------------------
 
 
-async def _changed(change: Change, request_id: str, guard: Guard) -> int:
-    await guard.own.users.change(change, request_id)
-    return guard.own.cluster_info().last_applied
+async def _changed(change: Change, request_id: str, auth: Authenticator) -> int:
+    await auth.internal.users.change(change, request_id)
+    return auth.internal.cluster_info().last_applied
 
 
-async def _put(caller: Caller, request_id: str, key: bytes, guard: Guard) -> Outcome:
-    service = await guard.service_for(caller)
+async def _put(caller: Caller, request_id: str, key: bytes, auth: Authenticator) -> Outcome:
+    service = await auth.service_for(caller)
     return await service.put(request_id, key, b'"%b"' % request_id.encode())
 
 
-async def _get(caller: Caller, request_id: str, key: bytes, guard: Guard) -> ReadResult:
-    service = await guard.service_for(caller)
+async def _get(caller: Caller, request_id: str, key: bytes, auth: Authenticator) -> ReadResult:
+    service = await auth.service_for(caller)
     return await service.get(request_id, key)
 
 
 async def _watch(
-    caller: Caller, _request_id: str, _key: bytes, guard: Guard
+    caller: Caller, _request_id: str, _key: bytes, auth: Authenticator
 ) -> list[tuple[int, bytes]]:
     """From now on, for a while or as long as it is allowed."""
-    watch = (await guard.service_for(caller)).watch(_KEYS)
+    watch = (await auth.service_for(caller)).watch(_KEYS)
     told: list[tuple[int, bytes]] = []
     try:
         for _ in range(_LOOKS):

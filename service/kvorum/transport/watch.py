@@ -24,7 +24,7 @@ from kvorum.errors import (
 from kvorum.http2.calls import CallFailed, Metadata, Status, StreamCall, host_of
 from kvorum.mvcc.types import Event, KeyRange, Record, prefix_range, single_key
 from kvorum.node.auth.login import Caller
-from kvorum.node.watches.feed import Change, Frames, event_bytes
+from kvorum.node.watches.feed import Change, FrameCache, event_bytes
 from kvorum.node.watches.watch import Watch
 from kvorum.transport.codec import NUMBER_MAX, MalformedMessage, malformed, parse
 from kvorum.transport.grpcio_bridge import CODES, Context
@@ -169,8 +169,8 @@ class ChangeEncoder:
     """A cache that encodes a change once for all watchers of the same keys, unless it is large."""
 
     def __init__(self) -> None:
-        self._plain = Frames(lambda change: next(encode_change(change, previous=False)))
-        self._with_previous = Frames(lambda change: next(encode_change(change, previous=True)))
+        self._plain = FrameCache(lambda change: next(encode_change(change, previous=False)))
+        self._with_previous = FrameCache(lambda change: next(encode_change(change, previous=True)))
 
     def encode(self, change: Change, *, previous: bool) -> Iterable[bytes]:
         """Return the same responses as :func:`encode_change`, from the cache if possible."""

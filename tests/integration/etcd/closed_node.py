@@ -19,10 +19,10 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.format_level import USERS_LEVEL
 from kvorum.node.audit import Audit
-from kvorum.node.authenticator import Guard
+from kvorum.node.authenticator import Authenticator
 from tests.support.node_cluster import cluster_of
 from tests.unit.etcd.fake_calls import FakeStreamCall, FakeUnaryCall
-from tests.unit.etcd.node_services import guarded_services
+from tests.unit.etcd.node_services import authenticated_services
 
 LEASE = 7
 
@@ -30,16 +30,16 @@ LEASE = 7
 class ClosedNode:
     """``tokens`` are those of its users, by name."""
 
-    def __init__(self, guard: Guard) -> None:
-        self.guard = guard
-        self.handlers = guarded_services(guard)
+    def __init__(self, auth: Authenticator) -> None:
+        self.auth = auth
+        self.handlers = authenticated_services(auth)
         self.tokens = {"stranger": ""}
 
     async def add_user(
         self, name: str, permissions: Sequence[Permission] = (), role: str = ""
     ) -> None:
         """One who may just do that."""
-        users = self.guard.own.users
+        users = self.auth.internal.users
         roles = (role,) if role else ()
         if permissions:
             await users.change(AddRole(name))
@@ -53,7 +53,7 @@ class ClosedNode:
 
     async def prepare(self) -> None:
         """A key that is bound to the lease, and nothing else."""
-        own, number = self.guard.own, lease_id(LEASE)
+        own, number = self.auth.internal, lease_id(LEASE)
         await own.write(own.new_request_id(), (), ())
         for lease in own.leases(limit=99):
             await own.revoke_lease(own.new_request_id(), lease.id)
@@ -95,7 +95,7 @@ async def closed_node(
     async with cluster_of(1, None, audit, **options) as cluster:
         member = cluster[await cluster.leader()].member
         await cluster.until(lambda: member.machine.level >= USERS_LEVEL)
-        node = ClosedNode(member.guard)
+        node = ClosedNode(member.auth)
         await node.add_user("root", role="root")
-        await member.guard.own.users.change(SetMode(mode))
+        await member.auth.internal.users.change(SetMode(mode))
         yield node

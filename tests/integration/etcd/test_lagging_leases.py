@@ -27,7 +27,7 @@ async def test_nobody_ends_or_renews_a_lease_of_keys_that_they_may_not_write(
     async with bench_of(3) as bench:
         cluster, follower = bench.cluster, bench.follower
         root, ann = await bench.service(ROOT), await bench.service(ANN)
-        node = ClosedNode(cluster[follower].member.guard)
+        node = ClosedNode(cluster[follower].member.auth)
         node.tokens["ann"] = (await ann.users.create_token("ann", "ci")).text
         assert (await root.grant_lease("g", lease_id(LEASE), 60_000)).success
         renewal = pb.LeaseKeepAliveRequest(ID=LEASE)

@@ -20,7 +20,7 @@ from tests.integration.node.clients import write
 from tests.support.node_cluster import NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
 from tests.unit.etcd.fake_calls import FakeStreamCall, ask
-from tests.unit.etcd.node_services import guarded_services
+from tests.unit.etcd.node_services import authenticated_services
 
 KEY = b"leader"
 MISSED = 5
@@ -52,7 +52,7 @@ async def restarted() -> AsyncIterator[tuple[NodeCluster, Handlers]]:
         cluster.network.hold(partial(is_news, node))
         cluster.start(node)
         await cluster.until(lambda: cluster[node].machine.revision)
-        yield cluster, guarded_services(cluster[node].member.guard)
+        yield cluster, authenticated_services(cluster[node].member.auth)
 
 
 async def read(handlers: Handlers) -> bytes:
@@ -115,7 +115,7 @@ async def test_a_node_that_finds_no_other_waits_for_them() -> None:
         await write_twice(cluster, leader)
         await cluster.crash(*cluster.ids)
         cluster.start(leader)
-        handlers = guarded_services(cluster[leader].member.guard)
+        handlers = authenticated_services(cluster[leader].member.auth)
         with pytest.raises(CallFailed, match="no leader"):
             await read(handlers)
         cluster.start(*cluster.others(leader))

@@ -21,7 +21,7 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.types import EVERYTHING, prefix_range, single_key
 from kvorum.node.audit import LOGGED_KEY_BYTES_MAX, Audit
 from kvorum.node.auth.admin import NewToken
-from kvorum.node.authenticator import Guard
+from kvorum.node.authenticator import Authenticator
 from kvorum.node.types import ADDRESS
 from kvorum.security import NAME_CHARACTERS_MAX
 from kvorum.telemetry.audit import Event
@@ -147,7 +147,7 @@ async def test_a_refused_change_of_users_is_told_once() -> None:
 
 async def test_a_root_who_could_not_sign_in_closes_nothing() -> None:
     async with closed_node(Mode.OFF) as node:
-        await node.guard.own.users.change(RevokeAllTokens("root"))
+        await node.auth.internal.users.change(RevokeAllTokens("root"))
         with pytest.raises(CallFailed, match="root has no password"):
             await node.ask("AuthEnable", "stranger", pb.EmptyRequest())
         await node.ask("Put", "stranger", PUT)
@@ -162,14 +162,14 @@ async def test_a_root_who_could_not_sign_in_closes_nothing() -> None:
 async def test_root_keeps_a_password_while_there_are_users(mode: Mode) -> None:
     async with closed_node(mode) as node:
         await node.ask("UserAdd", "root", pb.AuthUserAddRequest(name="ann", password="pw"))
-        await node.guard.own.users.set_password("root", "pw", characters_min=1)
+        await node.auth.internal.users.set_password("root", "pw", characters_min=1)
         await sign_in(node, "root", "pw")
         roots = pb.AuthUserChangePasswordRequest(name="root")
         with pytest.raises(CallFailed, match="invalid auth management"):
             await node.ask("UserChangePassword", "root", roots)
         await sign_in(node, "root", "pw")
         await node.ask("UserChangePassword", "root", pb.AuthUserChangePasswordRequest(name="ann"))
-        assert not (await node.guard.own.users.user("ann")).has_password
+        assert not (await node.auth.internal.users.user("ann")).has_password
         await node.ask("AuthDisable", "root", pb.EmptyRequest())
         await node.ask("UserChangePassword", "stranger", roots)
 
@@ -201,7 +201,7 @@ async def test_who_cannot_sign_in_just_now_tries_again(
         raise error
 
     async with closed_node() as node:
-        monkeypatch.setattr(Guard, "login", login)
+        monkeypatch.setattr(Authenticator, "login", login)
         with pytest.raises(CallFailed) as failed:
             await sign_in(node, "root", "pw")
         assert failed.value.status is Status.UNAVAILABLE
@@ -233,11 +233,11 @@ async def test_while_users_are_optional_a_failed_login_cuts_nobody_off() -> None
         for attempt in range(8):  # after some of them the next one has to wait
             with pytest.raises(CallFailed, match="authentication is not enabled"):
                 await sign_in(node, "patroni", f"pw{attempt}")
-        reasons = [one.visitor.reason for one in node.guard.visitors.seen()]
-        assert {one.visitor.user for one in node.guard.visitors.seen()} == {"patroni"}
+        reasons = [one.client.reason for one in node.auth.unauthenticated.recent()]
+        assert {one.client.user for one in node.auth.unauthenticated.recent()} == {"patroni"}
         assert any("authentication failed" in reason for reason in reasons)
         assert any("wrong passwords" in reason for reason in reasons)
-        await node.guard.own.users.change(SetMode(Mode.ON))
+        await node.auth.internal.users.change(SetMode(Mode.ON))
         with pytest.raises(CallFailed, match="too many requests"):
             await sign_in(node, "patroni", "pw")
         with pytest.raises(CallFailed, match="authentication failed"):
@@ -270,7 +270,7 @@ async def test_all_keys_are_granted_as_by_rest() -> None:
         grant = pb.AuthRoleGrantPermissionRequest(name="ann", perm=all_keys)
         await node.ask("RoleGrantPermission", "root", grant)
         await node.ask("LeaseLeases", "ann", pb.EmptyRequest())
-        users = node.guard.own.users
+        users = node.auth.internal.users
         everything = Permission(Access.BOTH, EVERYTHING)
         assert everything in (await users.role("ann")).permissions
         await users.change(RevokePermission("ann", EVERYTHING))
@@ -290,7 +290,7 @@ async def test_a_watch_is_cancelled_with_the_right_to_read() -> None:
         call, talking = node.stream("Watch", "ann")
         call.request(WATCH)
         assert (await call.answered(pb.WatchResponse)).created
-        await node.guard.own.users.change(RevokePermission("ann", JOBS.keys))
+        await node.auth.internal.users.change(RevokePermission("ann", JOBS.keys))
         await node.ask("Put", "root", PUT)
         ended = await call.answered(pb.WatchResponse)
         assert ended.canceled
@@ -308,7 +308,7 @@ async def test_a_stream_ends_with_its_token_so_that_clients_get_a_new_one() -> N
         call, talking = node.stream("Watch", "ann")
         call.request(WATCH)
         assert (await call.answered(pb.WatchResponse)).created
-        await node.guard.own.users.change(RevokeAllTokens("ann"))
+        await node.auth.internal.users.change(RevokeAllTokens("ann"))
         with pytest.raises(CallFailed) as failed:
             await talking
         assert failed.value.status is Status.UNAVAILABLE
@@ -330,7 +330,7 @@ async def test_a_slow_watch_that_loses_its_right_leaves_the_others_alone() -> No
         call.request(pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"other")))
         assert [(await call.answered(pb.WatchResponse)).created for _ in range(2)] == [True] * 2
         await lag(node, call)
-        await node.guard.own.users.change(RevokePermission("ann", JOBS.keys))
+        await node.auth.internal.users.change(RevokePermission("ann", JOBS.keys))
         call.reads.set()
         async with asyncio.timeout(60):
             while not (answer := await call.answered(pb.WatchResponse)).canceled:
@@ -349,7 +349,7 @@ async def test_a_slow_stream_ends_with_its_token_like_any_other() -> None:
         call.request(WATCH)
         assert (await call.answered(pb.WatchResponse)).created
         await lag(node, call)
-        await node.guard.own.users.change(RevokeAllTokens("ann"))
+        await node.auth.internal.users.change(RevokeAllTokens("ann"))
         call.reads.set()
         with pytest.raises(CallFailed) as failed:
             await talking
@@ -368,7 +368,7 @@ async def test_a_lease_is_renewed_as_long_as_its_client_may() -> None:
             return (await call.answered(pb.LeaseKeepAliveResponse)).TTL
 
         assert await renewed_s() == 60
-        await node.guard.own.users.change(RevokePermission("ann", JOBS.keys))
+        await node.auth.internal.users.change(RevokePermission("ann", JOBS.keys))
         assert await renewed_s() == 0
         talking.cancel()
 
@@ -377,7 +377,7 @@ async def test_a_lease_is_renewed_as_long_as_its_client_may() -> None:
 async def test_strangers_are_served_again_once_users_count_no_more() -> None:
     async with closed_node() as node:
         await failure_of(node, "Put", "stranger", PUT)
-        await node.guard.own.users.change(SetMode(Mode.OFF))
+        await node.auth.internal.users.change(SetMode(Mode.OFF))
         await node.ask("Put", "stranger", PUT)
 
 
@@ -385,7 +385,7 @@ async def test_strangers_are_served_again_once_users_count_no_more() -> None:
 @in_virtual_time
 async def test_strangers_may_ask_how_the_node_is(path: str) -> None:
     async with closed_node() as node:
-        serve = EtcdHttp(node.guard, node.handlers, CollectorRegistry(), check=lambda _: None)
+        serve = EtcdHttp(node.auth, node.handlers, CollectorRegistry(), check=lambda _: None)
         statuses = []
         for token in ("", node.tokens["root"]):
             client = Client("GET", path)

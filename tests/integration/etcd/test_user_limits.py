@@ -43,7 +43,7 @@ async def test_watches_are_told_changes_while_another_one_comes_late() -> None:
         for _ in range(10):
             call.request(WATCH)
         assert (await call.answered(pb.WatchResponse)).created
-        own = node.guard.own
+        own = node.auth.internal
         await own.put(own.new_request_id(), b"jobs/1", b"2")
         assert (await call.answered(pb.WatchResponse)).events[0].kv.value == b"2"
         late = [await call.answered(pb.WatchResponse) for _ in range(9)]

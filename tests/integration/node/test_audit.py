@@ -111,16 +111,16 @@ async def test_a_login_without_a_token_is_no_success() -> None:
     told: list[Event] = []
     async with bench_of(3, Mode.ON, Audit(told.append)) as bench:
         await bench.change(AddUser("eve"))
-        guard = bench.cluster[bench.leader].member.guard
-        await guard.own.users.set_password("eve", PASSWORD)
-        await guard.login("eve", PASSWORD, address="10.0.0.8")
+        auth = bench.cluster[bench.leader].member.auth
+        await auth.internal.users.set_password("eve", PASSWORD)
+        await auth.login("eve", PASSWORD, address="10.0.0.8")
         made = told[-1]
         assert (made.kind, made.status, made.address) == (Kind.LOGINS, "success", "10.0.0.8")
         others = bench.cluster.others(bench.leader)
         await bench.cluster.crash(*others)
         told.clear()
         with pytest.raises((Rejected, OutcomeUnknown)):
-            await guard.login("eve", PASSWORD)
+            await auth.login("eve", PASSWORD)
         [event] = told
         assert (event.kind, event.operation, event.user) == (Kind.LOGINS, "login", "eve")
         assert event.status in {"refused", "unknown"}
@@ -131,13 +131,13 @@ async def test_a_login_without_a_token_is_no_success() -> None:
 async def test_a_logout_is_told() -> None:
     told: list[Event] = []
     async with bench_of(1, Mode.ON, Audit(told.append)) as bench:
-        guard = bench.cluster[bench.leader].member.guard
-        await guard.own.users.set_password("ann", PASSWORD)
-        token = await guard.login("ann", PASSWORD)
+        auth = bench.cluster[bench.leader].member.auth
+        await auth.internal.users.set_password("ann", PASSWORD)
+        token = await auth.login("ann", PASSWORD)
         told.clear()
         caller = Caller(token.text.encode(), address="10.0.0.8")
         await bench.service(caller)
-        await guard.logout(caller)
+        await auth.logout(caller)
         [event] = told
         assert (event.operation, event.tokens, event.status) == (
             "revokeTokens",
@@ -154,7 +154,7 @@ async def test_the_first_users_are_told() -> None:
         member = cluster[await cluster.leader()].member
         await cluster.until(lambda: member.machine.level == cluster.options.level_max)
         users = (NewUser("jobs"), NewUser("root", PASSWORD, ("root",)))
-        await member.guard.founder.users.set_up(users)
+        await member.auth.bootstrap.users.set_up(users)
         [event] = told
         assert (event.kind, event.operation, event.status) == (
             Kind.ADMINISTRATION,

@@ -8,7 +8,7 @@ import asyncio
 import pytest
 
 from kvorum.errors import Conflict, InvalidRequest, LeaseNotFound
-from kvorum.node.locks import Claims
+from kvorum.node.locks import LockService
 from kvorum.raft.types import NodeId
 from tests.support.node_cluster import NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
@@ -21,7 +21,7 @@ async def leases(cluster: NodeCluster, node: NodeId, *names: str, ttl_s: int = 6
         await cluster[node].service.grant_lease(f"grant {name}", name, ttl_s * 1000)
 
 
-def locks(cluster: NodeCluster, node: NodeId) -> Claims:
+def locks(cluster: NodeCluster, node: NodeId) -> LockService:
     return cluster[node].service.locks
 
 

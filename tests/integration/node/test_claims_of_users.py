@@ -100,7 +100,7 @@ async def test_users_of_etcds_clients_share_the_queue_too(monkeypatch: pytest.Mo
         names = [f"u{number}" for number in range(USERS)]
         for name in names:
             await node.add_user(name, [Permission(Access.BOTH, prefix_range(b"n/"))])
-        reads = reads_of(node.guard._machine, monkeypatch)
+        reads = reads_of(node.auth._machine, monkeypatch)
         claiming = [
             asyncio.ensure_future(node.ask("Lock", name, pb.LockRequest(name=b"n")))
             for name in names

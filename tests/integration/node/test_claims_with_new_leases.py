@@ -9,7 +9,7 @@ from asyncio import Task
 import pytest
 
 from kvorum.errors import Conflict, OutcomeUnknown
-from kvorum.node.locks import Claim
+from kvorum.node.locks import QueueEntry
 from kvorum.raft.types import NodeId
 from tests.support.node_cluster import NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
@@ -30,7 +30,7 @@ def ask(
     ttl_s: int,
     wait_s: float = 60,
     is_repeatable: bool = False,
-) -> "Task[Claim]":
+) -> "Task[QueueEntry]":
     return asyncio.create_task(
         cluster[node].service.locks.acquire_with_new_lease(
             "n", ttl_s * 1000, wait_s=wait_s, request_id="mine", is_repeatable=is_repeatable
@@ -43,7 +43,7 @@ async def queue(cluster: NodeCluster, node: NodeId) -> int:
     return len(await cluster[node].service.locks.queue("n")) - 1
 
 
-def left_s(cluster: NodeCluster, node: NodeId, claim: Claim) -> float:
+def left_s(cluster: NodeCluster, node: NodeId, claim: QueueEntry) -> float:
     return cluster[node].service.lease(claim.lease).remaining_ms / 1000
 
 
@@ -96,7 +96,7 @@ async def test_a_node_that_dies_renews_nothing() -> None:
         await asyncio.wait([asking])
 
 
-async def cut_off(cluster: NodeCluster) -> tuple[NodeId, "Task[Claim]"]:
+async def cut_off(cluster: NodeCluster) -> tuple[NodeId, "Task[QueueEntry]"]:
     """The leader, and who waits for the lock at a node that hears no others any more."""
     leader, follower = await taken_lock(cluster)
     asking = ask(cluster, follower, ttl_s=600)

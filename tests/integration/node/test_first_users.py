@@ -51,8 +51,8 @@ def hashed(monkeypatch: pytest.MonkeyPatch) -> list[str]:
 @asynccontextmanager
 async def setting_up(cluster: NodeCluster) -> AsyncIterator[None]:
     """All nodes that run now try, as they do in a process."""
-    guards = [node.member.guard for node in cluster.running.values()]
-    tasks = [asyncio.create_task(set_up_users(guard, lambda: USERS)) for guard in guards]
+    authenticators = [node.member.auth for node in cluster.running.values()]
+    tasks = [asyncio.create_task(set_up_users(auth, lambda: USERS)) for auth in authenticators]
     try:
         yield
     finally:
@@ -82,7 +82,7 @@ async def test_a_store_in_use_that_holds_no_key_goes_on_serving_everybody(
             nodes = cluster.running.values()
             await cluster.until(lambda: all(n.machine.users.users for n in nodes))
             assert {node.machine.users.mode for node in nodes} == {Mode.OPTIONAL}
-        stranger = await cluster[one].member.guard.service_for(Caller())
+        stranger = await cluster[one].member.auth.service_for(Caller())
         assert (await stranger.put("lock again", b"_locks/a/2", b"1")).success
         await cluster.until(lambda: len(cluster[one].machine.store) == 1)
 
@@ -99,7 +99,7 @@ async def test_a_member_of_an_older_release_keeps_nobody_waiting(hashed: list[st
         async with setting_up(cluster):
             await cluster.until(lambda: cluster[one].service.is_ready()[0])
             await cluster.until(lambda: cluster[two].service.is_ready()[0])
-            assert cluster[one].member.guard.known(Caller()) is not None
+            assert cluster[one].member.auth.cached_service(Caller()) is not None
             await asyncio.sleep(2)
             assert not hashed
             await cluster.crash(old)
@@ -121,7 +121,7 @@ async def test_it_is_told_who_has_to_start_before_a_new_cluster_serves(
         async with setting_up(cluster):
             await cluster.until(lambda: "start n3" in cluster[one].service.is_ready()[1])
             with pytest.raises(Rejected, match="gets its users first"):
-                await cluster[one].member.guard.service_for(Caller())
+                await cluster[one].member.auth.service_for(Caller())
             await asyncio.sleep(5)
             assert not caplog.records
             await asyncio.sleep(15)
@@ -139,9 +139,9 @@ async def test_metrics_tell_of_a_cluster_that_does_not_form() -> None:
     async with cluster_of(3, begins_with_users=True) as cluster:
         one, *absent = cluster.ids
         await cluster.crash(*absent)
-        guard, registry = cluster[one].member.guard, CollectorRegistry()
-        rest = create_app(guard, RestOptions(version="0"), registry=registry)
-        etcd = EtcdHttp(guard, ClosedNode(guard).handlers, registry, check=lambda _: None)
+        auth, registry = cluster[one].member.auth, CollectorRegistry()
+        rest = create_app(auth, RestOptions(version="0"), registry=registry)
+        etcd = EtcdHttp(auth, ClosedNode(auth).handlers, registry, check=lambda _: None)
 
         async def statuses() -> tuple[int, int, int]:
             client = Client("GET", "/metrics")
@@ -167,7 +167,7 @@ async def test_clients_of_etcd_do_not_begin_a_store_that_awaits_users() -> None:
         await cluster.crash(absent)
         await cluster.leader()
         await asyncio.sleep(PATIENCE_S + 1)
-        node = ClosedNode(cluster[one].member.guard)
+        node = ClosedNode(cluster[one].member.auth)
         with pytest.raises(CallFailed):
             await node.ask("Range", "stranger", pb.RangeRequest(key=b"k"))
         assert cluster[one].machine.revision == 0
@@ -176,19 +176,19 @@ async def test_clients_of_etcd_do_not_begin_a_store_that_awaits_users() -> None:
 @in_virtual_time
 async def test_no_password_is_called_wrong_or_needless_before_there_are_users() -> None:
     async with cluster_of(1, begins_with_users=True) as cluster:
-        guard = cluster[await cluster.leader()].member.guard
+        auth = cluster[await cluster.leader()].member.auth
         with pytest.raises(Rejected, match="gets its users first"):
-            await guard.login("jobs", "battery staple")
+            await auth.login("jobs", "battery staple")
         request = pb.AuthenticateRequest(name="jobs", password="battery staple")
         with pytest.raises(CallFailed, match="gets its users first") as failed:
-            await ClosedNode(guard).ask("Authenticate", "stranger", request)
+            await ClosedNode(auth).ask("Authenticate", "stranger", request)
         assert failed.value.status is Status.UNAVAILABLE
 
 
 @in_virtual_time
 async def test_no_password_is_hashed_while_there_can_be_no_users(hashed: list[str]) -> None:
     async with cluster_of(1, level_max=USERS_LEVEL - 1) as cluster:
-        users = cluster[await cluster.leader()].member.guard.own.users
+        users = cluster[await cluster.leader()].member.auth.internal.users
         for change in (
             users.add_user("ann", "correct horse"),
             users.set_password("ann", "correct horse"),

@@ -253,8 +253,8 @@ async def test_credentials_count_at_the_second_try_where_nobody_looked_at_them_b
         cluster, follower = bench.cluster, bench.follower
         token = await (await bench.service(ROOT)).users.create_token("ann", "ci")
         await cluster.level()
-        guard = cluster[follower].member.guard
-        app = create_app(guard, RestOptions(version="0"), registry=CollectorRegistry())
+        auth = cluster[follower].member.auth
+        app = create_app(auth, RestOptions(version="0"), registry=CollectorRegistry())
         headers = [(b"authorization", b"Bearer " + token.text.encode())]
         ask = partial(call, app, "GET", b"/key/jobs/1", headers=headers)
         watch = (await bench.service(ANN, follower)).watch(JOBS.keys)

@@ -27,7 +27,7 @@ async def _served(bench: Bench, caller: Caller, times: int) -> int:
 
 
 def _limited(bench: Bench, limit: str) -> int:
-    metrics = bench.cluster[bench.leader].member.guard._metrics
+    metrics = bench.cluster[bench.leader].member.auth._metrics
     return metrics.limited.values[limit,]
 
 
@@ -37,12 +37,14 @@ async def test_requests_of_each_user_are_limited() -> None:
         await asyncio.sleep(1)
         assert await _served(bench, ANN, 30) == 20
         assert _limited(bench, "requests") == 10
-        guard = bench.cluster[bench.leader].member.guard
-        assert guard.known(ANN) is None, "the fast way leaves it to the one that can say why"
+        auth = bench.cluster[bench.leader].member.auth
+        assert auth.cached_service(ANN) is None, (
+            "the fast way leaves it to the one that can say why"
+        )
         with pytest.raises(UserLimited, match="USER_REQUESTS_PER_S_MAX") as refused:
-            await guard.service_for(ANN)
+            await auth.service_for(ANN)
         assert 0 < refused.value.retry_after_s <= 0.05
-        token = await guard.own.users.create_token("ann", "other")
+        token = await auth.internal.users.create_token("ann", "other")
         assert await _served(bench, Caller(token.text.encode()), 1) == 0, "the user counts"
         assert await _served(bench, ROOT, 5) == 5
         assert await _served(bench, Caller(is_owner=True), 30) == 30
@@ -51,7 +53,7 @@ async def test_requests_of_each_user_are_limited() -> None:
 
         began_s = asyncio.get_running_loop().time()
         for _ in range(4):
-            await guard.service_for(ANN, is_patient=True)
+            await auth.service_for(ANN, may_wait=True)
         assert 0.1 < asyncio.get_running_loop().time() - began_s < 0.3
 
 
@@ -74,8 +76,8 @@ async def test_while_users_are_optional_nobody_is_refused_but_noted() -> None:
     async with bench_of(1, Mode.OPTIONAL, **limits) as bench:
         await asyncio.sleep(1)
         assert await _served(bench, ANN, 30) == 30
-        seen = bench.cluster[bench.leader].member.guard.visitors.seen()
-        assert [(one.visitor.user, one.requests) for one in seen] == [("ann", 10)]
+        seen = bench.cluster[bench.leader].member.auth.unauthenticated.recent()
+        assert [(one.client.user, one.requests) for one in seen] == [("ann", 10)]
         ann = await bench.service(ANN)
         for _ in range(3):
             ann.watch(JOBS)

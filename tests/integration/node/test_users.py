@@ -114,7 +114,7 @@ async def test_a_new_cluster_is_closed_once() -> None:
     async with cluster_of(1) as cluster:
         member = cluster[await cluster.leader()].member
         await cluster.until(lambda: member.machine.level >= USERS_LEVEL)
-        users = member.guard.own.users
+        users = member.auth.internal.users
         with pytest.raises(UserChangeRefused, match="root"):
             await users.set_up((NewUser("ann"),))
         assert not (await users.status()).has_changed
@@ -133,8 +133,8 @@ async def test_while_users_are_optional_everybody_is_served_and_noted() -> None:
         for service in (stranger, ann):
             with pytest.raises((Unauthenticated, PermissionDenied)):
                 await service.users.change(GrantRole("ann", "root"))
-        seen = bench.cluster[bench.leader].member.guard.visitors.seen()
-        assert {(one.visitor.user, one.visitor.address) for one in seen} == {
+        seen = bench.cluster[bench.leader].member.auth.unauthenticated.recent()
+        assert {(one.client.user, one.client.address) for one in seen} == {
             ("", "10.0.0.9"),
             ("ann", ANN.address),
         }
@@ -147,7 +147,7 @@ async def test_whose_password_has_to_wait_is_no_stranger_while_users_are_optiona
     """A write that is repeated would be applied again: request ids belong to their user."""
     caller = Caller(b"Basic " + b64encode(b"ann:secret"), address="10.0.0.9")
     async with bench_of(1, Mode.OPTIONAL) as bench:
-        places = bench.cluster[bench.leader].member.guard._sign_in._places
+        places = bench.cluster[bench.leader].member.auth._sign_in._places
         with ExitStack() as crowd:
             for number in range(STRANGERS_MAX):
                 crowd.enter_context(places.taken(f"{number}", is_trusted=False))
@@ -320,9 +320,9 @@ async def test_whoever_finds_a_certificate_does_not_keep_its_user() -> None:
 @in_virtual_time
 async def test_whoever_comes_without_a_tokens_end_makes_tokens_that_last() -> None:
     async with bench_of(1) as bench:
-        guard = bench.cluster[bench.leader].member.guard
-        guard._sign_in.check_password = _known_user(bench)  # type: ignore[method-assign]
-        login = Caller((await guard.login("ann", "secret")).text.encode())
+        auth = bench.cluster[bench.leader].member.auth
+        auth._sign_in.check_password = _known_user(bench)  # type: ignore[method-assign]
+        login = Caller((await auth.login("ann", "secret")).text.encode())
         ann = await bench.service(ANN)
         endless = Caller((await ann.users.create_token("ann", "a", lasts_ms=0)).text.encode())
         for number, caller in enumerate((ANN, login, endless)):
@@ -378,9 +378,9 @@ async def test_permissions_are_merged_once_for_all_users_who_have_the_same_roles
 @in_virtual_time
 async def test_a_login_lasts_while_a_watch_is_open() -> None:
     async with bench_of(1, token_ttl_s=60) as bench:
-        guard = bench.cluster[bench.leader].member.guard
-        guard._sign_in.check_password = _known_user(bench)  # type: ignore[method-assign]
-        watching, idle = await guard.login("ann", "secret"), await guard.login("ann", "secret")
+        auth = bench.cluster[bench.leader].member.auth
+        auth._sign_in.check_password = _known_user(bench)  # type: ignore[method-assign]
+        watching, idle = await auth.login("ann", "secret"), await auth.login("ann", "secret")
         service = await bench.service(Caller(watching.text.encode()))
         watch = service.watch(prefix_range(b"jobs/"))
         await bench.service(Caller(idle.text.encode()))
@@ -389,7 +389,7 @@ async def test_a_login_lasts_while_a_watch_is_open() -> None:
             await bench.service(Caller(idle.text.encode()))
         assert await bench.put(Caller(watching.text.encode()), b"jobs/1") is Status.SUCCESS
         assert await watch.next(1)
-        await guard.logout(Caller(watching.text.encode()))
+        await auth.logout(Caller(watching.text.encode()))
         with pytest.raises(WatchEnded) as ended:
             await watch.next(1)
         assert ended.value.reason == "forbidden"

@@ -39,7 +39,7 @@ class Bench:
         self.follower = cluster.others(leader)[0] if len(cluster.ids) > 1 else leader
 
     async def service(self, caller: Caller, node: NodeId | None = None) -> KvService:
-        return await self.cluster[node or self.leader].member.guard.service_for(caller)
+        return await self.cluster[node or self.leader].member.auth.service_for(caller)
 
     async def change(self, *changes: Change) -> None:
         root = await self.service(ROOT)

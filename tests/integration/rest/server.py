@@ -12,7 +12,7 @@ from prometheus_client import CollectorRegistry
 
 from kvorum.rest.app import create_app
 from kvorum.rest.types import RestOptions
-from tests.unit.rest.fake_guard import guarding
+from tests.unit.rest.fake_auth import auth_disabled
 from tests.unit.rest.fake_service import FakeService
 
 STOP_S_MAX = 10
@@ -32,7 +32,7 @@ def serving(options: RestOptions = OPTIONS) -> Iterator[tuple[FakeService, int]]
     ):
         service = runner.run(_new_service())
         config = uvicorn.Config(
-            create_app(guarding(service), options, registry=CollectorRegistry()),
+            create_app(auth_disabled(service), options, registry=CollectorRegistry()),
             http="httptools",
             ws="none",
             lifespan="off",

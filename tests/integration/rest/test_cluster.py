@@ -19,7 +19,7 @@ OPTIONS = RestOptions(version="0.1.0")
 
 
 def app_of(cluster: NodeCluster, node: NodeId) -> ASGIApp:
-    return create_app(cluster[node].member.guard, OPTIONS, registry=CollectorRegistry())
+    return create_app(cluster[node].member.auth, OPTIONS, registry=CollectorRegistry())
 
 
 async def send(app: ASGIApp, method: str, target: bytes, body: Any = None) -> Any:

@@ -189,8 +189,8 @@ class Front:
 @asynccontextmanager
 async def fronted() -> AsyncIterator[Front]:
     async with bench_of(1) as bench:
-        guard = bench.cluster[bench.leader].member.guard
-        app = create_app(guard, RestOptions(version="0"), registry=CollectorRegistry())
+        auth = bench.cluster[bench.leader].member.auth
+        app = create_app(auth, RestOptions(version="0"), registry=CollectorRegistry())
         yield Front(bench, app)
 
 

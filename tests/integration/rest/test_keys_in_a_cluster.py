@@ -33,12 +33,12 @@ class Front:
         self._apps: dict[int, ASGIApp] = {}
 
     def app(self, node: NodeId) -> ASGIApp:
-        guard = self._cluster[node].member.guard
-        app = self._apps.get(id(guard))
+        auth = self._cluster[node].member.auth
+        app = self._apps.get(id(auth))
         if app is None:
             options = RestOptions(version="0")
-            app = create_app(guard, options, registry=CollectorRegistry())
-            self._apps[id(guard)] = app
+            app = create_app(auth, options, registry=CollectorRegistry())
+            self._apps[id(auth)] = app
         return app
 
     async def request(

@@ -32,8 +32,8 @@ async def test_nobody_ends_or_renews_a_lease_of_keys_that_they_may_not_write(
         if not is_known:
             assert (await root.grant_lease("g", "l", 60_000)).success
         assert (await root.put("p", b"other", b"1", lease="l")).success
-        guard = cluster[follower].member.guard
-        app = create_app(guard, RestOptions(version="0"), registry=CollectorRegistry())
+        auth = cluster[follower].member.auth
+        app = create_app(auth, RestOptions(version="0"), registry=CollectorRegistry())
         headers = [(b"authorization", b"Bearer " + token)]
         asking = asyncio.ensure_future(call(app, method, target, headers=headers))
         await bench.asked()

@@ -58,8 +58,8 @@ class Client:
 async def client_of(cluster: NodeCluster) -> Client:
     leader = await cluster.leader()
     await cluster.until(lambda: cluster[leader].machine.level >= USERS_LEVEL)
-    guard = cluster[leader].member.guard
-    return Client(create_app(guard, RestOptions(version="0"), registry=CollectorRegistry()))
+    auth = cluster[leader].member.auth
+    return Client(create_app(auth, RestOptions(version="0"), registry=CollectorRegistry()))
 
 
 def bearer(token: str) -> Header:
@@ -176,16 +176,16 @@ async def test_who_guesses_passwords_does_not_profit_from_who_knows_them() -> No
     async with cluster_of(1) as cluster:
         ask = await client_of(cluster)
         await close(ask)
-        guard = cluster[await cluster.leader()].member.guard
+        auth = cluster[await cluster.leader()].member.auth
         right = Caller(basic("ann", ANNS)[1], address="10.0.0.1")
-        assert await guard.service_for(right) is guard.known(right)
+        assert await auth.service_for(right) is auth.cached_service(right)
         for number in range(6):
             guess = basic("ann", f"guess {number}")[1]
             with pytest.raises(Unauthenticated):
-                await guard.service_for(Caller(guess, address="10.0.0.2"))
+                await auth.service_for(Caller(guess, address="10.0.0.2"))
         with pytest.raises(Overloaded):
-            await guard.service_for(Caller(right.authorization, address="10.0.0.2"))
-        assert guard.known(right)
+            await auth.service_for(Caller(right.authorization, address="10.0.0.2"))
+        assert auth.cached_service(right)
 
 
 @in_virtual_time
@@ -295,7 +295,7 @@ async def test_clusters_of_one_host_name_do_not_end_each_others_logins() -> None
         reply = await ask("POST", "/auth/login", login)
         name, _, rest = reply.headers[b"set-cookie"].partition(b"=")
         token = rest.partition(b";")[0]
-        cluster_id = cluster[await cluster.leader()].member.guard.cluster_id.encode()
+        cluster_id = cluster[await cluster.leader()].member.auth.cluster_id.encode()
         assert name == b"kvorum-login-http-" + cluster_id
         others = b"kvorum-login=kvt_other; kvorum-login-http-5f0c2a9e3b7d1846=kvt_other"
         for sent in (others + b"; " + name + b"=" + token, name + b"=" + token + b"; " + others):
@@ -352,7 +352,7 @@ async def test_logins_by_earlier_releases_count() -> None:
     async with cluster_of(1) as cluster:
         ask = await client_of(cluster)
         await close(ask)
-        cluster_id = cluster[await cluster.leader()].member.guard.cluster_id.encode()
+        cluster_id = cluster[await cluster.leader()].member.auth.cluster_id.encode()
         for name in (b"kvorum-login-" + cluster_id, b"kvorum-login"):
             reply = await ask("POST", "/auth/login", {"user": "ann", "password": ANNS})
             former = (b"cookie", name + b"=" + reply.json["token"].encode())

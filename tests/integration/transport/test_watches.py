@@ -314,7 +314,7 @@ async def test_health_knows_the_service(node: Node) -> None:
 
 
 async def test_credentials_and_refusals(node: Node, stub: Any) -> None:
-    """The guard learns what a client sends along and where it is; its refusals have their codes."""
+    """The authenticator gets the client's credentials and address, and its errors keep codes."""
     call = stub.Watch(Request(prefix=b""), metadata=(("authorization", "Bearer kvt_x"),))
     assert (await read(call)).WhichOneof("response") == "opened"
     [caller] = node.callers

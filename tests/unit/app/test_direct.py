@@ -20,7 +20,7 @@ from kvorum.rest.fastpath import Connection, FastPath
 from tests.support.wait import soon
 from tests.unit.app.wire import connected
 from tests.unit.rest.conftest import OPTIONS
-from tests.unit.rest.fake_guard import guarding
+from tests.unit.rest.fake_auth import auth_disabled
 from tests.unit.rest.fake_service import FakeService
 from tests.unit.rest.key_requests import CASES, Case
 from tests.unit.rest.range_requests import PLAIN, SPECIAL
@@ -71,7 +71,7 @@ class Requests:
 
 
 def general(service: FakeService) -> ASGIApp:
-    return create_app(guarding(service), OPTIONS, registry=CollectorRegistry())
+    return create_app(auth_disabled(service), OPTIONS, registry=CollectorRegistry())
 
 
 class Served:
@@ -103,8 +103,12 @@ async def served(
     protocol: type[HttpProtocol] = HttpProtocol,
 ) -> AsyncIterator[Served]:
     service, observer = FakeService(), observer or Requests()
-    app = create_app(guarding(service), OPTIONS, registry=CollectorRegistry(), observer=observer)
-    direct = Counting(guarding(service), OPTIONS, observer, asyncio.get_running_loop().call_soon)
+    app = create_app(
+        auth_disabled(service), OPTIONS, registry=CollectorRegistry(), observer=observer
+    )
+    direct = Counting(
+        auth_disabled(service), OPTIONS, observer, asyncio.get_running_loop().call_soon
+    )
     server = WebServer(
         app, connections_max=100, fast_path=direct if is_direct else None, protocol=protocol
     )
@@ -136,7 +140,9 @@ def request_of(case: Case) -> bytes:
 async def answer_to(case: Case, *, is_direct: bool, taken: int | None = None) -> bytes:
     """All that the client gets, for a value and then for the case; so many ``taken`` directly."""
     service = FakeService()
-    direct = Counting(guarding(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon)
+    direct = Counting(
+        auth_disabled(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon
+    )
     protocol, transport = connected(general(service), direct if is_direct else None)
     protocol.data_received(put(b'"green"'))
     await soon(lambda: protocol.cycle.response_complete)
@@ -168,7 +174,9 @@ async def test_what_is_special_goes_the_general_way(case: Case) -> None:
 
 async def test_a_transaction_whose_reads_are_forgotten_is_answered_without_them() -> None:
     service = FakeService()
-    direct = Counting(guarding(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon)
+    direct = Counting(
+        auth_disabled(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon
+    )
     protocol, transport = connected(general(service), direct)
     body = b'{"then":[{"put":{"key":"a","value":1}},{"get":{"key":"a"}}]}'
     service.append(Put("before", b"a", b"0"))
@@ -260,7 +268,7 @@ async def test_retries_with_a_separate_body_are_served_as_litestar_would(
         service = FakeService()
         service.append(Put("before", b"colour", b"1"))
         fast = Counting(
-            guarding(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon
+            auth_disabled(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon
         )
         protocol, transport = connected(general(service), fast if is_fast else None)
         for _ in range(2):
@@ -275,7 +283,9 @@ async def test_retries_with_a_separate_body_are_served_as_litestar_would(
 
 async def test_a_body_that_never_arrives_gets_408() -> None:
     service = FakeService()
-    fast = Counting(guarding(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon)
+    fast = Counting(
+        auth_disabled(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon
+    )
     protocol, transport = connected(general(service), fast)
     protocol.REQUEST_TIMEOUT_S = 0.001
     protocol.data_received(put(b"1")[:-3])
@@ -286,7 +296,9 @@ async def test_a_body_that_never_arrives_gets_408() -> None:
 
 async def test_a_stopping_server_serves_a_request_whose_head_has_arrived() -> None:
     service = FakeService()
-    fast = Counting(guarding(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon)
+    fast = Counting(
+        auth_disabled(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon
+    )
     protocol, transport = connected(general(service), fast)
     protocol.data_received(put(b"1")[:-3])
     protocol.shutdown()
@@ -414,7 +426,9 @@ async def test_an_error_while_one_answer_is_made_leaves_the_others_theirs(
     service = FakeService()
     service.quota_bytes, service.held = 1, []
     monkeypatch.setattr(service, "store_info", lambda: 1 / 0)
-    direct = Counting(guarding(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon)
+    direct = Counting(
+        auth_disabled(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon
+    )
     clients = [connected(general(service), direct) for _ in range(2)]
     for (protocol, _), request in zip(clients, (put(b"1"), GET), strict=True):
         protocol.data_received(request)

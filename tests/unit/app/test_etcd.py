@@ -21,7 +21,7 @@ from kvorum.settings.load import load_settings
 from kvorum.telemetry.metrics.requests import GrpcMetrics
 from tests.support.wait import soon
 from tests.unit.app.test_options import IDENTITY
-from tests.unit.rest.fake_guard import guarding
+from tests.unit.rest.fake_auth import auth_disabled
 from tests.unit.rest.fake_service import FakeService
 
 REQUEST = b"GET /version HTTP/1.1\r\nhost: localhost\r\n\r\n"
@@ -32,7 +32,7 @@ def server(
 ) -> EtcdServer:
     transport = SimpleNamespace(for_clients={})
     service = service or FakeService()
-    member = SimpleNamespace(guard=guarding(service))
+    member = SimpleNamespace(auth=auth_disabled(service))
     registry = CollectorRegistry()
     return EtcdServer(
         cast(

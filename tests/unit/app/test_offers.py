@@ -10,7 +10,7 @@ from tests.support.wait import soon
 from tests.unit.app.test_direct import GET, Counting, Requests, general
 from tests.unit.app.wire import MemoryTransport, connected
 from tests.unit.rest.conftest import OPTIONS
-from tests.unit.rest.fake_guard import guarding
+from tests.unit.rest.fake_auth import auth_disabled
 from tests.unit.rest.fake_service import FakeService
 
 BODY = b"DELETE /key/other HTTP/1.1\r\nUpgrade: h2c\r\n\r\n"
@@ -29,7 +29,9 @@ def write(offer: bytes, more: bytes = b"") -> bytes:
 
 
 def client_of(service: FakeService) -> tuple[HttpProtocol, MemoryTransport]:
-    direct = Counting(guarding(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon)
+    direct = Counting(
+        auth_disabled(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon
+    )
     return connected(general(service), direct)
 
 

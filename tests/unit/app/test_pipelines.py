@@ -10,14 +10,16 @@ from tests.support.wait import soon
 from tests.unit.app.test_direct import GET, Counting, Requests, general, put
 from tests.unit.app.wire import MemoryTransport, connected
 from tests.unit.rest.conftest import OPTIONS
-from tests.unit.rest.fake_guard import guarding
+from tests.unit.rest.fake_auth import auth_disabled
 from tests.unit.rest.fake_service import FakeService
 
 WATCH = b"GET /watch?prefix=a HTTP/1.1\r\nHost: x\r\n\r\n"
 
 
 def client_of(service: FakeService) -> tuple[HttpProtocol, MemoryTransport]:
-    direct = Counting(guarding(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon)
+    direct = Counting(
+        auth_disabled(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon
+    )
     return connected(general(service), direct)
 
 

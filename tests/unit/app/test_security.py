@@ -65,8 +65,8 @@ async def test_the_authentication_mode_is_logged(
         member = cluster[await cluster.leader()].member
         await cluster.until(lambda: member.machine.level >= USERS_LEVEL)
         if is_used:
-            assert (await member.guard.own.put("p", b"k", b"1")).success
-        await set_up_users(member.guard, lambda: [NewUser("root", roles=("root",))])
+            assert (await member.auth.internal.put("p", b"k", b"1")).success
+        await set_up_users(member.auth, lambda: [NewUser("root", roles=("root",))])
     (record,) = [one for one in caplog.records if one.getMessage().startswith("authentication ")]
     assert (record.levelno, told in record.getMessage()) == (level, True)
     assert ("kvorum auth enable" in record.getMessage()) is is_used
@@ -79,9 +79,9 @@ async def test_the_files_matter_only_while_there_are_no_users(tmp_path: Path) ->
         member = cluster[await cluster.leader()].member
         await cluster.until(lambda: member.machine.level >= USERS_LEVEL)
         with pytest.raises(StartError, match="file named root"):
-            await set_up_users(member.guard, lambda: read_users(tmp_path))
-        await set_up_users(member.guard, lambda: [NewUser("root", roles=("root",))])
-        await set_up_users(member.guard, lambda: read_users(tmp_path))
+            await set_up_users(member.auth, lambda: read_users(tmp_path))
+        await set_up_users(member.auth, lambda: [NewUser("root", roles=("root",))])
+        await set_up_users(member.auth, lambda: read_users(tmp_path))
 
 
 @pytest.mark.parametrize("mode", Mode)
@@ -92,9 +92,9 @@ async def test_ignored_user_files_are_logged(
     async with cluster_of(1) as cluster:
         member = cluster[await cluster.leader()].member
         await cluster.until(lambda: member.machine.level >= USERS_LEVEL)
-        await set_up_users(member.guard, lambda: [NewUser("root", roles=("root",))])
-        await member.guard.own.users.change(SetMode(mode))
+        await set_up_users(member.auth, lambda: [NewUser("root", roles=("root",))])
+        await member.auth.internal.users.change(SetMode(mode))
         caplog.clear()
-        await set_up_users(member.guard, lambda: read_users(tmp_path))
+        await set_up_users(member.auth, lambda: read_users(tmp_path))
     warnings = [one.getMessage() for one in caplog.records if one.levelno == logging.WARNING]
     assert ["AUTH_SETUP_DIR is ignored" in one for one in warnings] == [True] * (mode is Mode.OFF)

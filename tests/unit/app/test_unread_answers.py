@@ -16,7 +16,7 @@ from tests.support.wait import soon
 from tests.unit.app.test_direct import GET, Requests, general
 from tests.unit.app.wire import MemoryTransport, connected
 from tests.unit.rest.conftest import OPTIONS
-from tests.unit.rest.fake_guard import guarding
+from tests.unit.rest.fake_auth import auth_disabled
 from tests.unit.rest.fake_service import FakeService
 
 
@@ -107,7 +107,7 @@ async def test_a_long_answer_is_refused_while_too_much_waits(*, is_direct: bool)
     unread = limiter.unread = UnreadResponses(3 * LARGE_BYTES)
     service.append(Put("p", b"colour", b'"%b"' % bytes(2 * LARGE_BYTES).replace(b"\0", b"x")))
     call_soon = asyncio.get_running_loop().call_soon
-    direct = FastPath(guarding(service), OPTIONS, Requests(), call_soon) if is_direct else None
+    direct = FastPath(auth_disabled(service), OPTIONS, Requests(), call_soon) if is_direct else None
 
     async def answer(request: bytes) -> tuple[bytes, HttpProtocol]:
         transport = Behind()

@@ -3,9 +3,9 @@
 from kvorum.etcd.cluster import Promotions
 from kvorum.etcd.server import services
 from kvorum.http2.calls import Handlers
-from kvorum.node.authenticator import Guard
+from kvorum.node.authenticator import Authenticator
 from kvorum.node.service import KvService
-from tests.unit.rest.fake_guard import guarding
+from tests.unit.rest.fake_auth import auth_disabled
 
 CLUSTER_ID, MEMBER, ETCD_ADDRESS = "00000000000000ff", "localhost:8001", "localhost:2379"
 PROGRESS_S = 5.0
@@ -13,13 +13,13 @@ PROGRESS_S = 5.0
 
 def node_services(node: KvService, *, progress_s: float = PROGRESS_S) -> Handlers:
     """Return all handlers. This node is the only member with a known etcd address."""
-    return guarded_services(guarding(node), progress_s=progress_s)
+    return authenticated_services(auth_disabled(node), progress_s=progress_s)
 
 
-def guarded_services(guard: Guard, *, progress_s: float = PROGRESS_S) -> Handlers:
+def authenticated_services(auth: Authenticator, *, progress_s: float = PROGRESS_S) -> Handlers:
     return services(
-        guard,
-        Promotions(guard.own),
+        auth,
+        Promotions(auth.internal),
         cluster_id=CLUSTER_ID,
         member=MEMBER,
         etcd_address_of=lambda member: ETCD_ADDRESS if member == MEMBER else "",

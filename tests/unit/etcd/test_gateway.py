@@ -21,7 +21,7 @@ from tests.support.virtual_time import in_virtual_time
 from tests.support.wait import soon
 from tests.unit.etcd.asgi_client import Client
 from tests.unit.etcd.node_services import node_services
-from tests.unit.rest.fake_guard import guarding
+from tests.unit.rest.fake_auth import auth_disabled
 from tests.unit.rest.fake_service import FakeService
 
 HISTORY_AGE_S = 3600
@@ -31,7 +31,7 @@ HISTORY_AGE_S = 3600
 def app(node: FakeService, handlers: Handlers | None = None) -> EtcdHttp:
     registry = CollectorRegistry()
     return EtcdHttp(
-        guarding(node),
+        auth_disabled(node),
         handlers or node_services(node),
         registry,
         check=lambda _: None,
@@ -230,7 +230,7 @@ async def test_cross_site_requests_are_rejected() -> None:
         raise InvalidRequest("a page of another site")
 
     node, client = FakeService(), Client("POST", "/v3/kv/put")
-    serve = EtcdHttp(guarding(node), node_services(node), CollectorRegistry(), check=refuse)
+    serve = EtcdHttp(auth_disabled(node), node_services(node), CollectorRegistry(), check=refuse)
     await serve(client.scope, client.receive, client.send)
     assert client.status == 403
 
@@ -240,7 +240,7 @@ async def test_metrics_have_the_names_that_dashboards_ask_for() -> None:
     metrics = ServiceMetrics(registry, version="1")
     metrics.member.raft.proposals_failed("overloaded")
     node, client = FakeService(), Client("GET", "/metrics")
-    serve = EtcdHttp(guarding(node), node_services(node), registry, check=lambda _: None)
+    serve = EtcdHttp(auth_disabled(node), node_services(node), registry, check=lambda _: None)
     await serve(client.scope, client.receive, client.send)
     text = client.body.decode()
     assert 'etcd_server_proposals_failed_total{reason="overloaded"} 1.0' in text

@@ -47,7 +47,7 @@ class ServiceBench(Bench):
         self.leadership.report(OTHER)
         for each in entries[:applied]:
             self.apply(each)
-        self.service, self.guard = member.service, member.guard
+        self.service, self.auth = member.service, member.auth
 
     def apply(self, each: Entry) -> None:
         if each.data:

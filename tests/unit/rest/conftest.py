@@ -6,7 +6,7 @@ from prometheus_client import CollectorRegistry
 
 from kvorum.rest.app import create_app
 from kvorum.rest.types import RestOptions
-from tests.unit.rest.fake_guard import guarding
+from tests.unit.rest.fake_auth import auth_disabled
 from tests.unit.rest.fake_service import FakeService
 
 OPTIONS = RestOptions(version="0.1.0", key_bytes_max=64, value_bytes_max=1000, log_bytes_max=2000)
@@ -23,7 +23,7 @@ def registry() -> CollectorRegistry:
 
 
 def app_of(service: FakeService, registry: CollectorRegistry | None = None) -> ASGIApp:
-    return create_app(guarding(service), OPTIONS, registry=registry or CollectorRegistry())
+    return create_app(auth_disabled(service), OPTIONS, registry=registry or CollectorRegistry())
 
 
 @pytest.fixture

@@ -184,7 +184,7 @@ class FakeService(KvService):
             ),
             MemberMetrics(CollectorRegistry()),
         )
-        service = cast("Self", member.guard.own)
+        service = cast("Self", member.auth.internal)
         service.__class__ = cls
         service.member, service.clock = member, clock
         return service

@@ -14,7 +14,7 @@ from kvorum.rest.app import RestApp, create_app
 from tests.support.wait import soon
 from tests.unit.rest.asgi import call
 from tests.unit.rest.conftest import OPTIONS
-from tests.unit.rest.fake_guard import guarding
+from tests.unit.rest.fake_auth import auth_disabled
 from tests.unit.rest.fake_service import FakeService
 
 
@@ -351,7 +351,9 @@ class Recorder:
 
 async def test_every_request_is_observed_under_bounded_labels(service: FakeService) -> None:
     recorder = Recorder()
-    app = create_app(guarding(service), OPTIONS, registry=CollectorRegistry(), observer=recorder)
+    app = create_app(
+        auth_disabled(service), OPTIONS, registry=CollectorRegistry(), observer=recorder
+    )
     for method, target in [
         ("GET", b"/key/a"),
         ("BREW", b"/key/b"),

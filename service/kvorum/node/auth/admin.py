@@ -89,7 +89,7 @@ def shown(permissions: tuple[Permission, ...]) -> tuple[Permission, ...]:
 # --- views:
 # What is told of users, roles and tokens: nothing that could be used to sign in.
 
-ROLES_PER_TURN: Final = 10
+ROLES_PER_BATCH: Final = 10
 """Each may have a thousand permissions."""
 _ROWS_PER_TURN: Final = 1000
 _Row = TypeVar("_Row")
@@ -143,7 +143,7 @@ class NewToken(Struct, frozen=True, gc=False):
     ends_in_ms: int | None = None
 
 
-async def in_turns(
+async def map_in_batches(
     show: Callable[[_Row], _Shown], rows: Sequence[_Row], per_turn: int = _ROWS_PER_TURN
 ) -> tuple[_Shown, ...]:
     """What ``show`` makes of each; between many of them others have their turns."""
@@ -240,7 +240,7 @@ TOKEN_REVOKED: Final = (
 )
 
 
-class UsersParts(Struct, frozen=True):
+class AdminContext(Struct, frozen=True):
     """What all users of a node share."""
 
     machine: StateMachine
@@ -268,7 +268,7 @@ class NewUser(Struct, frozen=True):
     roles: tuple[str, ...] = ()
 
 
-class Users:
+class AuthAdmin:
     """For one caller, who may do what their rights allow.
 
     All calls see what was acknowledged before. They raise ``Unauthenticated`` and
@@ -279,7 +279,7 @@ class Users:
 
     def __init__(
         self,
-        parts: UsersParts,
+        parts: AdminContext,
         permissions: Permissions,
         writes: WriteService,
         catch_up: Callable[[], Awaitable[None]],
@@ -415,7 +415,7 @@ class Users:
         has_changed = not table.is_untouched
         return UsersStatus(counters.mode, counters.revision, len(table.users), has_changed)
 
-    async def own(self) -> UserView | None:
+    async def current_user(self) -> UserView | None:
         """Whoever asks; None if nobody signed in, or that does not count."""
         await self._catch_up()
         name = self._permissions.user
@@ -428,14 +428,14 @@ class Users:
         """By name."""
         await self._see(None, None)
         users = self._parts.machine.users.users
-        return await in_turns(user_view, [users[name] for name in sorted(users)])
+        return await map_in_batches(user_view, [users[name] for name in sorted(users)])
 
-    async def user(self, name: str, *, is_changed: bool = False) -> UserView:
+    async def user(self, name: str, *, after_change: bool = False) -> UserView:
         """Everybody may ask for themselves.
 
-        ``is_changed``: by the caller just now, so this node has it as it is.
+        ``after_change``: by the caller just now, so this node has it as it is.
         """
-        if not is_changed:
+        if not after_change:
             await self._see(name, None)
         user = self._parts.machine.users.users.get(name)
         if user is None:
@@ -447,11 +447,11 @@ class Users:
         await self._see(None, None)
         roles = self._parts.machine.users.roles
         rows = [roles[name] for name in sorted(roles)]
-        return (*await in_turns(role_view, rows, ROLES_PER_TURN), *FIXED_ROLE_VIEWS)
+        return (*await map_in_batches(role_view, rows, ROLES_PER_BATCH), *FIXED_ROLE_VIEWS)
 
-    async def role(self, name: str, *, is_changed: bool = False) -> RoleView:
-        """Everybody may ask for those that they have; ``is_changed`` as of :meth:`user`."""
-        if not is_changed:
+    async def role(self, name: str, *, after_change: bool = False) -> RoleView:
+        """Everybody may ask for those that they have; ``after_change`` as of :meth:`user`."""
+        if not after_change:
             await self._see(None, name)
         fixed = next((one for one in FIXED_ROLE_VIEWS if one.name == name), None)
         role = self._parts.machine.users.roles.get(name)
@@ -465,11 +465,11 @@ class Users:
         """Of one user, who may ask for them, or ``user`` "": all; the oldest first."""
         await self._see(user or None, None)
         table, now_ms = self._parts.machine.users, self._parts.now_ms()
-        return await in_turns(
+        return await map_in_batches(
             lambda token: token_view(token, table.user_of, now_ms), _tokens_of(table, user)
         )
 
-    async def count_ending(self, change: RevokeTokens | RevokeAllTokens) -> int:
+    async def count_revoked(self, change: RevokeTokens | RevokeAllTokens) -> int:
         """How many tokens that would end now. Raises as the change itself."""
         await self._catch_up()
         self._permissions.check_change(change)
@@ -501,7 +501,7 @@ def _tokens_of(table: UsersTable, user: str) -> tuple[Token, ...]:
 
 
 def _new_token(
-    parts: UsersParts, token_id: str, secret: bytes, is_there: bool, made_before: str
+    parts: AdminContext, token_id: str, secret: bytes, is_there: bool, made_before: str
 ) -> NewToken:
     """It is applied here by now, so who has applied as much knows it.
 
@@ -520,7 +520,7 @@ def _has_token(table: UsersTable, user: str, name: str) -> bool:
     return any(token.name == name for token in tokens)
 
 
-async def _show_use(parts: UsersParts, writes: WriteService) -> None:
+async def _show_use(parts: AdminContext, writes: WriteService) -> None:
     """Users of a store that holds a key become optional, so one in use holds one for a while.
 
     Its clients may have none just now, such as those who only take locks.
@@ -597,7 +597,7 @@ REVOCATION_PAUSES_MAX: Final = 4
 """So many times as long as a pause a change waits at most."""
 
 
-class Narrowing:
+class Revocations:
     """Told of each entry that is applied, before the watches are."""
 
     def __init__(self, context: NodeContext, proposals: Proposals, hub: WatchHub) -> None:

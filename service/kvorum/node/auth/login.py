@@ -432,7 +432,7 @@ USAGE_PAUSE_S: Final = 0.1
 """Between such entries: all tokens that there can be are told within half a minute."""
 
 
-class TokenUses:
+class TokenUsage:
     def __init__(self, context: NodeContext, proposals: Proposals, hub: WatchHub) -> None:
         self._incarnation = context.options.incarnation
         self._told = 0

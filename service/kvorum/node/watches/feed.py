@@ -134,7 +134,7 @@ _PART_BYTES = 64 << 10
 """Frames that wait are sent together up to about this size."""
 
 
-class Frames:
+class FrameCache:
     """Frames of recent changes, bounded in number and bytes; the oldest go first.
 
     Those who watch the same keys are given the same events: these tell which frame it is. They
@@ -191,7 +191,7 @@ class Frames:
             self._bytes -= size_bytes
 
 
-def are_kept(changes: Changes) -> bool:
+def is_cacheable(changes: Changes) -> bool:
     """Whether their frames are, for others who watch alike.
 
     Else there may be the values of a whole folder. To encode these takes seconds: do it event by
@@ -382,7 +382,7 @@ class Stream(Protocol):
         ...
 
 
-class Resuming:
+class ProgressNotifier:
     """Looks after all streams of a front end together; without one it does nothing."""
 
     def __init__(self, node: Node) -> None:
@@ -392,7 +392,7 @@ class Resuming:
         self._timer: Handle | None = None
 
     @contextmanager
-    def of(self, stream: Stream) -> Iterator[None]:
+    def register(self, stream: Stream) -> Iterator[None]:
         self._streams[stream] = None
         if self._timer is None:
             self._set_timer()

@@ -290,7 +290,7 @@ class WatchHub:
             return
         if watch.position >= self._machine.revision:
             self._fanout.join(watch)
-        if watch.has_ready or (watch.feed is not None and watch.tells_level):
+        if watch.has_ready or (watch.feed is not None and watch.notifies_synced):
             watch.wake()
         else:
             self.park(watch)

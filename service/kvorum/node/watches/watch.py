@@ -48,7 +48,7 @@ class Watch:
     __slots__ = (
         *("_alarm", "_alarm_s", "_deadline_s", "_end", "_hub", "_has_more", "_is_over", "_link"),
         *("_loop", "_ready", "_waiter", "feed", "is_queued", "position", "revision", "permissions"),
-        *("address", "selector", "tells_level", "woken_s"),
+        *("address", "selector", "notifies_synced", "woken_s"),
     )
 
     def __init__(
@@ -75,7 +75,7 @@ class Watch:
         self.feed: Feed[Watch] | None = None  # None: behind
         self.is_queued = False  # for the hub: waits to be served from the history
         self.woken_s = 0.0  # for the hub: when its reader was, the last time
-        self.tells_level = False
+        self.notifies_synced = False
         """Its reader is also woken, with nothing, when it has had all of the history."""
         self._hub = hub
         self._loop = loop

@@ -27,7 +27,14 @@ from kvorum.mvcc.commands import (
     SetMode,
 )
 from kvorum.mvcc.types import EVERYTHING, prefix_range, single_key
-from kvorum.node.auth.admin import ROLES_PER_TURN, NewToken, RoleView, TokenView, UserView, in_turns
+from kvorum.node.auth.admin import (
+    ROLES_PER_BATCH,
+    NewToken,
+    RoleView,
+    TokenView,
+    UserView,
+    map_in_batches,
+)
 from kvorum.node.service import KvService
 from kvorum.rest.browser import login_cookie
 from kvorum.rest.errors import UNAUTHENTICATED, USER_CHANGE_REJECTED
@@ -262,7 +269,7 @@ class SessionController(Controller):
     @get("/me", operation_id="whoAmI", responses=_READ)
     async def me(self, kv: Kv) -> MeResponse:
         """Get the caller's user, roles and permissions."""
-        status, own = await kv.users.status(), await kv.users.own()
+        status, own = await kv.users.status(), await kv.users.current_user()
         permissions = [Permission(Access.BOTH, EVERYTHING)]
         if own is not None and ROOT not in own.roles and status.mode is not Mode.OFF:
             roles = [await kv.users.role(name) for name in own.roles]
@@ -280,7 +287,7 @@ class SessionController(Controller):
         self, request: Request, kv: Kv, request_id: RequestId, data: JSONBody[PasswordBody]
     ) -> DoneResponse:
         """Change the caller's password."""
-        own = await kv.users.own()
+        own = await kv.users.current_user()
         if own is None:
             raise InvalidRequest(
                 "this request is not authenticated as a user; use PATCH /auth/users/{name}"
@@ -293,13 +300,13 @@ class SessionController(Controller):
         status, count = await kv.users.status(), len(await kv.users.users())
         visitors = [
             VisitorItem(
-                user=seen.visitor.user or UNSET,
-                address=seen.visitor.address,
-                reason=seen.visitor.reason,
+                user=seen.client.user or UNSET,
+                address=seen.client.address,
+                reason=seen.client.reason,
                 requests=seen.requests,
                 last_seen_seconds=round(seen.age_s, 1),
             )
-            for seen in request.backend.auth.visitors.seen()
+            for seen in request.backend.auth.unauthenticated.recent()
         ]
         return ModeResponse(
             **leader_fields(kv),
@@ -329,7 +336,7 @@ class SessionController(Controller):
                 raise InvalidRequest(
                     "this is not the password of root; nothing was changed"
                 ) from error
-            users = root.users if await users.own() is None else users
+            users = root.users if await users.current_user() is None else users
         await users.change(change, request_id)
         return _done(kv, request_id)
 
@@ -383,7 +390,7 @@ class UserController(Controller):
 
         Only root can see other users. Linearizable.
         """
-        users = await in_turns(_user_item, await kv.users.users())
+        users = await map_in_batches(_user_item, await kv.users.users())
         return UsersResponse(**common_fields(kv, request_id), users=list(users))
 
     @get("/{name:str}", operation_id="findUser", responses=_READ)
@@ -412,7 +419,7 @@ class UserController(Controller):
             roles=() if data.roles is UNSET else tuple(data.roles),
             request_id=request_id,
         )
-        return _user_response(kv, request_id, await kv.users.user(name, is_changed=True))
+        return _user_response(kv, request_id, await kv.users.user(name, after_change=True))
 
     @patch("/{name:str}", operation_id="setPassword", responses=_CHANGE)
     async def set_password(
@@ -495,7 +502,7 @@ class RoleController(Controller):
     @get(operation_id="listRoles", responses=_READ)
     async def list_roles(self, kv: Kv, request_id: RequestId) -> RolesResponse:
         """List roles."""
-        roles = await in_turns(_role_item, await kv.users.roles(), ROLES_PER_TURN)
+        roles = await map_in_batches(_role_item, await kv.users.roles(), ROLES_PER_BATCH)
         return RolesResponse(**common_fields(kv, request_id), roles=list(roles))
 
     @get("/{name:str}", operation_id="findRole", responses=_READ)
@@ -641,7 +648,7 @@ class TokenController(Controller):
         self, kv: Kv, request_id: RequestId, user: TokenUser = None
     ) -> TokensResponse:
         """List tokens."""
-        tokens = await in_turns(_token_item, await kv.users.tokens(user or ""))
+        tokens = await map_in_batches(_token_item, await kv.users.tokens(user or ""))
         return TokensResponse(**common_fields(kv, request_id), tokens=list(tokens))
 
     @post(operation_id="createToken", responses=_CHANGE)
@@ -656,7 +663,7 @@ class TokenController(Controller):
         if not data.name:
             raise InvalidRequest("name is empty; say what the token is for")
         if user is UNSET:
-            own = await kv.users.own()
+            own = await kv.users.current_user()
             if own is None:
                 raise InvalidRequest(
                     "user is missing, and this request is not authenticated as one"
@@ -707,7 +714,9 @@ class TokenController(Controller):
 
 
 async def _as_user(request: Request, user: str, password: str) -> KvService:
-    return await request.backend.auth.by_password(user, password, caller_of(request.scope).address)
+    return await request.backend.auth.service_for_password(
+        user, password, caller_of(request.scope).address
+    )
 
 
 async def _set_password(
@@ -737,7 +746,7 @@ async def _change(kv: KvService, request_id: str, change: Change) -> DoneRespons
 
 async def _change_role(kv: KvService, request_id: str, name: str, change: Change) -> RoleResponse:
     await _change(kv, request_id, change)
-    return _role_response(kv, request_id, await kv.users.role(name, is_changed=True))
+    return _role_response(kv, request_id, await kv.users.role(name, after_change=True))
 
 
 async def _revoke(
@@ -745,7 +754,7 @@ async def _revoke(
 ) -> EndedResponse:
     """Revoke tokens. They are counted beforehand, so a retry has no count."""
     kv.users.check(change)
-    ended: int | UnsetType = await kv.users.count_ending(change)
+    ended: int | UnsetType = await kv.users.count_revoked(change)
     if kv.find_command(request_id) is not None:
         ended = UNSET
     await kv.users.change(change, request_id)

@@ -7,7 +7,7 @@ from litestar.params import JSONBody
 from msgspec import UNSET, UnsetType
 
 from kvorum.mvcc.types import Status
-from kvorum.node.locks import lease_of_request
+from kvorum.node.locks import lease_id_for
 from kvorum.node.service import KvService
 from kvorum.rest.errors import CONFLICT, FULL, LEASE_NOT_FOUND, command_error, replay_headers
 from kvorum.rest.framework import Kv, Limit, RequestId, Response, in_path, in_query
@@ -156,7 +156,7 @@ class LeaseController(Controller):
         and the lease has expired since.
         """
         ttl_ms = valid_ttl_ms(data.ttl_seconds, "ttlSeconds")
-        lease = lease_of_request(request_id) if data.id is UNSET else valid_lease(data.id, "id")
+        lease = lease_id_for(request_id) if data.id is UNSET else valid_lease(data.id, "id")
         outcome = await kv.grant_lease(request_id, lease, ttl_ms)
         if outcome.changed:  # A grant changes no keys, so another request used this id.
             raise command_error(outcome, expected=())

@@ -14,7 +14,7 @@ from msgspec import UNSET, Raw, UnsetType
 from kvorum.errors import Conflict, Full, InvalidRequest, WatchEnded
 from kvorum.mvcc.commands import Access
 from kvorum.mvcc.types import prefix_range
-from kvorum.node.locks import Claim, Claims, LeaderWatch
+from kvorum.node.locks import LeaderWatch, LockService, QueueEntry
 from kvorum.node.service import KvService
 from kvorum.rest.asgi import cancel_on_disconnect
 from kvorum.rest.controllers.leases import LeaseId, TtlSeconds
@@ -325,7 +325,7 @@ def _check_name(name: str) -> str:
 
 
 async def _names(
-    kv: KvService, claims: Claims, request_id: str, after: str | None, limit: int
+    kv: KvService, claims: LockService, request_id: str, after: str | None, limit: int
 ) -> NamesResponse:
     names = await claims.names(after or "", limit=limit + 1)
     return NamesResponse(
@@ -334,7 +334,7 @@ async def _names(
 
 
 async def _queue(
-    claims: Claims, name: str, limit: int
+    claims: LockService, name: str, limit: int
 ) -> tuple[ClaimItem | None, list[ClaimItem], bool]:
     """Return the holder, up to ``limit`` waiters, and whether there are more."""
     found = await claims.queue(_check_name(name), limit + 2)
@@ -343,7 +343,7 @@ async def _queue(
 
 
 async def _acquire(
-    request: Request, kv: KvService, claims: Claims, request_id: str, name: str, body: LockBody
+    request: Request, kv: KvService, claims: LockService, request_id: str, name: str, body: LockBody
 ) -> ClaimResponse:
     _check_name(name)
     if (body.lease is UNSET) == (body.ttl_seconds is UNSET):
@@ -384,7 +384,7 @@ async def _acquire(
 
 
 @contextmanager
-def _writing(kv: KvService, claims: Claims, name: str) -> Iterator[None]:
+def _writing(kv: KvService, claims: LockService, name: str) -> Iterator[None]:
     """Check the permissions for a queue before it is read, and add details to quota errors."""
     keys = prefix_range(claims.stem(name))
     kv.checked((Access.READ, keys), (Access.WRITE, keys))
@@ -395,16 +395,16 @@ def _writing(kv: KvService, claims: Claims, name: str) -> Iterator[None]:
 
 
 async def _release(
-    kv: KvService, claims: Claims, request_id: str, name: str, lease: str
+    kv: KvService, claims: LockService, request_id: str, name: str, lease: str
 ) -> ReleaseResponse:
     released = await claims.release(_check_name(name), valid_lease(lease, "lease"), request_id)
     return ReleaseResponse(**common_fields(kv, request_id), released=released)
 
 
 async def _leader_events(
-    leaders: LeaderWatch[Claim | None], name: str, heartbeat_s: int
+    leaders: LeaderWatch[QueueEntry | None], name: str, heartbeat_s: int
 ) -> AsyncGenerator[bytes, None]:
-    def event(leader: Claim | None) -> bytes:
+    def event(leader: QueueEntry | None) -> bytes:
         return sse_event(b"leader", LeaderEvent(name, None if leader is None else _item(leader)))
 
     yield RETRY + event(leaders.leader)
@@ -419,12 +419,12 @@ async def _leader_events(
         yield cancelled(end)
 
 
-def _item(claim: Claim) -> ClaimItem:
+def _item(claim: QueueEntry) -> ClaimItem:
     value = as_json(claim.value) or NULL  # A claim is a key, so a put can make it any bytes.
     return ClaimItem(lease=claim.lease, token=claim.token, position=claim.position, value=value)
 
 
-def _claim_response(kv: KvService, request_id: str, claim: Claim) -> ClaimResponse:
+def _claim_response(kv: KvService, request_id: str, claim: QueueEntry) -> ClaimResponse:
     return ClaimResponse(
         **common_fields(kv, request_id),
         name=claim.name,

@@ -19,7 +19,14 @@ from kvorum.errors import FutureRevision, InvalidRequest, WatchEnded
 from kvorum.mvcc.types import Event
 from kvorum.node.service import KvService
 from kvorum.node.types import reach_present
-from kvorum.node.watches.feed import Change, Changes, Frames, Resuming, are_kept, joined
+from kvorum.node.watches.feed import (
+    Change,
+    Changes,
+    FrameCache,
+    ProgressNotifier,
+    is_cacheable,
+    joined,
+)
 from kvorum.node.watches.watch import Watch
 from kvorum.rest import schemas
 from kvorum.rest.asgi import (
@@ -239,7 +246,7 @@ class WatchController(Controller):
             bookmarks=bookmarks,
         )
         backend, unread = request.backend, request.scope["state"].get(UNREAD)
-        chunks = stream.chunks(backend.watch_frames, backend.resuming, unread)
+        chunks = stream.chunks(backend.watch_frames, backend.progress_notifier, unread)
         # With this header, a client that is disconnected before the first event can resume.
         revision = (b"kvorum-revision", b"%d" % watch.revision)
         return Stream(chunks, watch.close, (*STREAM_HEADERS, revision))
@@ -272,12 +279,12 @@ class EventFormat(Struct, frozen=True):
     previous: bool = False
     preview: int = 0
 
-    def cache(self, caches: dict[tuple[bool, int], Frames]) -> Frames:
+    def cache(self, caches: dict[tuple[bool, int], FrameCache]) -> FrameCache:
         """Return the shared cache of this format. Only recently used preview caches are kept."""
         key = self.previous, self.preview
         frames = caches.pop(key, None)
         if frames is None:
-            make = partial(Frames, self.encode)
+            make = partial(FrameCache, self.encode)
             frames = make(bytes_max=_PREVIEW_CACHE_BYTES) if self.preview else make()
         caches[key] = frames
         for unused in [each for each in caches if each[1]][:-_PREVIEW_CACHES_MAX]:
@@ -288,9 +295,9 @@ class EventFormat(Struct, frozen=True):
         events = [self._event(event) for event in change.events]
         return sse_event(b"change", WatchChange(change.revision, events), change.revision)
 
-    def encode_large(self, cache: Frames, change: Change) -> Iterator[bytes]:
+    def encode_large(self, cache: FrameCache, change: Change) -> Iterator[bytes]:
         """Return the bytes of :meth:`encode` in chunks, without building them all at once."""
-        if are_kept((change,)):
+        if is_cacheable((change,)):
             return cache.parts((change,))
         return joined(self._pieces(change))
 
@@ -348,14 +355,14 @@ class WatchStream:
 
     async def chunks(
         self,
-        caches: dict[tuple[bool, int], Frames],
-        resuming: Resuming,
+        caches: dict[tuple[bool, int], FrameCache],
+        progress_notifier: ProgressNotifier,
         unread: UnreadResponses | None,
     ) -> AsyncGenerator[bytes, None]:
         """Yield the stream. Sent data is deleted, because the next change may be hours away."""
         cache = self._format.cache(caches)
         yield RETRY + sse_event(b"opened", WatchOpened(self._watch.revision), self._last_id)
-        with resuming.of(self):
+        with progress_notifier.register(self):
             try:
                 while True:
                     changes = await self._watch.next(self._heartbeat_s)

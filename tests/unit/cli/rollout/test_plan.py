@@ -121,7 +121,7 @@ def test_a_voter_that_stays_has_to_be_well(what: str, member: Member, problem: s
     assert isinstance(step, Wait), what
     assert problem in step.why
     assert [seat.name for seat in step.pods] == ["kv-2"]
-    assert not step.is_patient
+    assert not step.may_wait
     forced = before(a_view(3, *voters(0, 1), member), force=True)
     assert isinstance(forced, Finished)
     assert f"once all are healthy; {problem}" in forced.message

@@ -66,7 +66,7 @@ class Cluster:
         """So many are made without an answer."""
         self.delays: list[float] = []
         """Of answers to claims, in turn."""
-        self.is_patient = True
+        self.may_wait = True
         self._claims = list(claims)
 
     def clock(self) -> float:
@@ -107,7 +107,7 @@ class Cluster:
         self.waits.append(ask.call.long_poll_s)
         self.now_s += self.delays.pop(0) if self.delays else 0.0
         claim = self._claims.pop(0) if len(self._claims) > 1 else self._claims[0]
-        is_held_up = self.is_patient and isinstance(claim, Claim | Unavailable)
+        is_held_up = self.may_wait and isinstance(claim, Claim | Unavailable)
         self.now_s += 0.01 + (ask.call.long_poll_s if is_held_up else 0.0)
         if isinstance(claim, Exception):
             raise claim
@@ -260,7 +260,7 @@ def test_a_refused_token_or_a_fault_costs_no_place_in_the_queue(
 def test_a_token_that_is_not_renewed_ends_the_wait(lease: str, wait_s: float | None) -> None:
     """Also if the lease can be renewed meanwhile."""
     cluster = Cluster(WAITS, NotSignedIn("old token"))
-    cluster.is_patient = False
+    cluster.may_wait = False
     with pytest.raises(NotSignedIn):
         cluster.run(plan(cluster, lease), wait_s)
     assert cluster.now_s == pytest.approx(wait_s or 9.0, abs=3.5)
@@ -344,7 +344,7 @@ def time_of(step: CallStep | Pause) -> float:
 
 def test_a_node_that_does_not_wait_is_not_asked_all_the_time() -> None:
     cluster = Cluster(WAITS)
-    cluster.is_patient = False
+    cluster.may_wait = False
     with pytest.raises(Taken):
         cluster.run(plan(cluster, "mine"), 10.0)
     assert len(cluster.asked) < 60

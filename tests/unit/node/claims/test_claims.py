@@ -24,7 +24,7 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Outcome
 from kvorum.node import locks
-from kvorum.node.locks import PAGE_KEYS, ClaimQueues, Claims
+from kvorum.node.locks import PAGE_KEYS, LockService, WaitQueues
 from kvorum.node.types import KeyCount, KeyRead
 from kvorum.node.watches.watch import Watch
 
@@ -101,8 +101,8 @@ def done(result: T) -> "Future[T]":
     return future
 
 
-def claims_of(keys: Keys) -> Claims:
-    return Claims(PREFIX, keys, ClaimQueues(keys.watch))
+def claims_of(keys: Keys) -> LockService:
+    return LockService(PREFIX, keys, WaitQueues(keys.watch))
 
 
 def claims_on(name: bytes, count: int) -> list[bytes]:
@@ -175,7 +175,7 @@ async def test_a_queue_has_a_bound_that_those_in_it_do_not_feel(
     keys = Keys()
     claims = claims_of(keys)
     held = await claims.acquire("n", "a", wait_s=0, request_id="one")
-    monkeypatch.setattr(locks, "CLAIMS_MAX", 1)
+    monkeypatch.setattr(locks, "QUEUE_LENGTH_MAX", 1)
     with pytest.raises(Overloaded, match="waiting on 'n'"):
         await claims.acquire("n", "b", wait_s=0, request_id="two")
     assert (await claims.acquire("n", "a", wait_s=0, request_id="three")).token == held.token

@@ -7,7 +7,7 @@ import pytest
 from kvorum.errors import Compacted, Overloaded, WatchEnded
 from kvorum.mvcc.commands import LeaseGrant
 from kvorum.mvcc.types import KeyRange
-from kvorum.node.locks import Claim, LeaderWatch
+from kvorum.node.locks import LeaderWatch, QueueEntry
 from kvorum.node.watches.watch import Watch
 from tests.support.virtual_time import in_virtual_time
 from tests.unit.rest.fake_service import FakeService
@@ -22,7 +22,7 @@ def service_with(*leases: str) -> FakeService:
     return service
 
 
-async def leaders(watch: LeaderWatch[Claim | None]) -> list[tuple[str, int, bytes] | None]:
+async def leaders(watch: LeaderWatch[QueueEntry | None]) -> list[tuple[str, int, bytes] | None]:
     """Lease, position and value of each."""
     return [
         None if leader is None else (leader.lease, leader.position, leader.value)

@@ -15,7 +15,7 @@ from kvorum.errors import (
 )
 from kvorum.mvcc.commands import LeaseGrant, Put, SetAlarm
 from kvorum.node import locks
-from kvorum.node.locks import Claim, revoke
+from kvorum.node.locks import QueueEntry, revoke
 from tests.support.virtual_time import in_virtual_time
 from tests.unit.rest.fake_service import FakeService
 
@@ -29,7 +29,7 @@ async def service() -> FakeService:
 
 async def acquire(
     service: FakeService, *, wait_s: float = 0, queue: bool = True, is_repeatable: bool = False
-) -> Claim:
+) -> QueueEntry:
     return await service.locks.acquire_with_new_lease(
         "n",
         10_000,
@@ -145,7 +145,7 @@ async def test_an_id_of_another_request_makes_no_lease(service: FakeService) -> 
 async def test_the_lease_goes_if_the_queue_is_full(
     service: FakeService, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(locks, "CLAIMS_MAX", 1)
+    monkeypatch.setattr(locks, "QUEUE_LENGTH_MAX", 1)
     await service.locks.acquire("n", "holder", wait_s=0)
     with pytest.raises(Overloaded):
         await acquire(service, is_repeatable=True)

@@ -13,7 +13,7 @@ from kvorum.http2.calls import CallFailed, Status
 from kvorum.mvcc.commands import Begin, Command, Delete, LeaseGrant, LeaseRevoke, Put
 from kvorum.mvcc.types import prefix_range
 from kvorum.node import locks
-from kvorum.node.locks import ClaimQueues
+from kvorum.node.locks import WaitQueues
 from tests.unit.etcd.fake_calls import ask
 from tests.unit.etcd.node_services import node_services
 from tests.unit.rest.fake_service import FakeService
@@ -58,7 +58,7 @@ def by_etcd(service: FakeService) -> Lock:
 
 async def test_who_only_looks_leaves_no_watch_behind_when_all_who_waited_have_left() -> None:
     service = Counted()
-    shared = ClaimQueues(service.watch)
+    shared = WaitQueues(service.watch)
     with shared.waiting(CLAIMS):
         for number in range(2):  # it is followed from the second look on
             service.append(Put(f"p{number}", b"other", b"1"))
@@ -125,7 +125,7 @@ async def turns() -> None:
 async def test_a_lock_of_etcds_clients_is_waited_for_by_so_many(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(locks, "CLAIMS_MAX", 1)
+    monkeypatch.setattr(locks, "QUEUE_LENGTH_MAX", 1)
     lock = by_etcd(Counted(lease_id(1), lease_id(2)))
     await lock(lease_id(1))
     with pytest.raises(CallFailed) as caught:
@@ -139,7 +139,7 @@ async def test_a_lock_of_etcds_clients_is_waited_for_by_so_many(
 async def test_changes_lead_to_what_a_new_look_finds(seed: int) -> None:
     random, leases = Random(seed), "abcd"
     service = Counted(*leases)
-    looks = ClaimQueues(service.watch)
+    looks = WaitQueues(service.watch)
     keys = [b"n/" + lease.encode() for lease in leases]
     with looks.waiting(CLAIMS):
         for number in range(200):
@@ -153,7 +153,7 @@ async def test_changes_lead_to_what_a_new_look_finds(seed: int) -> None:
             if random.random() < 0.5:
                 followed, found = (
                     await looks.look(service, CLAIMS),
-                    await ClaimQueues(service.watch).look(service, CLAIMS),
+                    await WaitQueues(service.watch).look(service, CLAIMS),
                 )
                 assert followed.items(9) == found.items(9)
                 assert [followed.place(key) for key in keys] == [found.place(key) for key in keys]

@@ -37,7 +37,7 @@ async def test_a_node_that_is_about_to_stop_is_not_ready() -> None:
     bench = ServiceBench()
     bench.service.readiness.announce_stop()
     why = (False, "this node is stopping")
-    assert bench.service.is_ready() == bench.guard.own.is_ready() == why
+    assert bench.service.is_ready() == bench.auth.internal.is_ready() == why
 
 
 async def test_a_leader_that_is_still_replaying_its_log_is_not_ready() -> None:

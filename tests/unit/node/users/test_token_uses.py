@@ -6,7 +6,7 @@ from typing import cast
 from kvorum.mvcc.auth import change_users
 from kvorum.mvcc.commands import AddToken, AddUser, ChangeUsers, UseTokens, decode_batch
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.auth.login import USAGE_BATCH_MAX, USAGE_INTERVAL_S, USAGE_PAUSE_S, TokenUses
+from kvorum.node.auth.login import USAGE_BATCH_MAX, USAGE_INTERVAL_S, USAGE_PAUSE_S, TokenUsage
 from kvorum.node.auth.permissions import UserPermissions
 from kvorum.node.types import Identity
 from tests.support.fake_history import HubKit
@@ -17,7 +17,7 @@ async def test_many_uses_are_told_bit_by_bit_and_each_once() -> None:
     bench, machine = Bench(), StateMachine()
     for change in (AddUser("app", "x"), AddToken("t", "app", b"d")):
         change_users(machine.users, change, 1, 0, has_keys=True)
-    uses = TokenUses(
+    uses = TokenUsage(
         node_context(machine=machine, clock=bench.clock), bench.proposals, HubKit().hub
     )
     used = [f"t{number}" for number in range(2 * USAGE_BATCH_MAX + 1)]

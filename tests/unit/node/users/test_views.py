@@ -2,7 +2,7 @@
 
 import asyncio
 
-from kvorum.node.auth.admin import in_turns
+from kvorum.node.auth.admin import map_in_batches
 
 
 async def test_a_long_list_is_made_in_order_and_leaves_turns_to_others() -> None:
@@ -12,7 +12,7 @@ async def test_a_long_list_is_made_in_order_and_leaves_turns_to_others() -> None
         shown.append(row)
         return -row
 
-    listing = asyncio.create_task(in_turns(show, range(10_000)))
+    listing = asyncio.create_task(map_in_batches(show, range(10_000)))
     most = 0
     while not listing.done():
         before = len(shown)

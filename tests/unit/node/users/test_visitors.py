@@ -6,27 +6,27 @@ from tests.unit.node.fakes import FakeClock
 
 def test_the_latest_comes_first_and_who_stays_away_is_forgotten() -> None:
     clock = FakeClock()
-    visitors = Visitors(clock)
+    clients = Visitors(clock)
     for user in ("ann", "bob", "ann", "cid"):
-        visitors.note(user, "10.0.0.7", "it has no right")
+        clients.record(user, "10.0.0.7", "it has no right")
         clock.advance(CLIENT_RETENTION_S / 4)
-    found = [(one.visitor.user, one.requests, one.age_s) for one in visitors.seen()]
+    found = [(one.client.user, one.requests, one.age_s) for one in clients.recent()]
     assert found == [
         ("cid", 1, CLIENT_RETENTION_S / 4),
         ("ann", 2, CLIENT_RETENTION_S / 2),
         ("bob", 1, CLIENT_RETENTION_S * 3 / 4),
     ]
     clock.advance(CLIENT_RETENTION_S / 2)
-    assert [one.visitor.user for one in visitors.seen()] == ["cid"]
+    assert [one.client.user for one in clients.recent()] == ["cid"]
 
 
 def test_a_crowd_is_counted_together_until_some_are_forgotten() -> None:
     clock = FakeClock()
-    visitors = Visitors(clock)
+    clients = Visitors(clock)
     for number in range(VISITORS_MAX + 5):
-        visitors.note(f"u{number}", "", "")
-    assert (visitors.seen()[0].visitor, visitors.seen()[0].requests) == (OTHERS, 5)
-    assert len(visitors.seen()) == VISITORS_MAX + 1
+        clients.record(f"u{number}", "", "")
+    assert (clients.recent()[0].client, clients.recent()[0].requests) == (OTHERS, 5)
+    assert len(clients.recent()) == VISITORS_MAX + 1
     clock.advance(CLIENT_RETENTION_S)
-    visitors.note("new", "", "")
-    assert [one.visitor.user for one in visitors.seen()] == ["new"]
+    clients.record("new", "", "")
+    assert [one.client.user for one in clients.recent()] == ["new"]

@@ -15,7 +15,7 @@ from kvorum.errors import InvalidRequest
 from kvorum.rest.app import create_app
 from kvorum.rest.browser import ANY, BrowserRules, build_rules
 from tests.unit.rest.conftest import OPTIONS
-from tests.unit.rest.fake_guard import guarding
+from tests.unit.rest.fake_auth import auth_disabled
 from tests.unit.rest.fake_service import FakeService
 
 LOCAL = build_rules("localhost", ["node-1.example"], (), ())
@@ -44,7 +44,7 @@ CHANGES = (
 @asynccontextmanager
 async def client(browsers: BrowserRules) -> AsyncIterator[httpx.AsyncClient]:
     options = replace(OPTIONS, browsers=browsers)
-    app = create_app(guarding(FakeService()), options, registry=CollectorRegistry())
+    app = create_app(auth_disabled(FakeService()), options, registry=CollectorRegistry())
     transport = httpx.ASGITransport(app)  # type: ignore[arg-type]
     async with httpx.AsyncClient(transport=transport, base_url="http://localhost:8081") as http:
         yield http

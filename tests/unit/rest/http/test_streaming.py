@@ -10,7 +10,7 @@ from litestar.types import Message, ReceiveMessage
 from msgspec import Raw
 
 from kvorum.mvcc.types import Event, Record
-from kvorum.node.watches.feed import Change, Frames
+from kvorum.node.watches.feed import Change, FrameCache
 from kvorum.rest.asgi import cancel_on_disconnect
 from kvorum.rest.controllers.watch import RETRY, EventFormat, sse_event, sse_heartbeat
 from kvorum.rest.framework import Stream
@@ -68,7 +68,7 @@ class Maker:
 
 def test_those_who_watch_alike_share_one_frame() -> None:
     maker = Maker()
-    frames = Frames(maker)
+    frames = FrameCache(maker)
     one = change(1, b"a", b"b")
     same = Change(1, tuple(one.events))
     assert frames.of(one) is frames.of(one)
@@ -78,7 +78,7 @@ def test_those_who_watch_alike_share_one_frame() -> None:
 
 def test_those_who_watch_otherwise_do_not() -> None:
     maker = Maker()
-    frames = Frames(maker)
+    frames = FrameCache(maker)
     both = change(1, b"a", b"b")
     for events in (both.events, both.events[:1], both.events[1:]):
         frames.of(Change(1, events))
@@ -88,7 +88,7 @@ def test_those_who_watch_otherwise_do_not() -> None:
 
 def test_frames_are_bounded_in_number() -> None:
     maker = Maker()
-    frames = Frames(maker, frames_max=3)
+    frames = FrameCache(maker, frames_max=3)
     changes = [change(revision, b"k") for revision in range(1, 6)]
     for one in changes:
         frames.of(one)
@@ -101,7 +101,7 @@ def test_frames_are_bounded_in_number() -> None:
 
 def test_frames_are_bounded_in_bytes() -> None:
     maker = Maker(size_bytes=40)
-    frames = Frames(maker, bytes_max=100)
+    frames = FrameCache(maker, bytes_max=100)
     changes = [change(revision, b"k") for revision in range(1, 4)]
     for one in (*changes, changes[2], changes[1], changes[0]):
         frames.of(one)
@@ -111,7 +111,7 @@ def test_frames_are_bounded_in_bytes() -> None:
 def test_values_that_were_replaced_count_too() -> None:
     """A frame holds its events, and these what was there before."""
     maker = Maker()
-    frames = Frames(maker, bytes_max=1000)
+    frames = FrameCache(maker, bytes_max=1000)
     old = Record(bytes(600), 1, 1, 1)
     changes = [Change(n, (Event(n, b"k", None, old),)) for n in (2, 3)]
     for one in (*changes, changes[1], changes[0]):
@@ -125,14 +125,14 @@ def test_values_that_were_replaced_count_too() -> None:
 
 def test_a_frame_that_is_too_large_is_not_kept() -> None:
     maker = Maker(size_bytes=200)
-    frames = Frames(maker, bytes_max=100)
+    frames = FrameCache(maker, bytes_max=100)
     one = change(1, b"k")
     assert frames.of(one) == frames.of(one)
     assert maker.made == [1, 1]
 
 
 def test_readers_of_the_same_changes_share_what_is_sent() -> None:
-    frames = Frames(Maker())
+    frames = FrameCache(Maker())
     changes = change(1, b"a"), change(2, b"b")
     [first], [second] = frames.parts(changes), frames.parts(changes)
     assert first == frames.of(changes[0]) + frames.of(changes[1])
@@ -147,7 +147,7 @@ def test_much_is_sent_in_parts_that_are_made_when_they_are_needed() -> None:
     maker = Maker(size_bytes=30_000)
     changes = tuple(change(revision, b"k") for revision in range(1, 8))
     for _ in range(2):
-        parts = Frames(maker).parts(changes)
+        parts = FrameCache(maker).parts(changes)
         assert len(next(parts)) == 90_000
         assert len(maker.made) == 3, "the client may read slowly"
         assert [len(part) for part in parts] == [90_000, 30_000]
@@ -156,7 +156,7 @@ def test_much_is_sent_in_parts_that_are_made_when_they_are_needed() -> None:
 
 
 def test_a_part_that_is_full_is_not_all() -> None:
-    frames = Frames(Maker(size_bytes=70_000))
+    frames = FrameCache(Maker(size_bytes=70_000))
     changes = change(1, b"k"), change(2, b"k")
     for _ in range(2):
         assert [len(part) for part in frames.parts(changes)] == [70_000, 70_000]

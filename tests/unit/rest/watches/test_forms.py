@@ -8,7 +8,7 @@ import pytest
 
 from kvorum.errors import WatchEnded
 from kvorum.mvcc.types import Event, Record
-from kvorum.node.watches.feed import Change, Changes, Frames, Resuming
+from kvorum.node.watches.feed import Change, Changes, FrameCache, ProgressNotifier
 from kvorum.node.watches.watch import Watch
 from kvorum.rest.controllers.watch import EventFormat, WatchStream
 from tests.unit.rest.fake_service import FakeService
@@ -28,14 +28,14 @@ FOLDER = Change(
 
 
 def test_watchers_of_one_form_share_their_frames() -> None:
-    frames: dict[tuple[bool, int], Frames] = {}
+    frames: dict[tuple[bool, int], FrameCache] = {}
     for form in (EventFormat(), EventFormat(previous=True), EventFormat(preview=5)):
         assert form.cache(frames) is form.cache(frames)
     assert EventFormat(preview=5).cache(frames) is not EventFormat(preview=6).cache(frames)
 
 
 def test_forms_that_nobody_uses_are_forgotten() -> None:
-    frames: dict[tuple[bool, int], Frames] = {}
+    frames: dict[tuple[bool, int], FrameCache] = {}
     usual, seldom, used = (
         form.cache(frames)
         for form in (EventFormat(), EventFormat(preview=1), EventFormat(preview=2))
@@ -83,6 +83,6 @@ async def test_others_have_their_turns_while_a_long_change_is_sent() -> None:
     running = asyncio.create_task(others())
     watch, form = cast("Watch", OneChange()), EventFormat(previous=True)
     stream = WatchStream(watch, form, last_id=2, heartbeat_s=15, bookmarks=False)
-    sent = [part async for part in stream.chunks({}, Resuming(FakeService()), None)]
+    sent = [part async for part in stream.chunks({}, ProgressNotifier(FakeService()), None)]
     running.cancel()
     assert next(turns) >= len(sent) - 3 > 100

@@ -8,14 +8,14 @@ from prometheus_client import CollectorRegistry
 
 from kvorum.errors import NoLeader
 from kvorum.mvcc.commands import Compact, Delete, DeleteOp, LeaseGrant, Put, PutOp, Txn
-from kvorum.node.watches.feed import Resuming
+from kvorum.node.watches.feed import ProgressNotifier
 from kvorum.rest.app import create_app
 from kvorum.rest.controllers.watch import EventFormat, WatchStream
 from tests.support.quiet_watch import QuietWatch, Value
 from tests.support.virtual_time import in_virtual_time
 from tests.unit.rest.asgi import call
 from tests.unit.rest.conftest import OPTIONS, app_of
-from tests.unit.rest.fake_guard import guarding
+from tests.unit.rest.fake_auth import auth_disabled
 from tests.unit.rest.fake_service import FakeService
 from tests.unit.rest.stream_client import StreamClient, StreamEvent, streaming
 
@@ -427,7 +427,9 @@ class Recorder:
 
 async def test_a_stream_is_observed_when_it_begins(service: FakeService) -> None:
     recorder = Recorder()
-    app = create_app(guarding(service), OPTIONS, registry=CollectorRegistry(), observer=recorder)
+    app = create_app(
+        auth_disabled(service), OPTIONS, registry=CollectorRegistry(), observer=recorder
+    )
     async with streaming(app, b"/watch?key=k") as client:
         await client.event()
         assert recorder.seen == [("/watch", "GET", 200)]
@@ -472,7 +474,7 @@ async def test_a_replaced_value_is_not_kept_until_the_next_change() -> None:
     )
 
     async def read() -> None:
-        async for _ in stream.chunks({}, Resuming(FakeService()), None):
+        async for _ in stream.chunks({}, ProgressNotifier(FakeService()), None):
             pass
 
     reading = asyncio.create_task(read())

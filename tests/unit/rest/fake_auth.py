@@ -1,0 +1,28 @@
+"""An authenticator that gives every caller the same service."""
+
+from typing import cast
+
+from kvorum.node.auth.login import Caller
+from kvorum.node.authenticator import Authenticator
+from kvorum.node.service import KvService
+
+
+class DisabledAuth:
+    """Behaves like ``Authenticator`` while authentication is disabled."""
+
+    ignores_credentials = allows_anonymous = True
+    awaits_users = False
+    cluster_id = "5f0c2a9e3b7d1846"
+
+    def __init__(self, service: KvService) -> None:
+        self.internal = self.anonymous = service
+
+    def cached_service(self, _: Caller) -> KvService:
+        return self.anonymous
+
+    async def service_for(self, _: Caller, *, may_wait: bool = False) -> KvService:
+        return self.anonymous
+
+
+def auth_disabled(service: KvService) -> Authenticator:
+    return cast("Authenticator", DisabledAuth(service))
