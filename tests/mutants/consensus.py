@@ -121,8 +121,8 @@ CONSENSUS = (
                 log.RaftLog,
                 "splice",
                 "for offset, entry in enumerate(entries):",
-                "if entries and begin + len(entries) < len(self._entries):\n"
-                "        del self._entries[begin + len(entries) :]\n"
+                "if entries and start + len(entries) < len(self._entries):\n"
+                "        del self._entries[start + len(entries) :]\n"
                 "        self.stable = min(self.stable, self.last_index)\n"
                 "    for offset, entry in enumerate(entries):",
             ),

@@ -19,7 +19,7 @@ REQUESTS = (
         "read-round-reused",
         "all rounds of leadership checks have the same number, so an old answer confirms a new one",
         ("model", "simulator"),
-        (Edit(ReadQueue, "begin", "self.round += 1", "self.round = 1"),),
+        (Edit(ReadQueue, "start_round", "self.round += 1", "self.round = 1"),),
     ),
     Mutant(
         "read-ticket-reused",
@@ -92,7 +92,7 @@ REQUESTS = (
         "a new leader gives out its commit index before an entry of its own term is committed",
         ("model", "simulator"),
         (
-            Edit(read_only, "begin", "state.has_committed_in_term and ", ""),
+            Edit(read_only, "start_round", "state.has_committed_in_term and ", ""),
             Edit(read_only, "on_read_index", " and state.has_committed_in_term", ""),
         ),
     ),

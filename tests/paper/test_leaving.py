@@ -146,7 +146,7 @@ def test_no_voter_leaves_while_writes_would_wait_for_one_that_has_not_caught_up(
     """§4.2.1: without 1 or 2, nothing could be committed until 3 holds all."""
     leader = leader_with_lagging(3, 2)
     refusal = propose(leader, Remove(node_id(leaving)))[0].refusal
-    assert "3 does not answer or has not caught up" in refusal
+    assert "3 is not responding or has not caught up" in refusal
     feed(leader, ack(3, term=1, match=2))
     assert propose(leader, Remove(node_id(leaving)))[0].entry is not None
 

@@ -274,7 +274,7 @@ def test_one_change_at_a_time() -> None:
     for match in (2, 3):
         refusals.append(propose(leader, AddLearner("5"))[0].refusal)
         feed(leader, ack(2, term=1, match=match))
-    assert ["under way" in refusal for refusal in refusals] == [True, True]
+    assert ["in progress" in refusal for refusal in refusals] == [True, True]
     assert propose(leader, AddLearner("5"))[0].entry is not None
 
 
@@ -282,10 +282,10 @@ def test_one_change_at_a_time() -> None:
     ("change", "why"),
     [
         (AddLearner("2"), "address of member 2"),
-        (Promote(node_id(2)), "voter already"),
-        (Promote(NodeId("9")), "no member"),
-        (Remove(NodeId("9")), "no member"),
-        (Replace(NodeId("9")), "no member"),
+        (Promote(node_id(2)), "already a voter"),
+        (Promote(NodeId("9")), "not a member"),
+        (Remove(NodeId("9")), "not a member"),
+        (Replace(NodeId("9")), "not a member"),
         (Replace(node_id(1)), "running"),
         (Replace(node_id(2)), "running"),
         (Replace(node_id(3)), "may be running"),
@@ -308,7 +308,7 @@ def test_a_change_that_nobody_could_decide_is_refused_with_those_missing() -> No
     """Without 2 the majority of 1 and 3 would need 3, which was not heard yet."""
     leader = leader_of(voters_up_to(3), 2)
     receipt, _ = propose(leader, Remove(node_id(2)))
-    assert "3 does not answer" in receipt.refusal
+    assert "3 is not responding" in receipt.refusal
     feed(leader, ack(3, term=1, match=1))
     assert propose(leader, Remove(node_id(2)))[0].entry is not None
 
@@ -323,7 +323,7 @@ def test_who_was_silent_for_an_election_timeout_does_not_count_as_present() -> N
     for _ in range(ELECTION_TICKS_MAX):
         feed(leader, ack(2, term=1, match=1))
         leader.tick()
-    assert "3 does not answer" in propose(leader, Remove(node_id(2)))[0].refusal
+    assert "3 is not responding" in propose(leader, Remove(node_id(2)))[0].refusal
 
 
 def test_bytes_that_are_no_change_are_refused() -> None:
@@ -331,7 +331,7 @@ def test_bytes_that_are_no_change_are_refused() -> None:
     leader = leader_of(voters_up_to(3), 2)
     leader.propose(Ticket(1), b"\x00", EntryKind.MEMBERSHIP)
     [receipt] = drain(leader).receipts
-    assert (receipt.entry, "not a change" in receipt.refusal) == (None, True)
+    assert (receipt.entry, "not a membership change" in receipt.refusal) == (None, True)
 
 
 def test_a_follower_forwards_a_change_and_the_refusal_comes_back() -> None:
@@ -428,7 +428,7 @@ def test_a_silent_leader_is_forgotten_by_those_who_cannot_follow_it_up() -> None
 def test_a_learner_is_promoted_only_once_it_has_caught_up() -> None:
     """§4.2.1: a voter that lacks much of the log would hold up what needs its vote."""
     leader = leader_of(WITH_LEARNER, 2, 3)
-    assert "does not answer" in propose(leader, Promote(LEARNER))[0].refusal
+    assert "is not responding" in propose(leader, Promote(LEARNER))[0].refusal
     for _ in range(PROMOTE_LAG_MAX):
         leader.propose(Ticket(9), b"x")
     pass_time(leader, ELECTION_TICKS_MAX)

@@ -104,7 +104,7 @@ def test_a_leader_gives_up_in_time_and_goes_on_leading() -> None:
     for _ in range(ELECTION_TICKS_MAX - 1):
         feed(leader, ack(3, term=1, match=1))
         leader.tick()
-    assert leader.transfer(node_id(3)) == "leadership is being handed to 2 already"
+    assert leader.transfer(node_id(3)) == "a leadership transfer to 2 is already in progress"
     feed(leader, ack(3, term=1, match=1))
     leader.tick()
     out = drain(leader)
@@ -116,8 +116,8 @@ def test_a_leader_gives_up_in_time_and_goes_on_leading() -> None:
 @pytest.mark.parametrize(
     ("target", "why"),
     [
-        (node_id(1), "1 leads already"),
-        (node_id(9), "9 is no voter"),
+        (node_id(1), "1 is already the leader"),
+        (node_id(9), "9 is not a voter"),
         (NodeId("4#2"), "4#2 is a learner; promote it first"),
     ],
 )
@@ -134,13 +134,13 @@ def test_a_silent_target_is_refused() -> None:
     for _ in range(ELECTION_TICKS_MAX):
         feed(leader, ack(2, term=1, match=1))
         leader.tick()
-    assert leader.transfer(node_id(3)) == "3 does not answer"
+    assert leader.transfer(node_id(3)) == "3 is not responding"
 
 
 def test_the_best_voter_is_the_one_with_the_most_of_the_log() -> None:
     """§3.10: among those that answer."""
     leader = make_leader(voters=5)
-    assert leader.transfer(None) == "no other voter answers"
+    assert leader.transfer(None) == "no other voter is responding"
     feed(leader, ack(2, term=1, match=0), ack(3, term=1, match=1), ack(4, term=1, match=0))
     assert leader.transfer(None) == ""
     assert [message.to for message in drain(leader).of(TimeoutNow)] == ["3"]
@@ -226,7 +226,9 @@ def test_a_leader_steps_down_when_it_is_not_fit_to_lead() -> None:
     leader = leader_heard_by(2, 3)
     leader.set_eligible(False)
     out = drain(leader)
-    assert [event.reason for event in out.told(EventKind.STEP_DOWN)] == ["it is not fit to lead"]
+    assert [event.reason for event in out.told(EventKind.STEP_DOWN)] == [
+        "it is not eligible to lead"
+    ]
     assert (leader.state.role, leader.state.leader, leader.state.term) == (Role.FOLLOWER, None, 1)
 
 

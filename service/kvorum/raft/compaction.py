@@ -1,8 +1,13 @@
-"""The leader's part in sending a snapshot to a follower that needs entries which are gone (§5.3).
+"""Log compaction, and sending snapshots to followers that need compacted entries (§5.1).
 
-The core only says which bytes are wanted; reading them is the driver's work. One chunk at
-a time is on its way to a follower, whose answers say where to go on. The faster they come, the
-larger are the chunks: otherwise a distant follower would get little per round trip.
+Entries leave memory in two ways. ``offer`` drops entries that a new snapshot covers. ``trim``
+enforces a memory limit, and may drop applied entries that no snapshot covers yet. Those stay in the
+log on disk. If a follower needs them after all, ``is_needed`` tells the driver to take a new
+snapshot.
+
+The core only decides which bytes of a snapshot to send, and the driver reads and sends them. One
+chunk per follower is in flight, and each response gives the offset of the next. Chunks grow while
+responses arrive quickly, so that a long round trip does not limit the throughput.
 """
 
 from typing import Final
@@ -13,18 +18,18 @@ from kvorum.raft.progress import Progress
 from kvorum.raft.state import State
 from kvorum.raft.types import Index, NodeId
 
-# --- sending_snapshots
+# --- Snapshots ------------------------------------------------------------------------
 
 
 def offer(state: State, snapshot: Snapshot, keep_from: Index) -> None:
-    """The newest snapshot here; entries below ``keep_from`` may go, as far as it covers them.
+    """Record a new local snapshot, and drop the entries below ``keep_from`` that it covers.
 
-    Those that a snapshot on its way leads up to stay: otherwise it would be of no use when it
-    arrives, and the next one, sent while the log is cut again, would fare no better.
+    The entries after a snapshot that is being sent are retained. Otherwise the follower would need
+    another snapshot as soon as it had installed that one, and might never catch up.
     """
     log = state.log
     if state.snapshot is None and snapshot.last.index < state.restarted:
-        return  # written while a later one was installed that proved unreadable since
+        return  # It predates an installed snapshot that has since been withdrawn.
     if state.snapshot is None or snapshot.last.index > state.snapshot.last.index:
         state.snapshot = snapshot
         state.has_lost_snapshot = False
@@ -36,8 +41,8 @@ def offer(state: State, snapshot: Snapshot, keep_from: Index) -> None:
 
 
 def _should_retain_log(state: State, progress: Progress) -> bool:
-    """The follower answers, and what is kept for it is not more than it may cost."""
-    assert progress.snapshot is not None, "only while one is being sent"
+    """Return whether the follower is responsive and the log kept for it is within the limit."""
+    assert progress.snapshot is not None, "a snapshot must be in transfer"
     kept_bytes = state.log.size_bytes(Index(progress.snapshot.last.index + 1))
     return (
         progress.silent_ticks < state.options.election_ticks_max
@@ -46,7 +51,7 @@ def _should_retain_log(state: State, progress: Progress) -> bool:
 
 
 def withdraw(state: State, snapshot: Snapshot) -> None:
-    """Its file cannot be read: whoever is being sent it gets another one, once there is one."""
+    """Stop sending a snapshot whose file is unreadable. Its recipients wait for the next one."""
     if state.snapshot == snapshot:
         state.snapshot = None
         state.has_lost_snapshot = True
@@ -57,10 +62,10 @@ def withdraw(state: State, snapshot: Snapshot) -> None:
 
 
 def ensure_snapshot(state: State, peer: NodeId, progress: Progress) -> None:
-    """What the follower needs next is gone: make sure that it is being sent a snapshot.
+    """Start sending a snapshot to a follower whose next entry has been compacted.
 
-    One that was begun is sent to its end, unless the log does not reach back to it any more.
-    If there is none that would do, the follower waits for the next.
+    A transfer in progress continues, unless the log has been compacted beyond its snapshot. If
+    there is no usable snapshot, the follower waits for the next one.
     """
     base = state.log.base
     if progress.snapshot is not None and progress.snapshot.last.index >= base.index:
@@ -75,42 +80,44 @@ def ensure_snapshot(state: State, peer: NodeId, progress: Progress) -> None:
 
 
 def _usable_snapshot(state: State) -> Snapshot | None:
-    """Memory may let go of entries before a snapshot covers them (see ``trim``)."""
+    """Return the latest snapshot, or None if there is none or ``trim`` has left a gap after it."""
     snapshot = state.snapshot
     return None if snapshot is None or snapshot.last.index < state.log.base.index else snapshot
 
 
 def is_needed(state: State) -> bool:
-    """Whether a follower waits for a snapshot, and there is none to send."""
+    """Return whether a follower is waiting for a snapshot and there is no usable one."""
     return _usable_snapshot(state) is None and any(
         progress.awaits_snapshot for progress in state.progress.values()
     )
 
 
 def tick(state: State, peer: NodeId, progress: Progress) -> None:
-    """Ask again if no answer came, but not while the follower is silent altogether."""
+    """Resend a chunk that has timed out, unless the follower is not responding at all."""
     progress.chunk_ticks += 1
     if progress.should_resend_chunk(state.options.election_ticks_max):
         _request_chunk(state, peer, progress)
 
 
 def on_response(state: State, response: InstallSnapshotResponse) -> None:
+    """Handle a follower's response to a chunk, and request the next chunk from the driver."""
     progress = state.progress[response.sender]
     progress.mark_active()
     snapshot = progress.snapshot
     if snapshot is None or not 0 <= response.offset <= snapshot.size_bytes:
         return
     if (response.last, response.checksum) != (snapshot.last, snapshot.checksum):
-        return  # it speaks of an earlier one
+        return  # The response is about an earlier snapshot.
     took_ticks = progress.chunk_ticks
     if progress.chunk_acknowledged(response.offset):
-        # If the bandwidth drops, a chunk may take some times as long, and heartbeats behind it.
+        # Aim for a quarter of the election timeout. If the bandwidth drops, a chunk can take
+        # several times as long, and heartbeats queue behind it.
         progress.adjust_chunk_size(took_ticks, max(state.options.election_ticks_min // 4, 1))
         _request_chunk(state, response.sender, progress)
 
 
 def _request_chunk(state: State, peer: NodeId, progress: Progress) -> None:
-    assert progress.snapshot is not None, "only while one is being sent"
+    assert progress.snapshot is not None, "a snapshot must be in transfer"
     state.chunks_wanted.append(
         ChunkWanted(
             peer, state.term, progress.snapshot, progress.chunk_offset, progress.chunk_parts
@@ -118,22 +125,21 @@ def _request_chunk(state: State, peer: NodeId, progress: Progress) -> None:
     )
 
 
-# --- trimming:
-# Entries leave memory that nobody is known to need, whether a snapshot covers them or not.
-#
-# They are applied, and on this node's disk until a snapshot covers them (§5.1). Should a follower
-# need them all the same, a snapshot is taken for it: ``sending_snapshots.is_needed``.
-#
-# If the log takes much more than that, those go too that a follower lacks and a snapshot covers.
+# --- Limiting the log's memory --------------------------------------------------------
 
 TRIM_FRACTION: Final = 8
-"""One part in so many of the log goes at a time: each time costs as much as there are entries."""
+"""Trimming takes time linear in the log's length, so it drops about one in this many entries."""
 COVERED_FACTOR: Final = 40
-"""What a snapshot covers stays for followers until the log takes so many times ``bytes_max``."""
+"""At this multiple of the memory limit, entries that a snapshot covers are dropped even if needed.
+"""
 
 
 def trim(state: State, bytes_max: int) -> None:
-    """Beyond ``bytes_max`` the oldest entries go, unless a member is known to lack them."""
+    """Drop the oldest entries if the log uses more than ``bytes_max`` bytes of memory.
+
+    Only applied and stable entries are dropped. A leader keeps those that a follower lacks, up to
+    ``COVERED_FACTOR`` times the limit.
+    """
     log = state.log
     if log.memory_bytes <= bytes_max:
         return
@@ -146,7 +152,10 @@ def trim(state: State, bytes_max: int) -> None:
 
 
 def _trim_covered(state: State, bytes_max: int) -> None:
-    """Whoever lacks these entries gets the snapshot; those behind one on its way stay."""
+    """Drop entries that the latest snapshot covers, even if a follower then needs that snapshot.
+
+    The entries after a snapshot that is being sent to a responsive follower are retained.
+    """
     log, timeout_ticks = state.log, state.options.election_ticks_max
     if state.snapshot is None:
         return
@@ -161,7 +170,7 @@ def _trim_covered(state: State, bytes_max: int) -> None:
 
 
 def _trim_index(log: RaftLog, bytes_max: int) -> Index:
-    """The last entry that has to go for the others to take at most ``bytes_max``."""
+    """Return the last index to drop so that the remaining entries fit into ``bytes_max``."""
     surplus_bytes = log.memory_bytes - bytes_max
     for entry in log.page(log.first_index, log.last_index):
         surplus_bytes -= len(entry.data) + ENTRY_MEMORY_BYTES
@@ -171,7 +180,7 @@ def _trim_index(log: RaftLog, bytes_max: int) -> Index:
 
 
 def first_kept(log: RaftLog, last: Index, *, count_max: int, bytes_max: int) -> Index:
-    """Where the entries up to ``last`` begin that are within both limits."""
+    """Return the lowest index from which the entries up to ``last`` fit both limits."""
     first = max(log.first_index, Index(last + 1 - count_max))
     entries = log.page(first, max(last + 1 - first, 0))
     for entry in reversed(entries):

@@ -1,8 +1,10 @@
-"""The protocol machine: ticks, messages and requests in, ``Ready`` out.
+"""``Core``, the interface to the Raft state machine, and the dispatch of incoming messages.
 
-The package's docstring shows how it is driven. At most one save is out; everything else goes on
-meanwhile. A node that has a snapshot on disk begins with ``core.offer(snapshot, …)``: followers
-may need it.
+The package's docstring shows how to drive a core.
+
+All terms are compared here, before a message reaches the rule that handles it (§3.3). A node
+follows any leader and responds to any candidate, even one that is not in its membership, because
+that membership may be outdated (§4.1). Responses are only accepted from members.
 """
 
 import sys
@@ -52,155 +54,19 @@ from kvorum.raft.types import (
     always_introduced,
 )
 
-# --- receiving:
-# What each message does to this node: whose term counts, and who takes it from here.
-#
-# Terms are settled here and nowhere else (§3.3). Whoever leads a term is followed and whoever
-# campaigns is answered, member or not: our own membership may be behind (§4.1). Answers count
-# only from members.
-
-
-def _step(state: State, message: Message) -> None:
-    match message:
-        case AppendResponse() | InstallSnapshotResponse() | VoteResponse():
-            if message.sender in state.progress or message.sender in state.peers:
-                _on_response(state, message)
-        case AppendEntries() | InstallSnapshot():
-            _on_leader_message(state, message)
-        case RequestVote():
-            _on_request_vote(state, message)
-        case TimeoutNow():
-            _on_timeout_now(state, message)
-        case _:
-            _on_request(state, message)
-
-
-def _adopt_term(state: State, term: Term, reason: str) -> None:
-    """A later term ends whatever we were doing (§3.3)."""
-    if term > state.term:
-        state.become_follower(term, None, reason)
-
-
-# --- consensus -----------------------------------------------------------------------
-
-
-def _on_leader_message(state: State, message: AppendEntries | InstallSnapshot) -> None:
-    is_own_term = message.term == state.term and state.role is Role.LEADER
-    if message.term < state.term or is_own_term:
-        replication.reject_stale_leader(state, message)
-        return
-    if message.term > state.term or state.role is not Role.FOLLOWER:
-        state.become_follower(message.term, message.sender, f"{message.sender} leads")
-    else:
-        state.follow(message.sender)
-    if isinstance(message, AppendEntries):
-        replication.on_append_entries(state, message)
-    else:
-        replication.on_install_snapshot(state, message)
-
-
-def _on_response(
-    state: State, response: AppendResponse | InstallSnapshotResponse | VoteResponse
-) -> None:
-    if response.term > state.term and not _is_granted_pre_vote(response):
-        _adopt_term(state, response.term, f"{response.sender} is in term {response.term}")
-    elif response.term < state.term:
-        return
-    elif isinstance(response, VoteResponse):
-        election.on_vote(state, response)
-    elif state.role is not Role.LEADER:
-        return
-    elif isinstance(response, AppendResponse):
-        replication.on_append_response(state, response)
-    else:
-        compaction.on_response(state, response)
-
-
-def _is_granted_pre_vote(response: AppendResponse | InstallSnapshotResponse | VoteResponse) -> bool:
-    """A granted pre-vote speaks of the term that was asked for."""
-    return isinstance(response, VoteResponse) and response.pre and response.granted
-
-
-def _on_request_vote(state: State, request: RequestVote) -> None:
-    if request.term < state.term:
-        reason = "its term is old"
-    elif request.term > state.term and election.has_live_leader(state) and not request.transfer:
-        reason = f"{state.leader} is alive"
-    elif election.has_no_term_or_entry(state) and request.last != ORIGIN:
-        reason = "this node has no log yet"
-    else:
-        if not request.pre:
-            _adopt_term(state, request.term, f"{request.sender} campaigns")
-        reason = election.check_vote(state, request)
-    election.respond_to_vote(state, request, reason)
-
-
-def _on_timeout_now(state: State, message: TimeoutNow) -> None:
-    if message.term < state.term:
-        return  # somebody else was elected meanwhile
-    _adopt_term(state, message.term, f"{message.sender} leads")
-    election.on_timeout_now(state)
-
-
-# --- what one node asks of another ---------------------------------------------------
-
-
-def _on_request(
-    state: State,
-    message: Propose
-    | ProposeResponse
-    | ReadIndex
-    | ReadIndexResponse
-    | TransferLeadership
-    | StateHash
-    | StatusNote,
-) -> None:
-    match message:
-        case Propose():
-            _on_propose(state, message)
-        case ProposeResponse():
-            state.receipts.append(Receipt(message.ticket, message.entry, message.refusal))
-        case ReadIndex():
-            read_only.on_read_index(state, message)
-        case ReadIndexResponse():
-            state.read_states.append(ReadState(message.ticket, message.index))
-        case TransferLeadership():
-            if message.sender in state.progress:
-                transfer.begin(state, message.target)  # whoever asked sees if the leader stays
-        case StateHash() | StatusNote():
-            pass  # no part of consensus: the driver sees to them
-        case _:
-            assert_never(message)
-
-
-def _on_propose(state: State, proposal: Propose) -> None:
-    entry, refusal = None, ""
-    follower = state.progress.get(proposal.sender)
-    if follower is not None:
-        entry, refusal = replication.propose(state, proposal.data, proposal.kind)
-        if entry is not None:
-            follower.awaits = entry.index
-    state.send(
-        ProposeResponse(
-            to=proposal.sender,
-            sender=state.node,
-            term=state.term,
-            ticket=proposal.ticket,
-            entry=entry,
-            refusal=refusal,
-        )
-    )
-
-
-# --- core
-
 COMMITTED_MAX = 512
 COMMITTED_BYTES_MAX = 256 << 10
-"""What one ``ready()`` hands out at most, so that applying yields to other work."""
+"""Limits on the committed entries in one ``Ready``, so that applying them yields to other work."""
 
 
 class Core:
-    def __init__(  # noqa: PLR0917 - all that a node begins with, most of it from its disk
+    """One member's Raft state machine. It is not thread-safe.
+
+    The input methods only change state and queue output. After calling them, the driver must call
+    ``ready`` and do the work that it returns.
+    """
+
+    def __init__(  # noqa: PLR0917 - the initial state, mostly read from disk
         self,
         options: CoreOptions,
         membership: Membership,
@@ -211,11 +77,14 @@ class Core:
         *,
         is_introduced: IsIntroduced = always_introduced,
     ) -> None:
-        """Resume from what the disk holds; a new node has an empty state and no entries.
+        """Restore a member from its persistent state. A new member has an empty state and log.
 
-        ``base`` is the last entry that the snapshot on disk covers, ``membership`` the one in
-        force there, and ``entries`` follow it. Only learners for which ``is_introduced`` holds
-        become voters. ``ValueError`` for an entry that this release cannot read.
+        ``base`` is the last entry of the snapshot on disk, ``membership`` is the membership at that
+        entry, and ``entries`` must directly follow it. If there is a snapshot, the caller must then
+        pass it to ``offer``, because followers may need it. Only learners for which
+        ``is_introduced`` returns True can be promoted.
+
+        Raises ``ValueError`` if this release cannot read an entry.
         """
         self.state = State(
             options,
@@ -227,13 +96,13 @@ class Core:
             is_introduced=is_introduced,
         )
         self.log_bytes_max = sys.maxsize
-        """Beyond it entries that nobody is known to need leave memory; may change at any time."""
+        """The memory limit for ``compaction.trim``. The driver may change it at any time."""
         self._saving: Save | None = None
 
-    # --- inputs ----------------------------------------------------------------------
+    # --- Input ------------------------------------------------------------------------
 
     def tick(self) -> None:
-        """One unit of time passed."""
+        """Advance the logical clock by one tick. All timeouts are measured in ticks."""
         state = self.state
         state.election_elapsed += 1
         if state.role is Role.LEADER:
@@ -242,19 +111,20 @@ class Core:
             election.on_election_timeout(state)
 
     def step(self, message: Message) -> None:
-        """Handle one message from another node.
+        """Handle a message from another node.
 
-        ``ValueError`` for an entry that this release cannot read: the node must stop.
+        Raises ``ValueError`` if this release cannot read an entry in it. The node must then stop.
         """
         assert message.to == self.state.node, "the transport delivers only our own messages"
         _step(self.state, message)
 
     def propose(self, ticket: Ticket, data: bytes, kind: EntryKind = EntryKind.COMMANDS) -> None:
-        """Append ``data``, or ask the leader to; the receipt comes with a later ``ready``.
+        """Propose to append ``data`` to the log. A follower forwards it to the leader.
 
-        A batch of commands, with ``MEMBERSHIP`` an encoded change, with ``LEVEL`` (a leader's
-        own only) a level. No receipt comes if the leader's response is lost: the outcome is then
-        unknown.
+        ``data`` is a batch of commands, an encoded change (``MEMBERSHIP``), or a format version
+        (``LEVEL``, on the leader only). A later ``Ready`` has a ``Receipt`` with the same ticket.
+        If a forwarded proposal or its response is lost, there is no receipt. The caller must then
+        time out and treat the outcome as unknown.
         """
         state = self.state
         if state.role is Role.LEADER:
@@ -274,7 +144,11 @@ class Core:
             )
 
     def read_index(self, ticket: Ticket) -> None:
-        """Ask at which index a read is linearizable (§6.4); use each ticket once."""
+        """Request the index at which a read is linearizable (§6.4).
+
+        A later ``Ready`` has a ``ReadState`` with the same ticket, unless a message is lost. The
+        caller must not reuse a ticket, because a delayed response would make a later read stale.
+        """
         state = self.state
         if state.role is Role.LEADER:
             state.reads.add(ReadRequest(state.node, ticket))
@@ -285,16 +159,17 @@ class Core:
                 ReadIndex(to=state.leader, sender=state.node, term=state.term, ticket=ticket)
             )
 
-    # --- leadership ------------------------------------------------------------------
+    # --- Leadership -------------------------------------------------------------------
 
     def transfer(self, target: NodeId | None) -> str:
-        """Hand leadership to ``target``, None: to the best voter (§3.10); "" or reason not.
+        """Start a leadership transfer to ``target``, or to the best voter if it is None (§3.10).
 
-        A follower asks the leader, and learns nothing of a refusal.
+        Returns the reason why it cannot start, or "". A follower forwards the request and is not
+        notified if the leader rejects it, so the caller must watch for a change of leader.
         """
         state = self.state
         if state.role is Role.LEADER:
-            return transfer.begin(state, target)
+            return transfer.start(state, target)
         if state.leader is None:
             return "no leader is known"
         state.send(
@@ -303,61 +178,66 @@ class Core:
         return ""
 
     def set_eligible(self, eligible: bool) -> None:
-        """Whether this node is fit to lead: if not, it neither campaigns nor stays leader."""
+        """Allow or forbid leadership. An ineligible node steps down and does not campaign."""
         state = self.state
         state.is_eligible = eligible
         if not eligible and state.role is not Role.FOLLOWER:
-            state.become_follower(state.term, None, "it is not fit to lead")
+            state.become_follower(state.term, None, "it is not eligible to lead")
 
-    # --- snapshots and membership ----------------------------------------------------
+    # --- Snapshots and membership -----------------------------------------------------
 
     def install(self, snapshot: Snapshot) -> bool:
-        """The state machine of a snapshot from the leader was loaded: the log restarts there.
+        """Restart the log after a snapshot from the leader, which the caller has loaded.
 
-        Call it in the turn that puts the state machine in place. False: the log has come as
-        far by itself, and the loaded state machine must be dropped.
+        The caller must switch to the loaded state machine before it calls the core again. If the
+        result is False, the log has caught up in the meantime, and the caller must discard the
+        loaded state machine instead.
         """
         return replication.install(self.state, snapshot)
 
     def offer(self, snapshot: Snapshot, keep_from: Index) -> None:
-        """``snapshot`` is complete on this node's disk, so followers may be sent it.
+        """Make a snapshot available to followers. It must be complete on this node's disk.
 
-        Entries below ``keep_from`` leave memory as far as it covers them and they are
-        applied and durable here.
+        Entries below ``keep_from`` are dropped from memory if the snapshot covers them and they are
+        applied and stable.
         """
         compaction.offer(self.state, snapshot, keep_from)
 
     def withdraw(self, snapshot: Snapshot) -> None:
-        """``snapshot``, offered once, turned out to be unreadable: nobody is sent it any more.
+        """Stop sending an offered snapshot that turned out to be unreadable.
 
-        Followers that need one wait until another is offered.
+        Followers that need a snapshot wait until the caller offers another one.
         """
         compaction.withdraw(self.state, snapshot)
 
     @property
     def lacks_snapshot(self) -> bool:
-        """The newest one was withdrawn, or it does not help a follower that needs one."""
+        """Whether the latest snapshot was withdrawn, or is too old for a waiting follower."""
         return self.state.has_lost_snapshot or compaction.is_needed(self.state)
 
     @property
     def sending(self) -> tuple[Snapshot, ...]:
-        """Snapshots on their way to followers: their files are still needed."""
+        """The snapshots that are being sent to followers. Their files must not be deleted."""
         found = (progress.snapshot for progress in self.state.progress.values())
         return tuple(dict.fromkeys(snapshot for snapshot in found if snapshot is not None))
 
     @property
     def membership(self) -> Membership:
-        """The latest one in the log, decided or not: it is in force (§4.1)."""
+        """The membership in effect: the latest in the log, committed or not (§4.1)."""
         return self.state.membership
 
     def membership_at(self, index: Index) -> Membership:
-        """The one in force at ``index``, which is not below the beginning of the log."""
+        """Return the membership in effect at ``index``, which must not be below the log's base."""
         return self.state.memberships.at(index)
 
-    # --- outputs ---------------------------------------------------------------------
+    # --- Output -----------------------------------------------------------------------
 
     def ready(self, committed_max: int = COMMITTED_MAX) -> Ready:
-        """Take everything that is to be done now, with at most so many committed entries."""
+        """Return the pending work, with at most ``committed_max`` committed entries.
+
+        The caller must do all of it, because nothing is returned twice. It may keep calling the
+        core while a save is in progress. The next save is only returned after ``advance``.
+        """
         state = self.state
         if state.role is Role.LEADER:
             replication.flush(state)
@@ -379,31 +259,38 @@ class Core:
         return ready
 
     def take_committed(self, limit: int) -> tuple[Entry, ...]:
-        """Some committed entries by themselves, at most ``limit``: each is handed out once."""
+        """Take up to ``limit`` committed entries without a ``Ready``. The caller applies them."""
         return self.state.log.take_committed(limit, COMMITTED_BYTES_MAX)
 
     def _next_save(self) -> Save | None:
-        """Collect what the disk lacks; without such, nothing waits for a sync."""
+        """Return the state that must be persisted next, or None if everything is durable.
+
+        In that case, the messages that were waiting for a sync are released immediately.
+        """
         state = self.state
         entries = state.log.unstable(state.options.save_bytes_max)
         waiting: tuple[Message, ...] = ()
         if not entries or entries[-1].index == state.log.last_index:
-            # Otherwise they promise more than this save holds.
+            # Messages may acknowledge the whole log, so they wait for the save that completes it.
             waiting = tuple(state.messages_after_sync)
             state.messages_after_sync.clear()
         changed = (state.term, state.vote) != (state.durable.term, state.durable.vote)
         if not entries and not changed and state.rebase is None:
             state.messages.extend(waiting)
             return None
-        # The hint covers only what the disk holds before this save, so that it is true
-        # whatever part of the save a crash leaves.
+        # The commit hint only covers entries that are already durable, so that it stays valid if a
+        # crash interrupts this save.
         commit = min(state.log.commit, state.log.stable)
         hard_state = HardState(state.term, state.vote, commit)
         self._saving = Save(hard_state, entries, waiting, state.rebase)
         return self._saving
 
     def advance(self, save: Save) -> None:
-        """``save`` is durable: its promises may leave, and our own ack counts (§10.2.1)."""
+        """Report that ``save``, from the last ``Ready`` that had one, is durable.
+
+        This releases the messages that waited for it (§3.8), and lets a leader count its own copy
+        of the entries toward a majority (§10.2.1). The caller must then call ``ready`` again.
+        """
         assert save is self._saving, "saves become durable one at a time, in order"
         state = self.state
         self._saving = None
@@ -411,23 +298,159 @@ class Core:
         state.messages.extend(save.messages)
         if save.base == state.rebase:
             state.rebase = None
-        # With a snapshot installed meanwhile, the next save makes void what this one wrote.
+        # If a snapshot was installed during the write, the next save discards these entries.
         if save.entries and state.rebase is None:
             state.log.saved(save.entries[-1].id)
             if state.role is Role.LEADER:
                 replication.advance_commit(state)
 
     def has_more(self) -> bool:
-        """Whether committed entries are left over for another ``ready``."""
+        """Return whether more committed entries are waiting for the next ``ready`` call."""
         return self.state.log.applied < self.state.log.commit
 
 
-# --- quiet_time:
-# How long a core has nothing to do by itself, so that its driver may rest.
+# --- Message dispatch -----------------------------------------------------------------
+
+
+def _step(state: State, message: Message) -> None:
+    match message:
+        case AppendResponse() | InstallSnapshotResponse() | VoteResponse():
+            if message.sender in state.progress or message.sender in state.peers:
+                _on_response(state, message)
+        case AppendEntries() | InstallSnapshot():
+            _on_leader_message(state, message)
+        case RequestVote():
+            _on_request_vote(state, message)
+        case TimeoutNow():
+            _on_timeout_now(state, message)
+        case _:
+            _on_request(state, message)
+
+
+def _adopt_term(state: State, term: Term, reason: str) -> None:
+    """Become a follower if ``term`` is higher than the current term (§3.3)."""
+    if term > state.term:
+        state.become_follower(term, None, reason)
+
+
+def _on_leader_message(state: State, message: AppendEntries | InstallSnapshot) -> None:
+    """Accept the sender as the leader and handle its message, unless its term is stale."""
+    is_own_term = message.term == state.term and state.role is Role.LEADER
+    if message.term < state.term or is_own_term:
+        replication.reject_stale_leader(state, message)
+        return
+    if message.term > state.term or state.role is not Role.FOLLOWER:
+        state.become_follower(message.term, message.sender, f"{message.sender} leads")
+    else:
+        state.follow(message.sender)
+    if isinstance(message, AppendEntries):
+        replication.on_append_entries(state, message)
+    else:
+        replication.on_install_snapshot(state, message)
+
+
+def _on_response(
+    state: State, response: AppendResponse | InstallSnapshotResponse | VoteResponse
+) -> None:
+    """Handle a response: adopt a higher term, ignore a lower one, and otherwise dispatch it."""
+    if response.term > state.term and not _is_granted_pre_vote(response):
+        _adopt_term(state, response.term, f"{response.sender} is in term {response.term}")
+    elif response.term < state.term:
+        return
+    elif isinstance(response, VoteResponse):
+        election.on_vote(state, response)
+    elif state.role is not Role.LEADER:
+        return
+    elif isinstance(response, AppendResponse):
+        replication.on_append_response(state, response)
+    else:
+        compaction.on_response(state, response)
+
+
+def _is_granted_pre_vote(response: AppendResponse | InstallSnapshotResponse | VoteResponse) -> bool:
+    """Return whether this is a granted pre-vote, whose future term must not be adopted."""
+    return isinstance(response, VoteResponse) and response.pre and response.granted
+
+
+def _on_request_vote(state: State, request: RequestVote) -> None:
+    """Grant or reject a vote request. A pre-vote never changes this node's term (§9.6)."""
+    if request.term < state.term:
+        reason = "its term is old"
+    elif request.term > state.term and election.has_live_leader(state) and not request.transfer:
+        reason = f"{state.leader} is alive"
+    elif election.has_no_term_or_entry(state) and request.last != ORIGIN:
+        reason = "this node has no log yet"
+    else:
+        if not request.pre:
+            _adopt_term(state, request.term, f"{request.sender} campaigns")
+        reason = election.check_vote(state, request)
+    election.respond_to_vote(state, request, reason)
+
+
+def _on_timeout_now(state: State, message: TimeoutNow) -> None:
+    if message.term < state.term:
+        return  # Another election has started since.
+    _adopt_term(state, message.term, f"{message.sender} leads")
+    election.on_timeout_now(state)
+
+
+def _on_request(
+    state: State,
+    message: Propose
+    | ProposeResponse
+    | ReadIndex
+    | ReadIndexResponse
+    | TransferLeadership
+    | StateHash
+    | StatusNote,
+) -> None:
+    """Handle a message that does not affect the term, such as a forwarded client request."""
+    match message:
+        case Propose():
+            _on_propose(state, message)
+        case ProposeResponse():
+            state.receipts.append(Receipt(message.ticket, message.entry, message.refusal))
+        case ReadIndex():
+            read_only.on_read_index(state, message)
+        case ReadIndexResponse():
+            state.read_states.append(ReadState(message.ticket, message.index))
+        case TransferLeadership():
+            if message.sender in state.progress:
+                transfer.start(state, message.target)  # The sender watches for a new leader.
+        case StateHash() | StatusNote():
+            pass  # These are not part of Raft. The driver handles them.
+        case _:
+            assert_never(message)
+
+
+def _on_propose(state: State, proposal: Propose) -> None:
+    """Append a forwarded proposal if this node leads the sender, and respond in either case."""
+    entry, refusal = None, ""
+    follower = state.progress.get(proposal.sender)
+    if follower is not None:
+        entry, refusal = replication.propose(state, proposal.data, proposal.kind)
+        if entry is not None:
+            follower.awaits = entry.index
+    state.send(
+        ProposeResponse(
+            to=proposal.sender,
+            sender=state.node,
+            term=state.term,
+            ticket=proposal.ticket,
+            entry=entry,
+            refusal=refusal,
+        )
+    )
+
+
+# --- Idle time ------------------------------------------------------------------------
 
 
 def quiet_ticks(state: State) -> int:
-    """After how many ticks, one at least, something happens if nothing comes in till then."""
+    """Return the number of ticks (at least 1) until the core next acts without any input.
+
+    An idle driver may sleep for that long, and then deliver the ticks together.
+    """
     if state.role is Role.LEADER:
         due = _leader_quiet_ticks(state)
     else:
@@ -437,7 +460,8 @@ def quiet_ticks(state: State) -> int:
 
 def _leader_quiet_ticks(state: State) -> int:
     reads = state.reads
-    awaits_witnesses = reads.checking and reads.witnesses is not None  # else everybody was asked
+    # None means that all were contacted.
+    awaits_witnesses = reads.checking and reads.witnesses is not None
     if awaits_witnesses or state.transfer is not None or state.membership.heirs:
         return 1
     commit = state.log.commit

@@ -1,14 +1,15 @@
-"""Becoming leader: pre-vote, vote, campaign (§3.4, §4.2.3, §9.6).
+"""Leader election with Pre-Vote (§3.4, §4.2.3, §9.6).
 
-A node that hears no leader first asks whether it *would* be elected (pre-vote):
-no term changes, so a node that was cut off cannot disturb anyone. Only with a
-majority behind it does it raise its term and ask for real votes. Voters of the latest
-membership in the log are asked and counted, nobody else; but whoever asks is answered,
-since one's own membership may be behind (§4.1).
+When its election timer expires, a node becomes a pre-candidate and asks whether it would be
+elected. This changes no term, so a partitioned node cannot disrupt the cluster when it rejoins.
+Once a majority agrees, it becomes a candidate, increments its term and requests real votes.
 
-An election succeeds however long a vote takes to persist. While a node persists its vote, it
-does not time out, and it rejects pre-votes. A candidate that times out keeps counting the votes of
-its term until it starts the next one.
+A candidate only asks and counts the voters of its latest membership. A voter responds to any
+candidate, because its own membership may be outdated (§4.1).
+
+An election succeeds however long a vote takes to persist. While a node persists its vote, it does
+not time out, and it rejects pre-votes. A candidate that times out keeps counting the votes of its
+term until it starts the next one.
 """
 
 from kvorum.raft import replication
@@ -17,11 +18,11 @@ from kvorum.raft.messages import EventKind, RequestVote, VoteResponse
 from kvorum.raft.state import State
 from kvorum.raft.types import ORIGIN, HardState, NodeId, Role, Term
 
-# --- asking --------------------------------------------------------------------------
+# --- Candidate ------------------------------------------------------------------------
 
 
 def on_election_timeout(state: State) -> None:
-    """No leader was heard for the election timeout."""
+    """Start a pre-vote if this node may campaign. Otherwise, only clear the known leader."""
     if state.may_campaign():
         pre_campaign(state)
         return
@@ -30,13 +31,13 @@ def on_election_timeout(state: State) -> None:
 
 
 def on_timeout_now(state: State) -> None:
-    """The leader says that our log is complete: no pre-vote, nor any more waiting (§3.10)."""
+    """Start an election at the leader's request, skipping the timer and Pre-Vote (§3.10)."""
     if state.may_campaign() and state.role in (Role.FOLLOWER, Role.PRE_CANDIDATE):
         campaign(state, transfer=True)
 
 
 def pre_campaign(state: State) -> None:
-    """Would a majority elect us?"""
+    """Become a pre-candidate, and ask the voters whether they would elect this node (§9.6)."""
     if state.role is Role.CANDIDATE:
         state.earlier_votes = state.votes
     state.role = Role.PRE_CANDIDATE
@@ -58,10 +59,10 @@ def pre_campaign(state: State) -> None:
 
 
 def campaign(state: State, *, transfer: bool = False) -> None:
-    """Raise the term, vote for ourselves, ask every voter (§3.4).
+    """Become a candidate: increment the term, vote for this node and request votes (§3.4).
 
-    The requests wait for the disk, and our own vote counts only then: otherwise a crash
-    could forget it after it had helped to elect us (§3.8).
+    The requests are sent, and the node's own vote is counted, only once that vote is durable.
+    Otherwise a crash could erase a vote that had already helped to elect a leader (§3.8).
     """
     state.role = Role.CANDIDATE
     state.term = Term(state.term + 1)
@@ -95,14 +96,14 @@ def on_durable(state: State, hard_state: HardState) -> None:
 
 
 def on_vote(state: State, response: VoteResponse) -> None:
-    """An answer of our term, or a pre-vote for the next one; many come too late to matter."""
+    """Count a vote or pre-vote, unless it belongs to a campaign that is over."""
     if state.role is Role.PRE_CANDIDATE and state.earlier_votes and not response.pre:
         _count_late_vote(state, response)
         return
     if state.role is not (Role.PRE_CANDIDATE if response.pre else Role.CANDIDATE):
         return
     if response.granted and response.pre and response.term != state.term + 1:
-        return  # granted to an earlier campaign of ours
+        return  # It was granted to an earlier campaign.
     if response.pre and state.is_contested:
         return  # this node has deferred to another pre-candidate since it asked
     _count_vote(state, response.sender, granted=response.granted)
@@ -120,7 +121,7 @@ def _count_late_vote(state: State, response: VoteResponse) -> None:
 
 
 def _count_vote(state: State, voter: NodeId, *, granted: bool) -> None:
-    """One more vote in the running campaign: a won pre-vote starts the real one (§9.6)."""
+    """Record a vote. Winning a pre-vote starts the election, and winning that makes a leader."""
     state.votes[voter] = granted
     result = election_result(state.membership, state.votes)
     if result is VoteResult.LOST:
@@ -134,47 +135,55 @@ def _count_vote(state: State, voter: NodeId, *, granted: bool) -> None:
 
 
 def _is_split(state: State) -> bool:
-    """Our own vote is durable and somebody voted for another: perhaps nobody gets a majority."""
+    """Return whether the vote may be split: our own vote is durable, and a voter rejected us."""
     return state.node in state.votes and not all(state.votes.values())
 
 
-# --- answering -----------------------------------------------------------------------
+# --- Voter ----------------------------------------------------------------------------
 
 
 def has_live_leader(state: State) -> bool:
-    """A live leader was heard within the minimum timeout: votes are refused (§4.2.3).
+    """Return whether this node heard from a leader within the minimum election timeout.
 
-    Without this a node that lost touch could depose a leader that all others hear.
+    If so, it must reject vote requests. Otherwise a node that lost contact with the leader could
+    depose it although the other nodes can still reach it (§4.2.3).
     """
     if state.role is Role.LEADER:
-        return True  # it steps down by itself when a majority is silent (§6.2)
+        return True  # A leader that loses its quorum steps down by itself (§6.2).
     return state.leader is not None and state.election_elapsed < state.options.election_ticks_min
 
 
 def has_no_term_or_entry(state: State) -> bool:
-    """This node has neither a term nor an entry.
+    """Return whether this node has neither a term nor a log entry.
 
-    It may be new; or it lost its disk, and with it entries that it acknowledged and that a
-    candidate never got (§3.8). So it elects nobody who has a log already, and waits for a leader.
-    Whoever has a log was elected, or got it from somebody who was: by a majority, whose disks have
-    a term, and which can elect again without this node. Unless one of them is gone for good; so a
-    node that asks and hears of a term counts like any other from then on. What keeps a lost disk
-    from voting is that its id is known in the log with another data directory
-    (kvorum.transport.members); this rule only covers for a candidate that calls
-    before the two have met anybody else.
+    Such a node is either new, or has lost its disk and with it entries that it acknowledged and a
+    candidate may lack (§3.8). It therefore does not vote for a candidate with a non-empty log, and
+    waits for a leader instead. That is safe for liveness: a non-empty log means that a majority
+    once elected a leader, and that majority can do so again without this node. In case one of them
+    is gone permanently, the node votes normally once it has learned a term from a response to its
+    own pre-vote.
+
+    The main protection against a lost disk is the handshake in ``kvorum.transport``, which checks
+    the data directory that the log records for each member. This rule only covers a candidate that
+    calls before either node has contacted any other.
     """
     return not state.term and state.log.last == ORIGIN
 
 
 def check_vote(state: State, request: RequestVote) -> str:
-    """One vote per term (§3.4), only for a log at least as up to date (§3.6.1); "" grants it."""
+    """Return the reason to reject a vote request, or "" if it can be granted.
+
+    A node grants one vote per term (§3.4), and only to a candidate whose log is at least as
+    up-to-date as its own (§3.6.1). For a real vote, the caller must already have adopted a higher
+    term and rejected a lower one.
+    """
     if request.pre and request.term <= state.term:
         return "its term is old"
     if request.last < state.log.last:
         return "its log is behind"
     if request.pre:
         return "an election is in progress" if _awaits_result(state) else ""
-    assert request.term == state.term, "step() settles foreign terms first"
+    assert request.term == state.term, "step() handles other terms first"
     if state.leader is not None:
         return f"{state.leader} leads"
     return "" if state.vote in (None, request.sender) else f"voted for {state.vote}"
@@ -193,7 +202,10 @@ def _awaits_result(state: State) -> bool:
 
 
 def respond_to_vote(state: State, request: RequestVote, reason: str) -> None:
-    """Grant unless there is a ``reason``; a vote leaves once the disk remembers it (§3.8)."""
+    """Grant the request if ``reason`` is empty, and reject it otherwise.
+
+    The response to a real vote is sent only once the vote is durable (§3.8).
+    """
     granted, what = not reason, "pre-vote" if request.pre else "vote"
     if granted:
         state.emit(EventKind.VOTE, request.sender, what)
@@ -201,14 +213,14 @@ def respond_to_vote(state: State, request: RequestVote, reason: str) -> None:
         state.emit(EventKind.REFUSE_VOTE, request.sender, f"{what}: {reason}")
     if granted and not request.pre:
         state.vote = request.sender
-        state.role, state.votes = Role.FOLLOWER, {}  # whoever helps another stops running
+        state.role, state.votes = Role.FOLLOWER, {}  # Abandon our own campaign.
         state.restart_election_timer(is_contested=True)
     elif granted:
         _defer_to(state, request)
     response = VoteResponse(
         to=request.sender,
         sender=state.node,
-        # A granted pre-vote speaks of the term asked for; a reason of our own.
+        # A granted pre-vote repeats the requested term. A rejection carries our own.
         term=request.term if granted else state.term,
         granted=granted,
         pre=request.pre,
@@ -219,7 +231,7 @@ def respond_to_vote(state: State, request: RequestVote, reason: str) -> None:
     else:
         state.send_after_sync(response)
     if state.role is Role.CANDIDATE and request.term == state.term and not request.pre:
-        _count_vote(state, request.sender, granted=False)  # it votes for itself
+        _count_vote(state, request.sender, granted=False)  # The rival has voted for itself.
 
 
 def _defer_to(state: State, request: RequestVote) -> None:

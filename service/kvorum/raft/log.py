@@ -1,13 +1,14 @@
-"""The log as consensus sees it: entries in memory and three cursors over them.
+"""The in-memory Raft log.
 
-``applied`` ≤ ``commit`` ≤ ``last``: what was handed to the state machine, what is
-decided, what is here. ``stable`` ≤ ``last``: what this node's disk holds. The
-cursors ``commit`` and ``stable`` are independent: a majority of others may decide
-an entry before our own disk has it (§10.2.1).
+The log holds the entries after ``base``, the last entry that was compacted (§5.1), and tracks three
+positions::
 
-The log begins behind ``base``, the last entry that was compacted away (§5.1): entry ``i``
-stands at ``_entries[i - 1 - base.index]``. Whatever was compacted is committed, applied
-and on disk, so that no cursor is ever below ``base``.
+    base <= applied <= commit <= last_index
+    base <= stable <= last_index
+
+``applied`` is the last entry that was handed to the state machine, ``commit`` is the last one known
+to be committed, and ``stable`` is the last one on this node's disk. ``commit`` can exceed
+``stable``, because a majority of other nodes may store an entry before this node does (§10.2.1).
 """
 
 from bisect import bisect_left, bisect_right
@@ -19,28 +20,30 @@ from kvorum.raft.types import ORIGIN, Entry, EntryId, Index, Term
 _term_of = attrgetter("term")
 
 FREED_MAX = 4096
-"""Entries whose memory is given back at once, in less than a millisecond."""
+"""The number of dropped entries that are freed at a time. This takes less than a millisecond."""
 
 ENTRY_OVERHEAD_BYTES = 32
-"""Roughly what an entry takes on the wire or on disk beside its data."""
+"""The approximate size of an entry on the wire or on disk, excluding its data."""
 
 ENTRY_MEMORY_BYTES = 128
-"""Roughly what an entry takes in memory beside its data."""
+"""The approximate size of an entry in memory, excluding its data."""
 
 
 def memory_of(entries: Iterable[Entry]) -> int:
-    """Bytes, roughly."""
+    """Return the approximate memory use of ``entries`` in bytes."""
     return sum(len(entry.data) + ENTRY_MEMORY_BYTES for entry in entries)
 
 
 class RaftLog:
+    """A sequence of entries. Entry ``i`` is stored at ``_entries[i - 1 - base.index]``."""
+
     def __init__(self, entries: Sequence[Entry], commit: Index, base: EntryId = ORIGIN) -> None:
-        """``entries`` are those found on disk, from behind ``base`` on."""
+        """Create a log from the entries on disk, which must directly follow ``base``."""
         self._entries = list(entries)
-        self._dropped: list[Entry] = []  # to be freed little by little
-        self.memory_bytes = memory_of(entries)  # of the entries here
+        self._dropped: list[Entry] = []  # freed gradually by free_dropped()
+        self.memory_bytes = memory_of(entries)  # excludes dropped entries
         self._set_base(base)
-        assert not entries or entries[0].index == base.index + 1, "a log begins behind its base"
+        assert not entries or entries[0].index == base.index + 1, "entries must follow the base"
         assert commit <= self.last_index, "recovery verifies the commit hint"
         self.commit = max(commit, base.index)
         self.applied = base.index
@@ -48,11 +51,11 @@ class RaftLog:
 
     def _set_base(self, base: EntryId) -> None:
         self.base = base
-        self._offset = base.index  # how many entries: the distance of index and position
+        self._offset = base.index  # the number of compacted entries
 
     @property
     def first_index(self) -> Index:
-        """Of the first entry that is here, or would be."""
+        """The index of the first entry in memory, or of the next entry if the log is empty."""
         return Index(self._offset + 1)
 
     @property
@@ -61,60 +64,64 @@ class RaftLog:
 
     @property
     def last(self) -> EntryId:
+        """The id of the last entry, or ``base`` if the log is empty."""
         return self._entries[-1].id if self._entries else self.base
 
     def term_at(self, index: Index) -> Term | None:
-        """Term of an entry; that of ``base`` is known too; None if there is no such entry."""
+        """Return the term at ``index``, or None if it is below ``base`` or beyond the log's end."""
         at = index - self._offset
         if at > 0:
             return self._entries[at - 1].term if at <= len(self._entries) else None
         return None if at else self.base.term
 
     def contains(self, entry: EntryId) -> bool:
-        """The consistency check of AppendEntries (§3.5)."""
+        """Return whether the log has this index with this term: the consistency check of §3.5."""
         return self.term_at(entry.index) == entry.term
 
     def slice(self, first: Index, bytes_max: int) -> tuple[Entry, ...]:
-        """Entries from ``first`` on: at least one if there is one, then up to ``bytes_max``."""
-        begin = first - 1 - self._offset
-        assert begin >= 0, "those before are gone"
-        end, size = begin, 0
+        """Return entries from index ``first``, limited to ``bytes_max`` in total.
+
+        The first entry is returned even if it exceeds the limit. ``first`` must be above ``base``.
+        """
+        start = first - 1 - self._offset
+        assert start >= 0, "the entries have been compacted"
+        end, size = start, 0
         while end < len(self._entries):
             size += len(self._entries[end].data) + ENTRY_OVERHEAD_BYTES
-            if size > bytes_max and end > begin:
+            if size > bytes_max and end > start:
                 break
             end += 1
-        return tuple(self._entries[begin:end])
+        return tuple(self._entries[start:end])
 
     def page(self, first: Index, limit: int) -> Sequence[Entry]:
-        """At most ``limit`` of the entries here from ``first`` on."""
-        begin = max(first - 1 - self._offset, 0)
-        return self._entries[begin : begin + limit]
+        """Return up to ``limit`` entries from index ``first``, skipping compacted ones."""
+        start = max(first - 1 - self._offset, 0)
+        return self._entries[start : start + limit]
 
     def size_bytes(self, first: Index) -> int:
-        """Data of the entries here from ``first`` on."""
-        begin = max(first - 1 - self._offset, 0)
-        return sum(len(entry.data) for entry in self._entries[begin:])
+        """Return the total data size of the entries in memory from index ``first``."""
+        start = max(first - 1 - self._offset, 0)
+        return sum(len(entry.data) for entry in self._entries[start:])
 
-    # --- changing it -----------------------------------------------------------------
+    # --- Appending --------------------------------------------------------------------
 
     def append(self, entry: Entry) -> None:
-        """A leader's own new entry."""
+        """Append an entry that this node created as the leader."""
         assert entry.index == self.last_index + 1, "a leader only appends (§3.6.3)"
         self._entries.append(entry)
         self.memory_bytes += len(entry.data) + ENTRY_MEMORY_BYTES
 
     def splice(self, prev: Index, entries: Sequence[Entry]) -> Index | None:
-        """Make the log agree with a leader's entries after ``prev`` (§3.5).
+        """Add the leader's ``entries`` after index ``prev``, replacing conflicting ones (§3.5).
 
-        Entries already here are kept: only a real conflict truncates, so that a
-        delayed message cannot remove what a later one brought. Returns the index
-        of the first entry removed, None if none was.
+        The caller must have checked that the logs match at ``prev``. The log is only truncated at
+        an entry with a different term, so a delayed message cannot remove entries that a later
+        message added. Returns the index of the first removed entry, or None if none was removed.
         """
-        begin = prev - self._offset
-        assert begin >= 0, "what was compacted is not replaced"
+        start = prev - self._offset
+        assert start >= 0, "compacted entries cannot be replaced"
         for offset, entry in enumerate(entries):
-            at = begin + offset
+            at = start + offset
             is_taken = at < len(self._entries)
             if is_taken and self._entries[at].term == entry.term:
                 continue
@@ -132,13 +139,13 @@ class RaftLog:
             return entry.index if is_taken else None
         return None
 
-    # --- its beginning (§5.1) ----------------------------------------------------------
+    # --- Compaction (§5.1) ------------------------------------------------------------
 
     def compact(self, index: Index) -> None:
-        """Drop entries up to ``index``: the state they led to stands for them."""
-        assert index <= min(self.applied, self.stable), "only what is done with may go"
+        """Drop the entries up to and including ``index``, which must be applied and stable."""
+        assert index <= min(self.applied, self.stable), "the entries must be applied and stable"
         term = self.term_at(index)
-        assert term is not None, "it is gone already"
+        assert term is not None, "the index has been compacted"
         count = index - self._offset
         dropped = self._entries[:count]
         self.memory_bytes -= memory_of(dropped)
@@ -147,8 +154,8 @@ class RaftLog:
         self._set_base(EntryId(term, index))
 
     def restart(self, base: EntryId) -> None:
-        """A snapshot from elsewhere stands for everything up to ``base``; nothing else is kept."""
-        assert base.index > self.commit, "committed entries are not thrown away"
+        """Discard all entries and continue after ``base``, the end of an installed snapshot."""
+        assert base.index > self.commit, "the snapshot must be ahead of the commit index"
         self._dropped += self._entries
         self._entries = []
         self.memory_bytes = 0
@@ -156,16 +163,17 @@ class RaftLog:
         self.commit = self.applied = self.stable = base.index
 
     def free_dropped(self) -> None:
-        """Free some of the memory of what was dropped: all of it at once would be a pause."""
+        """Free some dropped entries. Freeing all of them at once could stall the event loop."""
         if self._dropped:
             del self._dropped[-FREED_MAX:]
 
-    # --- conflict back-up (§3.5, "roll back quickly") -----------------------------------
+    # --- Finding the last matching entry, one term at a time (§3.5) -------------------
 
     def conflict_at(self, prev: EntryId) -> EntryId:
-        """Why ``prev`` is not here: our term there and where that term begins.
+        """Return the hint that a follower sends when its log does not contain ``prev``.
 
-        Term 0 with our end + 1 says that the log is too short.
+        The hint is the follower's term at ``prev.index`` and the first index of that term. If the
+        log is too short, it is term 0 and ``last_index + 1``.
         """
         term = self.term_at(prev.index)
         if term is None:
@@ -174,40 +182,42 @@ class RaftLog:
         return EntryId(term, Index(self._offset + first + 1))
 
     def next_to_try(self, conflict: EntryId) -> Index:
-        """Where a leader should probe next, given a follower's conflict.
+        """Return the next index that the leader should send, given a follower's conflict hint.
 
-        At or below ``base`` it means that the follower needs entries which are gone.
+        A result at or below ``base`` means that the follower needs a snapshot.
         """
         if not conflict.term:
-            return conflict.index  # their log is too short: its end
+            return conflict.index  # The follower's log is too short.
         end = Index(self._offset + bisect_right(self._entries, conflict.term, key=_term_of))
         if self.term_at(end) == conflict.term:
-            return Index(end + 1)  # our last entry of that term may agree with theirs
-        # All of ours after ``end`` are of later terms than anything theirs up to there.
+            return Index(end + 1)  # The leader's last entry of that term may match.
+        # The leader's entries after ``end`` have higher terms than the follower's, and cannot
+        # match.
         return min(Index(end + 1), conflict.index)
 
-    # --- cursors ---------------------------------------------------------------------
+    # --- Persisting and applying ------------------------------------------------------
 
     def unstable(self, bytes_max: int) -> tuple[Entry, ...]:
-        """The next entries that this node's disk does not hold yet; see ``slice``."""
+        """Return the next entries that are not on disk yet, limited in size as by ``slice``."""
         return self.slice(Index(self.stable + 1), bytes_max)
 
     def saved(self, last: EntryId) -> None:
-        """The disk holds everything up to ``last``, unless it was replaced meanwhile."""
+        """Mark the entries up to ``last`` as stable, unless they were replaced during the write."""
         if self.contains(last):
             self.stable = max(self.stable, last.index)
 
     def take_committed(self, limit: int, bytes_max: int) -> tuple[Entry, ...]:
-        """The next committed entries for the state machine, each exactly once.
+        """Return the next committed entries for the state machine, and advance ``applied``.
 
-        At most ``limit``, and those after the first only within ``bytes_max``.
+        At most ``limit`` entries and ``bytes_max`` bytes are returned, but the first entry may
+        exceed ``bytes_max``.
         """
-        begin = end = self.applied - self._offset
+        start = end = self.applied - self._offset
         commit, size = self.commit - self._offset, 0
-        while end < min(commit, begin + limit):
+        while end < min(commit, start + limit):
             size += len(self._entries[end].data)
-            if size > bytes_max and end > begin:
+            if size > bytes_max and end > start:
                 break
             end += 1
         self.applied = Index(self._offset + end)
-        return tuple(self._entries[begin:end])
+        return tuple(self._entries[start:end])

@@ -1,13 +1,14 @@
-"""Who the members are, and how that changes: joint consensus (§4.3).
+"""Cluster membership (the thesis's "configuration"), changes to it, and quorum arithmetic.
 
-A membership is a value. The log and the snapshot hold every one that ever was in force;
-a node uses the latest one in its log, committed or not (§4.1). A change of voters
-passes through a joint membership, in which every decision needs a majority of the
-outgoing *and* of the incoming voters; learners come and go without one.
+A membership is an immutable value that is stored in log entries and snapshots. A node always uses
+the latest membership in its log, whether or not it is committed (§4.1). A change of voters passes
+through a joint membership, in which elections and commits need a majority of both the outgoing and
+the incoming voters (§4.3). Learners are added and removed in a single step.
 
-A member's id names where it is reached and, unless it was there from the beginning, which
-of those that ever lived there it is: ``host:port`` or ``host:port#17``. So a node that
-comes back with an empty disk is never taken for the one whose promises were lost.
+A founding member's id is its peer address, ``host:port``. The id of a member that was added later
+also has the hexadecimal index of the entry that added it, as in ``host:port#17``. A node that
+returns with an empty disk gets a new id, so it is never mistaken for the member whose votes and
+acknowledgements were lost.
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -20,29 +21,28 @@ from msgspec.structs import asdict, replace
 
 from kvorum.raft.types import Entry, EntryKind, Index, NodeId
 
-# --- membership
-
 
 def address_of(node: NodeId) -> str:
-    """``host:port`` of a member."""
+    """Return the ``host:port`` part of a member id."""
     return node.partition("#")[0]
 
 
 def new_member_id(address: str, index: Index) -> NodeId:
-    """Id of the member that the log's entry ``index`` adds: no other entry makes the same."""
+    """Return the id of the member that entry ``index`` adds. No other index yields the same id."""
     return NodeId(f"{address}#{index:x}")
 
 
 def added_at_index(node: NodeId) -> Index:
-    """Of the entry that added a member; 0 for those that were there from the beginning."""
+    """Return the index of the entry that added the member, or 0 for a founding member."""
     return Index(int(node.partition("#")[2] or "0", 16))
 
 
 class Membership(Struct, frozen=True, forbid_unknown_fields=True):
-    """The members in a fixed order; ``outgoing`` is not empty while joint.
+    """The members of the cluster by role, each in a stable order.
 
-    ``heirs`` are the learners that take the place of a voter whose disk was lost: the leader
-    promotes them as soon as they have caught up.
+    ``outgoing`` holds the previous voters during joint consensus, and is empty otherwise. ``heirs``
+    are the learners that replace a voter whose disk was lost. The leader promotes them
+    automatically once they have caught up.
     """
 
     voters: tuple[NodeId, ...]
@@ -56,54 +56,57 @@ class Membership(Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def majorities(self) -> tuple[tuple[NodeId, ...], ...]:
-        """Sets of voters; a decision needs a majority of each."""
+        """The sets of voters that must each supply a majority: one, or two in joint consensus."""
         return (self.voters, self.outgoing) if self.outgoing else (self.voters,)
 
     @property
     def members(self) -> tuple[NodeId, ...]:
-        """Everyone who gets the log: voters, those leaving, learners; each once."""
+        """All members that receive the log: voters, outgoing voters and learners."""
         return tuple(dict.fromkeys((*self.voters, *self.outgoing, *self.learners)))
 
     def peers_of(self, node: NodeId) -> tuple[NodeId, ...]:
         return tuple(member for member in self.members if member != node)
 
     def is_voter(self, node: NodeId) -> bool:
-        """Whether its vote counts, in the incoming or the outgoing set."""
+        """Return whether ``node`` is an incoming or an outgoing voter."""
         return node in self.voters or node in self.outgoing
 
     def at_address(self, address: str) -> NodeId | None:
-        """The member that is reached there."""
+        """Return the member with this peer address, if there is one."""
         return next((m for m in self.members if address_of(m) == address), None)
 
     def describe(self) -> str:
-        """One line for people."""
+        """Return a one-line description for logs."""
         return "; ".join(f"{role} {', '.join(ids)}" for role, ids in asdict(self).items() if ids)
 
 
 EMPTY_MEMBERSHIP = Membership(())
-"""What a node knows that was told to join: it waits for a leader's log or snapshot."""
+"""The membership of a joining node until it receives entries or a snapshot from the leader."""
+
+
+# --- Changes ---------------------------------------------------------------------------
 
 
 class AddLearner(Struct, frozen=True, tag="add", forbid_unknown_fields=True):
-    """A new member at ``address``; it gets the log and decides nothing."""
+    """Add a learner at ``address``. A learner receives the log but does not vote (§4.2.1)."""
 
     address: str
 
 
 class Promote(Struct, frozen=True, tag="promote", forbid_unknown_fields=True):
-    """A learner that has caught up becomes a voter."""
+    """Make a learner that has caught up a voter."""
 
     node: NodeId
 
 
 class Remove(Struct, frozen=True, tag="remove", forbid_unknown_fields=True):
-    """A voter or learner leaves for good: its id never comes back."""
+    """Remove a voter or a learner. Its id is never used again."""
 
     node: NodeId
 
 
 class Replace(Struct, frozen=True, tag="replace", forbid_unknown_fields=True):
-    """``node`` has lost its disk: a new learner at the same address takes its place."""
+    """Replace a member that lost its disk with a new learner at the same address."""
 
     node: NodeId
 
@@ -112,16 +115,16 @@ Change = AddLearner | Promote | Remove | Replace
 
 
 class ChangeRejected(Exception):
-    """A change that makes no sense in the present membership; the message says reason."""
+    """A membership change cannot be made now. The message explains why to the user."""
 
 
-def begin(membership: Membership, change: Change, index: Index) -> Membership:
-    """The membership that entry ``index`` puts in force: joint if voters change.
+def apply_change(membership: Membership, change: Change, index: Index) -> Membership:
+    """Return the membership that results from ``change``, to be appended as entry ``index``.
 
-    Raises :class:`ChangeRejected`.
+    The result is joint if the voters change. Raises ``ChangeRejected`` if the change is invalid.
     """
     if membership.is_joint:
-        raise ChangeRejected("a change of the membership is under way; wait until it is complete")
+        raise ChangeRejected("another membership change is in progress; wait until it completes")
     match change:
         case AddLearner(address):
             return _add(membership, address, index)
@@ -136,24 +139,24 @@ def begin(membership: Membership, change: Change, index: Index) -> Membership:
 
 
 def leave_joint(membership: Membership) -> Membership:
-    """The incoming voters alone, once the joint membership is committed."""
-    assert membership.is_joint, "only a joint membership is left"
+    """Return the membership without its outgoing voters. The joint one must be committed."""
+    assert membership.is_joint, "the membership must be joint"
     return replace(membership, outgoing=())
 
 
 def _add(membership: Membership, address: str, index: Index) -> Membership:
     taken = membership.at_address(address)
     if taken is not None:
-        raise ChangeRejected(f"{address} is the address of member {taken} already")
+        raise ChangeRejected(f"{address} is the address of member {taken}; use another address")
     learner = new_member_id(address, index)
     return replace(membership, learners=(*membership.learners, learner))
 
 
 def _promote(membership: Membership, node: NodeId) -> Membership:
     if node in membership.voters:
-        raise ChangeRejected(f"{node} is a voter already")
+        raise ChangeRejected(f"{node} is already a voter")
     if node not in membership.learners:
-        raise ChangeRejected(f"{node} is no member; add it first")
+        raise ChangeRejected(f"{node} is not a member; add it first")
     return Membership(
         voters=(*membership.voters, node),
         outgoing=membership.voters,
@@ -170,9 +173,9 @@ def _remove(membership: Membership, node: NodeId) -> Membership:
             heirs=_without(membership.heirs, node),
         )
     if node not in membership.voters:
-        raise ChangeRejected(f"{node} is no member")
+        raise ChangeRejected(f"{node} is not a member")
     if len(membership.voters) == 1:
-        raise ChangeRejected(f"{node} is the last voter: without it nothing could be decided")
+        raise ChangeRejected(f"{node} is the last voter and cannot be removed")
     voters = _without(membership.voters, node)
     return replace(membership, voters=voters, outgoing=membership.voters)
 
@@ -192,7 +195,7 @@ def _without(nodes: tuple[NodeId, ...], node: NodeId) -> tuple[NodeId, ...]:
     return tuple(other for other in nodes if other != node)
 
 
-# --- bytes ---------------------------------------------------------------------------
+# --- Encoding -------------------------------------------------------------------------
 
 _membership_decoder = msgspec.msgpack.Decoder(Membership)
 _change_decoder: msgspec.msgpack.Decoder[Change] = msgspec.msgpack.Decoder(Change)
@@ -200,12 +203,12 @@ _encode = msgspec.msgpack.Encoder().encode
 
 
 def encode_membership(membership: Membership) -> bytes:
-    """Data of a MEMBERSHIP entry."""
+    """Encode a membership as the data of a MEMBERSHIP entry."""
     return _encode(membership)
 
 
 def decode_membership(data: bytes) -> Membership:
-    """Raises ``ValueError`` for bytes that this release cannot read."""
+    """Decode a MEMBERSHIP entry. Raises ``ValueError`` if this release cannot read it."""
     try:
         return _membership_decoder.decode(data)
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
@@ -213,27 +216,30 @@ def decode_membership(data: bytes) -> Membership:
 
 
 def encode_change(change: Change) -> bytes:
-    """Data of a proposal to change the membership."""
+    """Encode a membership change as the data of a proposal."""
     return _encode(change)
 
 
 def decode_change(data: bytes) -> Change:
-    """Raises ``ValueError`` for bytes that this release cannot read."""
+    """Decode a proposed change. Raises ``ValueError`` if this release cannot read it."""
     try:
         return _change_decoder.decode(data)
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
-        raise ValueError(f"not a change of the membership: {error}") from error
+        raise ValueError(f"not a membership change: {error}") from error
 
 
-# --- membership_history:
-# The memberships that a log holds, each with the entry from which on it is in force (§4.1).
+# --- History --------------------------------------------------------------------------
 
 
 class MembershipHistory:
-    """In the order of the log; the first one is in force at the log's base."""
+    """The memberships in a log, each with the index at which it takes effect (§4.1).
+
+    They are kept in log order, starting with the membership at the log's base. The owner must
+    report every change of the log, so that truncation restores the previous membership.
+    """
 
     def __init__(self, base: Index, membership: Membership, entries: Iterable[Entry]) -> None:
-        """``ValueError`` for a membership that this release cannot read."""
+        """Collect the memberships in ``entries``. Raises ``ValueError`` if one is unreadable."""
         self._known = [(base, membership)]
         for entry in entries:
             if entry.kind is EntryKind.MEMBERSHIP:
@@ -245,65 +251,66 @@ class MembershipHistory:
 
     @property
     def latest_index(self) -> Index:
-        """The entry that put the latest in force; the base if no entry here did."""
+        """The index of the latest membership entry, or the log's base if there is none."""
         return self._known[-1][0]
 
     def at(self, index: Index) -> Membership:
-        """The one in force at ``index``, which is not below the log's base."""
-        assert index >= self._known[0][0], "what was in force there is forgotten"
-        return next(known for begin, known in reversed(self._known) if begin <= index)
+        """Return the membership in effect at ``index``, which must not be below the log's base."""
+        assert index >= self._known[0][0], "the index has been compacted"
+        return next(known for start, known in reversed(self._known) if start <= index)
 
     def since(self, index: Index) -> tuple[Membership, ...]:
-        """The one in force at ``index`` and those that follow it."""
-        return (self.at(index), *(known for begin, known in self._known if begin > index))
+        """Return the membership in effect at ``index``, and all later ones."""
+        return (self.at(index), *(known for start, known in self._known if start > index))
 
     def after(self, index: Index) -> Index | None:
-        """Where the next one behind ``index`` begins."""
-        return next((begin for begin, _ in self._known if begin > index), None)
-
-    # --- changing with the log -----------------------------------------------------------
+        """Return the index of the first membership entry after ``index``, if there is one."""
+        return next((start for start, _ in self._known if start > index), None)
 
     def add(self, entry: Entry) -> bool:
-        """An entry of the kind MEMBERSHIP; false if it is known already."""
+        """Record a MEMBERSHIP entry. Return False if it was already recorded."""
         if entry.index <= self.latest_index:
             return False
         self._known.append((entry.index, decode_membership(entry.data)))
         return True
 
     def truncate(self, first: Index) -> None:
-        """The log lost its entries from ``first`` on, and what they had put in force."""
+        """Drop the memberships at or after index ``first``."""
         while self.latest_index >= first:
             self._known.pop()
 
     def compact(self, base: Index) -> None:
-        """The log begins behind ``base`` now."""
+        """Drop the memberships that were superseded at or before the log's new ``base``."""
         self._known = [
             (base, self.at(base)),
-            *((begin, known) for begin, known in self._known if begin > base),
+            *((start, known) for start, known in self._known if start > base),
         ]
 
     def restart(self, base: Index, membership: Membership) -> None:
-        """A snapshot took the log's place."""
+        """Replace the history with the membership of an installed snapshot."""
         self._known = [(base, membership)]
 
 
-# --- quorum:
-# Counting: what does a majority agree on, or each of two while a membership is joint (§4.3)?
+# --- Quorums --------------------------------------------------------------------------
 
 
 def majority(voters: int) -> int:
-    """How many of ``voters`` are needed to decide."""
+    """Return the size of the smallest majority of ``voters`` voters."""
     return voters // 2 + 1
 
 
 def committed_index(match: Sequence[Index]) -> Index:
-    """Highest index that a majority stores; the caller checks its term (§3.6.2)."""
+    """Return the highest index that a majority stores. The caller must check its term (§3.6.2)."""
     assert match, "a configuration has at least one voter"
     return sorted(match, reverse=True)[len(match) // 2]
 
 
 class Quorum(Struct, frozen=True):
-    """One set of voters as a leader counts it; itself only if it belongs to it (§4.2.2)."""
+    """One set of voters from this node's point of view, and how many of them are a majority.
+
+    ``includes_self`` is false on a leader that is being removed: it keeps replicating, but does not
+    count itself (§4.2.2).
+    """
 
     others: tuple[NodeId, ...]
     includes_self: bool
@@ -311,7 +318,7 @@ class Quorum(Struct, frozen=True):
 
 
 def quorums_of(membership: Membership, node: NodeId) -> tuple[Quorum, ...]:
-    """What ``node`` must count to decide anything: a majority of each."""
+    """Return the quorums that ``node`` needs: one, or two in joint consensus (§4.3)."""
     return tuple(
         Quorum(
             tuple(voter for voter in voters if voter != node), node in voters, majority(len(voters))
@@ -321,7 +328,7 @@ def quorums_of(membership: Membership, node: NodeId) -> tuple[Quorum, ...]:
 
 
 def is_majority(quorums: Sequence[Quorum], agrees: Callable[[NodeId], bool]) -> bool:
-    """Whether enough of every quorum agree; a voter agrees with itself."""
+    """Return whether a majority of every quorum agrees. This node always counts as agreeing."""
     return all(
         quorum.includes_self + sum(map(agrees, quorum.others)) >= quorum.needed
         for quorum in quorums
@@ -335,10 +342,10 @@ class VoteResult(StrEnum):
 
 
 def election_result(membership: Membership, votes: Mapping[NodeId, bool]) -> VoteResult:
-    """Won or lost as soon as the voters still silent cannot change it (§3.4)."""
+    """Tally ``votes``. The result is pending while the missing votes could change it (§3.4)."""
 
     def is_won(*, if_missing: bool) -> bool:
-        """By every majority (§4.3), if those that are silent would all answer so."""
+        """Return whether every majority is reached if all missing votes are ``if_missing``."""
         return all(
             sum(votes.get(voter, if_missing) for voter in voters) >= majority(len(voters))
             for voters in membership.majorities

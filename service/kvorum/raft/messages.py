@@ -1,7 +1,9 @@
-"""What members say to each other.
+"""The messages that members exchange, and the ``Ready`` output that a core gives its driver.
 
-Every message names its sender, its receiver and the sender's term. ``term`` is
-the *next* term in a pre-vote request (§9.6), the current one everywhere else.
+The thesis describes RPCs. Here a request and its response are separate one-way messages, and any of
+them may be lost, delayed, duplicated or reordered. Every message carries its sender, its recipient
+and the sender's current term. The exception is Pre-Vote: a request, and a response that grants it,
+carry the term in which the sender would campaign (§9.6).
 """
 
 from enum import StrEnum
@@ -11,16 +13,13 @@ from msgspec import Struct
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import Entry, EntryId, EntryKind, HardState, Index, NodeId, Term, Ticket
 
-# --- snapshot:
-# What stands for a prefix of the log once its entries are gone (§5.1).
-
 
 class Snapshot(Struct, frozen=True):
-    """A complete snapshot file, by what consensus must know of it.
+    """The metadata of a complete snapshot file, which replaces a prefix of the log (§5.1).
 
-    ``last`` is the last entry it covers, ``membership`` the one in force there.
-    ``size_bytes`` and ``checksum`` (CRC-32C of the whole file) identify the bytes: two nodes'
-    snapshots of one index may differ in them.
+    ``last`` is the last entry that it covers, and ``membership`` is the membership at that entry.
+    ``size_bytes`` and ``checksum`` (the CRC-32C of the whole file) identify the file, because the
+    snapshots that two nodes take at the same index may differ in their bytes.
     """
 
     last: EntryId
@@ -29,26 +28,26 @@ class Snapshot(Struct, frozen=True):
     checksum: int
 
 
-# --- messages
+# --- Messages between members ---------------------------------------------------------
 
 
 class RequestVote(Struct, frozen=True, gc=False, kw_only=True):
-    """Candidate → every voter (§3.4); with ``pre``, only asking (§9.6).
+    """A candidate's request for a vote (§3.4) or, if ``pre`` is set, for a pre-vote (§9.6).
 
-    ``transfer``: the leader itself asked for this campaign, so its being alive is no
-    reason to refuse (§4.2.3).
+    ``transfer`` means that the leader asked for this election, so voters must not reject it on the
+    grounds that they have a live leader (§4.2.3).
     """
 
     to: NodeId
     sender: NodeId
     term: Term
-    last: EntryId  # end of the candidate's log
+    last: EntryId  # the candidate's last log entry
     pre: bool = False
     transfer: bool = False
 
 
 class VoteResponse(Struct, frozen=True, gc=False, kw_only=True):
-    """Voter → candidate. A granted pre-vote echoes the term it was asked for."""
+    """The response to RequestVote. A granted pre-vote repeats the term of the request."""
 
     to: NodeId
     sender: NodeId
@@ -58,10 +57,11 @@ class VoteResponse(Struct, frozen=True, gc=False, kw_only=True):
 
 
 class AppendEntries(Struct, frozen=True, gc=False, kw_only=True):
-    """Leader → follower: entries, or none as a heartbeat (§3.5).
+    """Entries from the leader to a follower, or a heartbeat if there are none (§3.5).
 
-    ``round`` is the newest leadership-check round of this leader (§6.4): an
-    answer to it proves that the sender was still followed when it began.
+    ``prev`` is the entry that precedes ``entries``, and ``commit`` is the leader's commit index.
+    ``round`` is the leader's latest ReadIndex round (§6.4). A response that repeats it proves that
+    the follower still accepted this leader after the round started.
     """
 
     to: NodeId
@@ -74,13 +74,14 @@ class AppendEntries(Struct, frozen=True, gc=False, kw_only=True):
 
 
 class AppendResponse(Struct, frozen=True, gc=False, kw_only=True):
-    """Follower → leader.
+    """A follower's response to AppendEntries, or its acknowledgement of an installed snapshot.
 
-    ``match`` is the last index known to agree with the leader *and* durable
-    here; 0 in a refusal. ``conflict`` explains a refusal: the term of the entry
-    that disagrees (0 if the log is too short) and the first index to try (§3.5).
-    ``rejected`` echoes the refused ``prev.index``, so that a late refusal can be
-    told from a current one.
+    On success, ``match`` is the highest index that is known to match the leader's log and is
+    durable on the follower.
+
+    On rejection, ``match`` is 0 and ``rejected`` repeats the request's ``prev.index``, which lets
+    the leader recognize a stale rejection. ``conflict`` holds the term of the conflicting entry (0
+    if the log is too short) and the first index to try (§3.5).
     """
 
     to: NodeId
@@ -94,9 +95,9 @@ class AppendResponse(Struct, frozen=True, gc=False, kw_only=True):
 
 
 class Propose(Struct, frozen=True, gc=False, kw_only=True):
-    """Follower → leader: please append this (§6.2).
+    """A proposal that a follower forwards to the leader (§6.2).
 
-    ``data`` is a batch of commands, or an encoded change of the membership.
+    ``data`` is a batch of commands or an encoded membership change, depending on ``kind``.
     """
 
     to: NodeId
@@ -108,10 +109,10 @@ class Propose(Struct, frozen=True, gc=False, kw_only=True):
 
 
 class ProposeResponse(Struct, frozen=True, gc=False, kw_only=True):
-    """Leader → follower: where it was appended, or None: it was not.
+    """The leader's response to Propose. ``entry`` is None if nothing was appended.
 
-    ``refusal`` tells people reason a change of the membership makes no sense; without
-    one, whatever was refused may be proposed again.
+    ``refusal`` explains why a membership change was rejected. If it is empty, a proposal that was
+    not appended may be retried.
     """
 
     to: NodeId
@@ -123,7 +124,7 @@ class ProposeResponse(Struct, frozen=True, gc=False, kw_only=True):
 
 
 class ReadIndex(Struct, frozen=True, gc=False, kw_only=True):
-    """Follower → leader: at which index is a read linearizable now (§6.4)?"""
+    """A follower's request for the index at which a read is linearizable (§6.4)."""
 
     to: NodeId
     sender: NodeId
@@ -132,7 +133,7 @@ class ReadIndex(Struct, frozen=True, gc=False, kw_only=True):
 
 
 class ReadIndexResponse(Struct, frozen=True, gc=False, kw_only=True):
-    """Leader → follower: that index, or None: not the leader (any more)."""
+    """The response to ReadIndex. ``index`` is None if the sender is not the leader."""
 
     to: NodeId
     sender: NodeId
@@ -142,9 +143,9 @@ class ReadIndexResponse(Struct, frozen=True, gc=False, kw_only=True):
 
 
 class InstallSnapshot(Struct, frozen=True, gc=False, kw_only=True):
-    """Leader → follower: bytes of ``snapshot`` from ``offset`` on (§5.3, Figure 5.3).
+    """A chunk of the leader's snapshot, starting at byte ``offset`` (§5.1, Figure 5.3).
 
-    Sent one at a time; whatever the follower has already, its answer says where to go on.
+    Only one chunk is in flight at a time. The response says at which offset to continue.
     """
 
     to: NodeId
@@ -156,9 +157,10 @@ class InstallSnapshot(Struct, frozen=True, gc=False, kw_only=True):
 
 
 class InstallSnapshotResponse(Struct, frozen=True, gc=False, kw_only=True):
-    """Follower → leader: of the snapshot ``last`` / ``checksum`` it has the first ``offset`` bytes.
+    """A follower's report that it has the first ``offset`` bytes of a snapshot.
 
-    The whole snapshot, installed, is acknowledged by an AppendResponse like entries are.
+    ``last`` and ``checksum`` identify the snapshot. Once the whole snapshot is installed, the
+    follower acknowledges it with an AppendResponse.
     """
 
     to: NodeId
@@ -170,7 +172,7 @@ class InstallSnapshotResponse(Struct, frozen=True, gc=False, kw_only=True):
 
 
 class TimeoutNow(Struct, frozen=True, gc=False, kw_only=True):
-    """Leader → voter: your log is complete, campaign at once (§3.10)."""
+    """The leader's request that an up-to-date voter start an election immediately (§3.10)."""
 
     to: NodeId
     sender: NodeId
@@ -178,7 +180,7 @@ class TimeoutNow(Struct, frozen=True, gc=False, kw_only=True):
 
 
 class TransferLeadership(Struct, frozen=True, gc=False, kw_only=True):
-    """Follower → leader: please hand over to ``target``, or to whoever is best (None)."""
+    """A follower's request to transfer leadership to ``target``, or to the best voter if None."""
 
     to: NodeId
     sender: NodeId
@@ -187,9 +189,9 @@ class TransferLeadership(Struct, frozen=True, gc=False, kw_only=True):
 
 
 class StateHash(Struct, frozen=True, gc=False, kw_only=True):
-    """Anyone → everyone: what my state machine's hash was after applying ``index``.
+    """The hash of the sender's state machine after applying ``index``.
 
-    No part of consensus; replicas compare, so that one that went astray is noticed.
+    This message is not part of Raft. Replicas compare their hashes to detect divergence.
     """
 
     to: NodeId
@@ -200,9 +202,9 @@ class StateHash(Struct, frozen=True, gc=False, kw_only=True):
 
 
 class StatusNote(Struct, frozen=True, gc=False, kw_only=True):
-    """Anyone → anyone: how I am; without a ``report``, the question how you are.
+    """A member's status report or, if ``report`` is empty, a request for the recipient's report.
 
-    No part of consensus: for those who look after the cluster.
+    This message is not part of Raft. The reports make up the cluster status that operators see.
     """
 
     to: NodeId
@@ -229,18 +231,18 @@ Message = (
 )
 
 
-# --- ready:
-# What the core hands to its driver: work to do, in the order it must be done.
+# --- Output to the driver -------------------------------------------------------------
 
 
 class Save(Struct, frozen=True):
-    """One batch for the disk; at most one is out at a time.
+    """A batch that the driver must write to disk and fsync, and then pass to ``Core.advance``.
 
-    ``messages`` are the votes and acknowledgements that promise what is being
-    written: they leave only after ``advance`` was told that it is durable (§3.8).
-    The commit hint in ``hard_state`` travels along; it is never a save of its own. With
-    ``base`` a snapshot was installed: whatever the disk's log holds is void, and the log
-    begins anew behind that entry.
+    At most one save is outstanding. ``messages`` are the votes and acknowledgements that depend on
+    it. The driver must not send them: the core releases them in ``advance`` (§3.8). A change of the
+    commit hint in ``hard_state`` never causes a save by itself.
+
+    If ``base`` is set, a snapshot was installed. The driver must discard the whole log on disk and
+    restart it after that entry.
     """
 
     hard_state: HardState
@@ -250,7 +252,11 @@ class Save(Struct, frozen=True):
 
 
 class Receipt(Struct, frozen=True, gc=False):
-    """Where a proposal was appended; None: certainly nowhere, with ``refusal`` for ever."""
+    """The result of a proposal: the entry that it was appended as, which may not commit.
+
+    If ``entry`` is None, the proposal was definitely not appended. It may then be retried, unless
+    ``refusal`` gives a reason for rejecting it.
+    """
 
     ticket: Ticket
     entry: EntryId | None
@@ -258,14 +264,18 @@ class Receipt(Struct, frozen=True, gc=False):
 
 
 class ReadState(Struct, frozen=True, gc=False):
-    """A read may be served once this index is applied; None: ask again."""
+    """The result of ``Core.read_index``.
+
+    The read may be served once ``index`` has been applied. If ``index`` is None, the request failed
+    and must be retried.
+    """
 
     ticket: Ticket
     index: Index | None
 
 
 class EventKind(StrEnum):
-    """The story that a core tells: logged by the driver, printed by scenarios."""
+    """The type of an ``Event``."""
 
     CAMPAIGN = "campaign"
     PRE_CAMPAIGN = "pre-campaign"
@@ -286,9 +296,10 @@ class EventKind(StrEnum):
 
 
 class Event(Struct, frozen=True, gc=False):
-    """Something worth telling: ``node`` is the other party, ``reason`` is for people.
+    """A notable step of the algorithm, which the driver logs and counts.
 
-    ``is_transfer``: of a campaign that the leader asked for (§3.10).
+    ``node`` is the other member involved, and ``reason`` is a human-readable detail.
+    ``is_transfer`` marks a campaign that the leader requested (§3.10).
     """
 
     kind: EventKind
@@ -299,9 +310,9 @@ class Event(Struct, frozen=True, gc=False):
 
 
 class ChunkWanted(Struct, frozen=True):
-    """Read ``snapshot`` from ``offset`` on and send it as one InstallSnapshot in ``term``.
+    """A request that the driver read a snapshot chunk and send it as InstallSnapshot in ``term``.
 
-    ``parts``: how many times the smallest chunk.
+    The chunk starts at byte ``offset``, and its size is ``parts`` times the minimum chunk size.
     """
 
     to: NodeId
@@ -312,12 +323,16 @@ class ChunkWanted(Struct, frozen=True):
 
 
 class Ready(Struct, frozen=True):
-    """Everything that is to be done now.
+    """The work that the driver must do next. Each item is returned exactly once.
 
-    ``messages`` may leave before the save is durable: a leader's appends overlap
-    its own disk (§10.2.1). ``committed`` is handed out exactly once, in order.
-    ``chunks`` came from the leader for whoever collects a snapshot here,
-    ``chunks_wanted`` go to followers.
+    * ``messages``: send these. They need not wait for ``save``, so a leader replicates entries
+      while it writes them to its own disk (§10.2.1).
+    * ``save``: persist it, then call ``Core.advance``.
+    * ``committed``: apply these entries to the state machine, in order.
+    * ``receipts`` and ``read_states``: the results of ``Core.propose`` and ``Core.read_index``.
+    * ``events``: log these.
+    * ``chunks``: store these chunks of the leader's snapshot, and respond to each.
+    * ``chunks_wanted``: read these chunks of a local snapshot, and send them to followers.
     """
 
     messages: tuple[Message, ...]

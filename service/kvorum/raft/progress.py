@@ -1,10 +1,13 @@
-"""What a leader knows of one follower, and how much it may send it.
+"""The leader's view of one follower: how much of the log it has, and what may be sent to it.
 
-*Probe*: the follower's log end is unknown; one message, then wait for its answer
-or the next heartbeat. *Replicate*: the logs agree up to ``match``; send ahead of
-the answers, within bounds on messages and bytes (§10.2.1 pipelining). A refusal
-returns to probe. *Snapshot*: the entries it needs are gone; it gets a snapshot, one
-chunk at a time, and replication goes on behind that (§5.3).
+A follower is in one of three states:
+
+* Probe: the leader does not know where the logs match. It sends one AppendEntries and waits for
+  a response to it or to a later heartbeat. Success leads to Replicate.
+* Replicate: the logs match up to ``match``. The leader pipelines entries without waiting for
+  responses (§10.2.2), up to a limit on messages and bytes. A rejection leads back to Probe.
+* Snapshot: the entries that the follower needs have been compacted. The leader sends a snapshot,
+  one chunk at a time (§5.1). Its acknowledgement leads to Replicate.
 """
 
 from collections import deque
@@ -14,8 +17,10 @@ from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import EntryId, Index
 
 CONTRADICTIONS_MAX = 3
+"""After this many rejections below ``match``, a follower is presumed to have lost its log."""
 CHUNK_PARTS_MAX = 16
-"""4 MiB: a quarter of what fits into a message."""
+"""The largest chunk, in multiples of the smallest. This is 4 MiB, a quarter of the message limit.
+"""
 
 
 class ProgressState(StrEnum):
@@ -25,6 +30,8 @@ class ProgressState(StrEnum):
 
 
 class Progress:
+    """A follower's replication state. ``match`` and ``next`` are matchIndex and nextIndex."""
+
     __slots__ = (
         "_contradictions",
         "_expected",
@@ -56,58 +63,61 @@ class Progress:
         self.match = Index(0)
         self.next = next_index
         self.state = ProgressState.PROBE
-        self.waiting = False  # a probe is out
-        self.due = True  # a heartbeat must go out even if there is nothing to say
-        self.recent_active = True  # heard from since the last quorum check (§6.2)
-        self.has_responded = False  # heard from at all
-        self.silent_ticks = 0  # since it was heard, or this began
-        self.commit_sent = Index(0)
-        self.awaits = Index(0)  # clients there wait for this index, of a proposal or of a read
-        self.round_sent = 0
+        self.waiting = False  # a probe is in flight
+        self.due = True  # the next flush must send a message, even without entries
+        self.recent_active = True  # has responded since the last quorum check (§6.2)
+        self.has_responded = False  # has responded in this term
+        self.silent_ticks = 0  # since its last response, or since tracking started
+        self.commit_sent = Index(0)  # the commit index in the last message
+        self.awaits = Index(0)  # a client of the follower waits for this index to commit
+        self.round_sent = 0  # ReadIndex rounds (§6.4)
         self.round_acked = 0
-        self.snapshot: Snapshot | None = None  # what it is being sent
-        self.chunk_offset = 0  # where the chunk begins that was asked for last
-        self.chunk_ticks = 0  # and how long ago that was
-        self.is_resent = False  # because no answer came
-        self.chunk_parts = 1  # of the size that a chunk has at least
+        self.snapshot: Snapshot | None = None  # the snapshot that is being sent
+        self.chunk_offset = 0  # the offset of the chunk in flight
+        self.chunk_ticks = 0  # the age of that chunk
+        self.is_resent = False  # that chunk was resent after a timeout
+        self.chunk_parts = 1  # the chunk size, in multiples of the minimum
         self._contradictions = 0  # since its last acknowledgement
-        self._expected = self._expected_next = Index(next_index - 1)  # ends of the leader's log
+        self._expected = self._expected_next = Index(next_index - 1)  # see expect()
         self._inflight: deque[tuple[Index, int]] = deque()  # last index and bytes of each append
         self._inflight_bytes = 0
         self._inflight_max = inflight_max
         self._inflight_bytes_max = inflight_bytes_max
 
-    # --- whether it lives --------------------------------------------------------------
+    # --- Liveness ---------------------------------------------------------------------
 
     def mark_active(self) -> None:
-        """It answered something in this term."""
+        """Record a response from the follower in the current term."""
         self.recent_active = True
         self.has_responded = True
         self.silent_ticks = 0
 
     def is_active(self, timeout_ticks: int) -> bool:
+        """Return whether the follower has responded within the last ``timeout_ticks`` ticks."""
         return self.has_responded and self.silent_ticks < timeout_ticks
 
-    # --- entries -----------------------------------------------------------------------
+    # --- Entries ----------------------------------------------------------------------
 
     def expect(self, last_index: Index) -> None:
-        """The log ends here now; the follower should hold it up to there at the next call."""
+        """Record the leader's last index. From the next call on, ``lag`` is measured against it."""
         self._expected, self._expected_next = self._expected_next, last_index
 
     @property
     def lag(self) -> int:
-        """Entries that it lacks although there was time to send and acknowledge them (§4.2.1).
+        """The number of entries that the follower has had time to acknowledge, but has not.
 
-        Under steady writes a distant follower never acknowledges the present end of the log.
+        This decides whether a learner has caught up (§4.2.1). The leader's last index would be the
+        wrong reference: under constant writes, a distant follower never reaches it.
         """
         return max(self._expected - self.match, 0)
 
     @property
     def inflight(self) -> int:
-        """AppendEntries with entries that were sent and not answered yet."""
+        """The number of unacknowledged AppendEntries messages, excluding probes and heartbeats."""
         return len(self._inflight)
 
     def may_send_entries(self) -> bool:
+        """Return whether flow control allows another AppendEntries with entries."""
         if self.state is not ProgressState.REPLICATE:
             return self.state is ProgressState.PROBE and not self.waiting
         return (
@@ -116,7 +126,7 @@ class Progress:
         )
 
     def sent(self, last: Index, size_bytes: int) -> None:
-        """Entries up to ``last`` left for the follower."""
+        """Record that entries up to index ``last`` were sent."""
         if self.state is ProgressState.PROBE:
             self.waiting = True
             return
@@ -125,7 +135,7 @@ class Progress:
         self._inflight_bytes += size_bytes
 
     def accepted(self, match: Index) -> bool:
-        """The follower holds everything up to ``match``; true if that is news."""
+        """Record an acknowledgement up to ``match``. Return whether the match index advanced."""
         while self._inflight and self._inflight[0][0] <= match:
             self._inflight_bytes -= self._inflight.popleft()[1]
         self.next = max(self.next, Index(match + 1))
@@ -139,15 +149,15 @@ class Progress:
         return True
 
     def is_stale_rejection(self, rejected: Index) -> bool:
-        """A refusal that says nothing new: delayed, or overtaken by an answer."""
+        """Return whether a rejection of index ``rejected`` is outdated and must be ignored."""
         if self.state is ProgressState.SNAPSHOT:
-            return True  # nothing that could be refused was sent since
+            return True  # Heartbeats in this state cannot be rejected.
         if self.state is ProgressState.PROBE:
             return rejected != self.next - 1
         return rejected <= self.match or rejected >= self.next
 
     def rejected(self, next_index: Index) -> None:
-        """Start over from ``next_index``, one message at a time."""
+        """Return to the Probe state at ``next_index``, but not below the acknowledged entries."""
         self.next = max(Index(self.match + 1), next_index)
         self.state = ProgressState.PROBE
         self.waiting = False
@@ -158,29 +168,33 @@ class Progress:
         self._inflight_bytes = 0
 
     def is_below_acknowledged(self, conflict: EntryId) -> bool:
-        """Whether the follower insists that its log ends before what it acknowledged.
+        """Count a rejection, and return whether the follower has lost acknowledged entries.
 
-        One such refusal may be late; several without an acknowledgement between them
-        say that its disk was lost or replaced.
+        One rejection that puts the end of the follower's log below ``match`` may just be delayed.
+        Several of them without an acknowledgement in between mean that its disk was lost or
+        replaced.
         """
         if not conflict.term and conflict.index <= self.match:
             self._contradictions += 1
         return self._contradictions >= CONTRADICTIONS_MAX
 
     def reset_match(self) -> None:
-        """Nothing that the follower ever acknowledged counts: it gets everything again."""
+        """Discard the follower's acknowledgements, so that it is sent the whole log again."""
         self.match = Index(0)
         self._contradictions = 0
 
-    # --- a snapshot ----------------------------------------------------------------------
+    # --- Snapshots --------------------------------------------------------------------
 
     @property
     def awaits_snapshot(self) -> bool:
-        """It needs one, and none that would do is here."""
+        """Whether the follower needs a snapshot, but no usable one has been assigned to it."""
         return self.state is ProgressState.SNAPSHOT and self.snapshot is None
 
     def send_snapshot(self, snapshot: Snapshot | None) -> None:
-        """From its first byte on; the follower says if it has some already. None: it waits."""
+        """Enter the Snapshot state at offset 0. With None, wait until a snapshot is available.
+
+        If the follower already has part of the snapshot, its first response says so.
+        """
         self.state = ProgressState.SNAPSHOT
         self.snapshot = snapshot
         self.chunk_offset = self.chunk_ticks = 0
@@ -188,27 +202,34 @@ class Progress:
         self._reset_inflight()
 
     def chunk_acknowledged(self, offset: int) -> bool:
-        """The follower has that many of the snapshot; true if it should get the next ones now.
+        """Record that the follower has ``offset`` bytes. Return whether to send the next chunk.
 
-        An answer that brings nothing new counts only after an answer was missing: it may be
-        late, and each chunk that one caused would cause the next. When all bytes are there,
-        the acknowledgement of the last entry is what remains to come.
+        A response that shows no progress is ignored unless the chunk was resent. It may be a
+        delayed duplicate, and each extra chunk would trigger another one. After the last chunk, the
+        leader only waits for the AppendResponse.
         """
-        assert self.snapshot is not None, "asked only while one is being sent"
+        assert self.snapshot is not None, "a snapshot must be in transfer"
         if offset <= self.chunk_offset and not self.is_resent:
             return False
         self.chunk_offset, self.chunk_ticks, self.is_resent = offset, 0, False
         return offset < self.snapshot.size_bytes
 
     def should_resend_chunk(self, timeout_ticks: int) -> bool:
-        """Whether an answer is missing although the follower was heard since."""
+        """Return whether the chunk in flight must be resent, and if so, restart its timer.
+
+        A chunk is resent after ``timeout_ticks``, at the minimum size, provided that the follower
+        has responded to something else in the meantime.
+        """
         if self.chunk_ticks < timeout_ticks or self.silent_ticks >= self.chunk_ticks:
             return False
         self.chunk_ticks, self.is_resent, self.chunk_parts = 0, True, 1
         return True
 
     def adjust_chunk_size(self, took_ticks: int, wanted_ticks: int) -> None:
-        """The next chunk and its answer should take about so long: heartbeats wait behind it."""
+        """Adapt the chunk size so that a round trip takes about ``wanted_ticks``.
+
+        Heartbeats queue behind chunks, so a chunk that is too large could cause an election.
+        """
         if took_ticks <= wanted_ticks:
             self.chunk_parts = min(self.chunk_parts + 1, CHUNK_PARTS_MAX)
         else:

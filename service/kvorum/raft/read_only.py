@@ -1,13 +1,17 @@
-"""A leader proves that it still leads, so that reads need no log entries (§6.4).
+"""Linearizable reads without log entries: the ReadIndex protocol (§6.4).
 
-Any majority that acknowledges a round proves it, and most of the cost of a read is asking. So
-a round asks its *witnesses* alone: those who were the first to confirm an earlier one. With
-every heartbeat, and as soon as they keep a round waiting, everybody is asked, and whoever
-answers first is asked from then on: the nearest are found, and one that falls silent
-holds reads up for some ticks, once.
+The leader records its commit index, and then confirms that it is still the leader with a round of
+heartbeats. Once a majority has acknowledged the round, the reads that arrived before it can be
+served at that index.
 
-A follower that asks for its own reads is a witness of them: it sent the question in this
-term after they had arrived. With three voters that makes a majority.
+Those heartbeats are most of the cost of a read, so there are two optimizations:
+
+* A round contacts only its *witnesses*, the voters that were the first to acknowledge an earlier
+  round. All voters are contacted with each periodic heartbeat, and whenever the witnesses are
+  slow, and the first to respond become the new witnesses. This selects the nearest voters, and a
+  failed witness delays reads only once, by a few ticks.
+* A follower's ReadIndex request counts as its acknowledgement, because it was sent in the leader's
+  term after the reads arrived. With three voters, no round is needed at all.
 """
 
 from kvorum.raft.membership import is_majority
@@ -15,16 +19,20 @@ from kvorum.raft.messages import ReadIndex
 from kvorum.raft.state import ReadRequest, State
 
 WITNESS_TIMEOUT_TICKS = 2
-"""So that at least one whole tick has passed since a round began."""
+"""How long a round waits for its witnesses. Two ticks guarantee that one full tick has passed."""
 
 
-def begin(state: State) -> None:
-    """Open a round for the reads that wait, unless one is out."""
-    if state.has_committed_in_term and state.reads.begin(state.log.commit):
-        confirm(state)  # with a single voter there is nobody to ask
+def start_round(state: State) -> None:
+    """Start a round for the waiting reads, unless one is in progress.
+
+    Reads wait until the leader has committed an entry in its term.
+    """
+    if state.has_committed_in_term and state.reads.start_round(state.log.commit):
+        confirm(state)  # A single voter is a majority by itself.
 
 
 def tick(state: State) -> None:
+    """Fall back to contacting all voters if the witnesses have not confirmed the round in time."""
     reads = state.reads
     if reads.checking:
         reads.waited_ticks += 1
@@ -33,10 +41,10 @@ def tick(state: State) -> None:
 
 
 def confirm(state: State) -> None:
-    """Answer the open round once every majority has acknowledged it.
+    """Complete the current round if a majority of every quorum has acknowledged it.
 
-    To be called whenever somebody acknowledged more, or other majorities count (§4.3): whoever
-    the round still waits for may have left, and no other begins before it ends.
+    This must be called after each new acknowledgement, and also when the quorums change (§4.3). The
+    round may be waiting for a voter that was removed, and it blocks all later rounds.
     """
     reads = state.reads
     if not reads.checking:
@@ -53,7 +61,7 @@ def confirm(state: State) -> None:
 
 
 def on_read_index(state: State, read: ReadIndex) -> None:
-    """A member asks for reads of its own."""
+    """Handle another member's ReadIndex request. It fails if this node is not its leader."""
     request = ReadRequest(read.sender, read.ticket)
     if read.sender not in state.progress:
         state.respond_to_read(request, None)
@@ -64,10 +72,10 @@ def on_read_index(state: State, read: ReadIndex) -> None:
 
 
 def _sender_completes_quorum(state: State, read: ReadIndex) -> bool:
-    """Whether its sender and this node are all that a round could ask for.
+    """Return whether the sender and this leader form a majority of every quorum.
 
-    Both were in this term after the reads had arrived, so no majority had elected a later
-    leader by then, and whatever was committed by then is committed here.
+    Both were in the current term after the reads arrived. No later leader can have been elected by
+    then, so this leader's commit index covers every write that had been committed.
     """
     return read.term == state.term and is_majority(
         state.quorums, lambda voter: voter == read.sender

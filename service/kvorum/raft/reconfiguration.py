@@ -1,7 +1,9 @@
-"""The leader's part in a change of the membership: accept it, complete it, leave (§4.2, §4.3).
+"""Membership changes on the leader (§4.2, §4.3).
 
-One change at a time. A proposal that the cluster could not decide, or that makes no sense,
-is refused with a reason; what was accepted is carried through by whoever leads.
+Only one change is in progress at a time. The leader rejects a change that is invalid or that the
+cluster could not commit at present. A change of voters takes two entries: the joint membership and,
+once that is committed, the final one. If leadership changes in between, the new leader completes
+the change.
 """
 
 from kvorum.raft import transfer
@@ -11,7 +13,7 @@ from kvorum.raft.membership import (
     Membership,
     Promote,
     Replace,
-    begin,
+    apply_change,
     decode_change,
     encode_change,
     encode_membership,
@@ -24,13 +26,14 @@ from kvorum.raft.state import State
 from kvorum.raft.types import EntryId, EntryKind, Index, NodeId
 
 PROMOTE_LAG_MAX = 100
-"""By which a learner may lag when it is promoted: so few arrive within a moment (§4.2.1)."""
+"""The most entries that a learner may lag by when it is promoted (§4.2.1)."""
 
 
 def propose(state: State, data: bytes) -> tuple[EntryId | None, str]:
-    """Append the membership that a change leads to; else reason it is refused.
+    """Append the membership that an encoded change results in.
 
-    Without a reason the change may be proposed again: leadership is new.
+    Returns the entry id, or None and the reason for rejecting the change. An empty reason means
+    that the leader has not committed an entry in its term yet, and the change may be retried.
     """
     if not state.has_committed_in_term:
         return None, ""
@@ -42,9 +45,10 @@ def propose(state: State, data: bytes) -> tuple[EntryId | None, str]:
 
 
 def _validate_change(state: State, change: Change) -> Membership:
+    """Return the membership that ``change`` results in, or raise ``ChangeRejected``."""
     if state.pending_change_index is not None:
-        raise ChangeRejected("a change of the membership is under way; wait until it is complete")
-    membership = begin(state.membership, change, Index(state.log.last_index + 1))
+        raise ChangeRejected("another membership change is in progress; wait until it completes")
+    membership = apply_change(state.membership, change, Index(state.log.last_index + 1))
     if isinstance(change, Promote):
         _require_caught_up(state, change.node)
         _require_introduction(state, change.node)
@@ -55,10 +59,10 @@ def _validate_change(state: State, change: Change) -> Membership:
 
 
 def _require_caught_up(state: State, learner: NodeId) -> None:
-    """A voter that lacks much of the log would hold up every decision that needs it (§4.2.1)."""
+    """Reject the promotion of a lagging learner, which could stall commits as a voter (§4.2.1)."""
     progress = state.progress[learner]
     if not progress.is_active(state.options.election_ticks_max):
-        raise ChangeRejected(f"{learner} does not answer; it can be promoted once it does")
+        raise ChangeRejected(f"{learner} is not responding; start it before promoting it")
     if not _is_caught_up(state, progress):
         raise ChangeRejected(
             f"{learner} has not caught up: it holds the log up to index {progress.match} "
@@ -67,36 +71,37 @@ def _require_caught_up(state: State, learner: NodeId) -> None:
 
 
 def _is_caught_up(state: State, progress: Progress) -> bool:
-    """It lacks few entries, and they are all here: a snapshot would take much longer."""
+    """Return whether a follower lacks only a few entries, and does not need a snapshot."""
     return progress.match >= state.log.base.index and progress.lag <= PROMOTE_LAG_MAX
 
 
 def _require_introduction(state: State, learner: NodeId) -> None:
-    """A vote is a promise that only a disk remembers (§3.8), so it must be known which one.
+    """Reject the promotion of a learner whose data directory is not recorded in the log yet.
 
-    An empty data directory may take the id of a learner; of a voter it would forget the votes.
+    Until it is recorded, an empty data directory can take over the member's id. That is harmless
+    for a learner, but a voter would forget its votes (§3.8).
     """
     if not state.is_introduced(learner):
         raise ChangeRejected(
-            f"{learner} has not introduced itself yet; it does so as soon as it runs and reaches "
-            "the leader"
+            f"{learner} has not introduced itself yet; try again once it is running and "
+            "connected to the leader"
         )
 
 
 def _require_inactive(state: State, node: NodeId) -> None:
-    """Whoever answers has its disk."""
+    """Reject the replacement of a member that may be running, and thus still has its disk."""
     progress, timeout = state.progress.get(node), state.options.election_ticks_max
     if progress is None or progress.is_active(timeout):
-        raise ChangeRejected(f"{node} is running: it has not lost its disk")
+        raise ChangeRejected(f"{node} is running; only a member that lost its disk can be replaced")
     if progress.silent_ticks < timeout:
         raise ChangeRejected(f"{node} may be running; try again in a moment")
 
 
 def _require_majorities(state: State, membership: Membership) -> None:
-    """A change that cannot be decided would stand in the way of everything behind it.
+    """Reject a change that the cluster could not commit promptly.
 
-    One that needs voters which lack much of the log would, too, until they have caught up. If
-    decisions wait for as many of them already, the change does no harm.
+    An uncommitted membership blocks all later entries. A majority of each quorum must therefore be
+    active, and the new quorum must not depend on more lagging voters than the current one does.
     """
     timeout = state.options.election_ticks_max
 
@@ -106,7 +111,7 @@ def _require_majorities(state: State, membership: Membership) -> None:
     def is_ready(node: NodeId) -> bool:
         return is_active(node) and _is_caught_up(state, state.progress[node])
 
-    quorums = quorums_of(membership, state.node)  # the incoming one, then the present one
+    quorums = quorums_of(membership, state.node)  # the incoming quorum, then the current one
     awaited = [
         each.needed - each.includes_self - sum(map(is_ready, each.others)) for each in quorums
     ]
@@ -114,20 +119,23 @@ def _require_majorities(state: State, membership: Membership) -> None:
         voters = dict.fromkeys(voter for voters in membership.majorities for voter in voters)
         missing = [v for v in voters if v != state.node and not is_ready(v)]
         what = (
-            "does not answer or has not caught up"
+            "is not responding or has not caught up"
             if len(missing) == 1
-            else "do not answer or have not caught up"
+            else "are not responding or have not caught up"
         )
         raise ChangeRejected(
-            f"no majority could decide this change now: {', '.join(missing)} {what}"
+            f"no majority is available to commit this change: {', '.join(missing)} {what}"
         )
 
 
-# --- carrying it through ---------------------------------------------------------------
+# --- Completing a change --------------------------------------------------------------
 
 
 def proceed(state: State) -> None:
-    """The commit index moved: the next step of a change may be due."""
+    """Take the next step after a membership has committed.
+
+    The leader leaves joint consensus (§4.3), or prepares to resign if it is no longer a voter.
+    """
     if state.pending_change_index is not None:
         return
     if state.membership.is_joint:
@@ -140,15 +148,18 @@ def proceed(state: State) -> None:
 
 
 def resign(state: State) -> None:
-    """Our removal is decided, and everyone has been told: somebody else leads now (§4.2.2)."""
+    """Step down after this leader's removal has committed, and name a successor (§4.2.2).
+
+    The caller must first send the commit index to the followers.
+    """
     successor = transfer.best_successor(state)
     if successor is not None:
         transfer.send_timeout_now(state, successor)
-    state.become_follower(state.term, None, "it is no voter any more")
+    state.become_follower(state.term, None, "it is no longer a voter")
 
 
 def promote_heirs(state: State) -> None:
-    """Learners that took the place of a voter vote as soon as they are known and caught up."""
+    """Promote the learners that replace lost voters, once they are introduced and caught up."""
     if state.transfer is not None or state.is_resigning:
         return
     for heir in state.membership.heirs:

@@ -1,8 +1,14 @@
-"""The leader's work: append, pipeline, commit, stay heard (§3.5, §3.6, §6.2).
+"""Log replication: the leader's and the follower's side of AppendEntries (§3.5, §3.6).
 
-Nothing is sent while messages are being handled. ``flush`` runs once per
-``ready()`` and gives each follower at most what it needs: all new entries, the
-commit index and the read round (:mod:`kvorum.raft.read_only`) together.
+The leader sends no entries while it handles proposals and responses. It only updates its log and
+each follower's ``Progress``. ``flush`` then runs once per ``Core.ready``, and combines the new
+entries, the commit index and the ReadIndex round into as few messages as possible (§10.2.2).
+
+A follower acknowledges entries only once they are durable (§3.8). The leader commits an entry of
+its own term when a majority stores it, which also commits all earlier entries (§3.6.2).
+
+A follower that is too far behind installs a snapshot instead, at the end of this module. The
+leader's side of that is in :mod:`kvorum.raft.compaction`.
 """
 
 from kvorum.raft import compaction, read_only, reconfiguration, transfer
@@ -12,14 +18,15 @@ from kvorum.raft.progress import Progress, ProgressState
 from kvorum.raft.state import ReadQueue, State
 from kvorum.raft.types import ORIGIN, Entry, EntryId, EntryKind, Index, NodeId, Role
 
-# --- replication
-
 SMALL_ENTRY_FRACTION = 512
-"""An entry is small if so many of them fit into what may wait."""
+"""An entry is small if this many of its size fit into ``uncommitted_bytes_max``."""
+
+
+# --- Leader: proposals and timers ------------------------------------------------------
 
 
 def become_leader(state: State) -> None:
-    """Won: begin the term with a no-op, which lets older entries commit (§3.6.2)."""
+    """Become the leader, and append a no-op so that entries of earlier terms commit (§3.6.2)."""
     state.role = Role.LEADER
     state.leader = state.node
     state.votes, state.earlier_votes = {}, {}
@@ -32,12 +39,14 @@ def become_leader(state: State) -> None:
 
 
 def propose(state: State, data: bytes, kind: EntryKind) -> tuple[EntryId | None, str]:
-    """Append an entry, or the membership that a change leads to; else None, and perhaps reason.
+    """Append a proposal to the leader's log. Return its entry id or None, and a rejection reason.
 
-    Nothing is taken while leadership is handed over, or while too much waits for a majority or for
-    our own disk: a majority of others decides without that, and needs it as soon as one of them is
-    lost. Small entries are taken for longer: whoever renews leases is not to lose them because
-    others write much.
+    ``(None, "")`` means that the proposal may be retried. That happens during a leadership transfer
+    (§3.10), and while too many bytes are uncommitted or not yet on the leader's disk. The leader's
+    disk counts even if the followers commit without it, because it is needed as soon as one of them
+    fails.
+
+    The limit is doubled for small entries, so that large writes cannot starve lease renewals.
     """
     if state.transfer is not None or state.is_resigning:
         return None, ""
@@ -53,7 +62,11 @@ def propose(state: State, data: bytes, kind: EntryKind) -> tuple[EntryId | None,
 
 
 def tick(state: State) -> None:
-    """Heartbeats at their interval; timeout with those who do not answer."""
+    """Advance the leader's timers by one tick.
+
+    This schedules heartbeats, times out reads, snapshot chunks and transfers, and steps down if no
+    quorum has responded for an election timeout (CheckQuorum, §6.2).
+    """
     state.heartbeat_elapsed += 1
     if state.heartbeat_elapsed >= state.options.heartbeat_ticks:
         state.heartbeat_elapsed = 0
@@ -81,12 +94,12 @@ def tick(state: State) -> None:
             state.become_follower(state.term, None, "a majority is silent (CheckQuorum)")
 
 
-# --- sending -------------------------------------------------------------------------
+# --- Leader: sending ------------------------------------------------------------------
 
 
 def flush(state: State) -> None:
-    """Send every follower what is new for it, or a heartbeat if one is due."""
-    read_only.begin(state)
+    """Send each follower its new entries, or a heartbeat if one is due."""
+    read_only.start_round(state)
     for peer, progress in state.progress.items():
         _flush_peer(state, peer, progress)
     if state.departing:
@@ -98,6 +111,7 @@ def flush(state: State) -> None:
 
 
 def _flush_peer(state: State, peer: NodeId, progress: Progress) -> None:
+    """Send one follower as much as flow control allows, or start sending it a snapshot."""
     log = state.log
     if progress.next <= log.base.index:
         compaction.ensure_snapshot(state, peer, progress)
@@ -112,7 +126,7 @@ def _flush_peer(state: State, peer: NodeId, progress: Progress) -> None:
 
 
 def _notify_removed(state: State) -> None:
-    """Members that were removed hear it from us once: we do not answer them any more."""
+    """Send removed members one last message, so that they learn that their removal committed."""
     for peer, progress in state.departing.items():
         if progress.next > state.log.base.index:
             _flush_peer(state, peer, progress)
@@ -139,9 +153,10 @@ def _send_append(
 
 
 def _prev_entry(state: State, progress: Progress) -> EntryId:
-    """What precedes the next entry; with a snapshot under way, what every log begins with.
+    """Return the ``prev`` field of the next AppendEntries to a follower.
 
-    That makes a heartbeat which any follower accepts, and learns nothing new from.
+    During a snapshot transfer this is ``ORIGIN``, which makes a heartbeat that every follower
+    accepts and that changes nothing in its log.
     """
     if progress.state is ProgressState.SNAPSHOT:
         return ORIGIN
@@ -152,12 +167,11 @@ def _prev_entry(state: State, progress: Progress) -> EntryId:
 
 
 def broadcast_commit(state: State) -> None:
-    """Tell those who have not heard it yet how far the log is committed.
+    """Schedule a heartbeat for each follower that has not been sent the current commit index.
 
-    Followers learn it from the next append for free, and at once if a client of
-    theirs waits for it; the others need not hear of every commit in a message of
-    its own, only soon. While something is undecided this is left alone: either more
-    is appended, which brings it along, or the next heartbeat does.
+    Commits do not normally get a message of their own. The next AppendEntries carries the index,
+    and only a follower with a waiting client is notified immediately. This function covers the
+    remaining case, and is called on a tick when the whole log is committed.
     """
     for progress in state.progress.values():
         if progress.state is ProgressState.REPLICATE and progress.commit_sent < state.log.commit:
@@ -165,23 +179,24 @@ def broadcast_commit(state: State) -> None:
 
 
 def heartbeat(state: State) -> None:
-    """Every follower hears from us now, even if there is nothing to say (§3.4).
+    """Schedule a heartbeat for every follower (§3.4).
 
-    To one that is probed, a heartbeat is a probe without entries: should the first one be lost,
-    its answer serves as well, and a dead node costs no bytes.
+    In the Probe state, a heartbeat acts as a probe without entries. It recovers from a lost probe
+    without resending entries to a node that may be down.
     """
     state.reads.witnesses = None
     for progress in state.progress.values():
         progress.due = True
 
 
-# --- hearing back --------------------------------------------------------------------
+# --- Leader: responses and commitment -------------------------------------------------
 
 
 def on_append_response(state: State, response: AppendResponse) -> None:
+    """Handle a follower's response. This node must be the leader of the response's term."""
     progress = state.progress[response.sender]
     if response.match > state.log.last_index or response.round > state.reads.round:
-        return  # acknowledges what this leader never sent
+        return  # It acknowledges something that this leader never sent.
     progress.mark_active()
     if response.round > progress.round_acked:
         progress.round_acked = response.round
@@ -194,7 +209,7 @@ def on_append_response(state: State, response: AppendResponse) -> None:
 
 def _on_accepted(state: State, progress: Progress, match: Index) -> None:
     if progress.state is ProgressState.SNAPSHOT and match < state.log.base.index:
-        return  # it still needs what is gone
+        return  # The follower still needs the snapshot.
     if progress.accepted(match) and match > state.log.commit:
         advance_commit(state)
 
@@ -202,6 +217,7 @@ def _on_accepted(state: State, progress: Progress, match: Index) -> None:
 def _on_rejected(
     state: State, progress: Progress, response: AppendResponse, conflict: EntryId
 ) -> None:
+    """Move a follower's next index back to where its log may match, and probe there (§3.5)."""
     if progress.is_below_acknowledged(conflict):
         state.emit(
             EventKind.LOST_ENTRIES,
@@ -215,7 +231,10 @@ def _on_rejected(
 
 
 def advance_commit(state: State) -> None:
-    """Commit what every majority stores, if it is of our own term (§3.6.2, Figure 3.7)."""
+    """Commit the highest entry that every quorum stores, if it is of the current term.
+
+    Entries of earlier terms must not be committed by counting replicas (§3.6.2, Figure 3.7).
+    """
     log = state.log
     index = _quorum_match(state, state.quorums[0])
     for quorum in state.quorums[1:]:
@@ -224,11 +243,14 @@ def advance_commit(state: State) -> None:
         state.commit_to(index)
         if state.membership.is_joint or not state.quorums[0].includes_self:
             reconfiguration.proceed(state)
-            read_only.confirm(state)  # with fewer voters enough may have answered already
+            read_only.confirm(state)  # The remaining voters may have confirmed it already.
 
 
 def _quorum_match(state: State, quorum: Quorum) -> Index:
-    """What its majority stores. Our own disk counts up to ``stable``, not to the log's end."""
+    """Return the highest index that a majority of ``quorum`` has on disk.
+
+    The leader counts its own log only up to ``stable`` (§10.2.1).
+    """
     progress = state.progress
     match = [progress[voter].match for voter in quorum.others]
     if quorum.includes_self:
@@ -237,7 +259,7 @@ def _quorum_match(state: State, quorum: Quorum) -> Index:
 
 
 def is_quorum_active(state: State) -> bool:
-    """Has every majority been heard since the last call (§6.2)?"""
+    """Return whether a majority of every quorum has responded since the last call (§6.2)."""
     progress = state.progress
     is_active = is_majority(state.quorums, lambda voter: progress[voter].recent_active)
     for one in progress.values():
@@ -245,12 +267,11 @@ def is_quorum_active(state: State) -> bool:
     return is_active
 
 
-# --- following:
-# The follower's work: make the log agree with the leader's (§3.5), or begin it anew (§5.3).
+# --- Follower: AppendEntries ----------------------------------------------------------
 
 
 def on_append_entries(state: State, append: AppendEntries) -> None:
-    """Entries or a heartbeat from the leader of our term."""
+    """Handle entries or a heartbeat from the leader of the current term (§3.5)."""
     state.election_elapsed = 0
     state.leader_commit = append.commit
     log = state.log
@@ -258,7 +279,7 @@ def on_append_entries(state: State, append: AppendEntries) -> None:
     if not skip and not log.contains(append.prev):
         _reject_append(state, append)
         return
-    # What a snapshot here covers is committed, hence the same in the leader's log.
+    # Skip the entries that are compacted here. They are committed, so they match the leader's.
     prev, entries = Index(append.prev.index + skip), append.entries[skip:]
     removed = state.splice_entries(prev, entries)
     if removed is not None:
@@ -270,10 +291,10 @@ def on_append_entries(state: State, append: AppendEntries) -> None:
 
 
 def _acknowledge(state: State, leader: NodeId, match: Index, read_round: int = 0) -> None:
-    """Acknowledge what is durable.
+    """Acknowledge the log up to ``match``, as soon as that much is durable (§3.8).
 
-    A heartbeat is answered at once with what the disk holds already; entries are
-    acknowledged after the sync that stores them (§3.8).
+    For a heartbeat the caller passes an index that is already stable, so that the response does not
+    wait for a write in progress.
     """
     response = AppendResponse(
         to=leader, sender=state.node, term=state.term, success=True, match=match, round=read_round
@@ -286,14 +307,15 @@ def _acknowledge(state: State, leader: NodeId, match: Index, read_round: int = 0
 
 
 def _reject_append(state: State, append: AppendEntries) -> None:
-    """The log does not hold ``prev``: say where the leader should look next (§3.5)."""
+    """Reject entries that fail the consistency check, with a hint where to retry (§3.5)."""
     conflict = state.log.conflict_at(append.prev)
     state.emit(
         EventKind.REFUSE_APPEND,
         append.sender,
         f"no {append.prev.term}/{append.prev.index}: try {conflict.term}/{conflict.index}",
     )
-    # A rejection promises nothing but the term. Behind a slow sync it would look like silence.
+    # A rejection depends only on the term. If it waited for a slow write, the leader would take
+    # this node for dead.
     send = state.send if state.durable.term == state.term else state.send_after_sync
     send(
         AppendResponse(
@@ -309,10 +331,10 @@ def _reject_append(state: State, append: AppendEntries) -> None:
 
 
 def reject_stale_leader(state: State, message: AppendEntries | InstallSnapshot) -> None:
-    """Refuse whoever does not lead our term: mostly the leader of an earlier one.
+    """Reject a message from a node that is not the leader of the current term.
 
-    With pre-vote a node that is ahead in term cannot depose it by campaigning, so
-    it must learn from the answer that its time is over (§9.6).
+    The sender is usually the leader of an earlier term. With Pre-Vote, a node with a higher term
+    cannot depose it by campaigning, so it must learn the new term from this response (§9.6).
     """
     state.emit(EventKind.REFUSE_APPEND, message.sender, f"it does not lead term {state.term}")
     state.send_after_sync(
@@ -326,11 +348,11 @@ def reject_stale_leader(state: State, message: AppendEntries | InstallSnapshot) 
     )
 
 
-# --- snapshots -----------------------------------------------------------------------
+# --- Follower: InstallSnapshot --------------------------------------------------------
 
 
 def on_install_snapshot(state: State, message: InstallSnapshot) -> None:
-    """A chunk from the leader of our term, for whoever collects it here (§5.3)."""
+    """Pass a snapshot chunk to the driver, unless the log already covers the snapshot (§5.1)."""
     state.election_elapsed = 0
     if _is_covered(state, message.snapshot):
         _acknowledge(state, message.sender, message.snapshot.last.index)
@@ -339,11 +361,10 @@ def on_install_snapshot(state: State, message: InstallSnapshot) -> None:
 
 
 def install(state: State, snapshot: Snapshot) -> bool:
-    """The state of ``snapshot`` was loaded: the log begins anew behind it (Figure 5.3).
+    """Restart the log after a snapshot that the driver has loaded (Figure 5.3).
 
-    False if the log has come as far by itself: then the loaded state is not needed. What
-    the disk's log holds remains void until a save with ``base`` is durable; the
-    acknowledgement waits for that.
+    Returns False, without installing it, if the log has reached the snapshot in the meantime. The
+    acknowledgement waits until a save with the new ``base`` has replaced the log on disk.
     """
     if _is_covered(state, snapshot):
         return False
@@ -355,7 +376,10 @@ def install(state: State, snapshot: Snapshot) -> bool:
 
 
 def _is_covered(state: State, snapshot: Snapshot) -> bool:
-    """Whether the log leads there by itself; what a snapshot covers is committed (§5.3)."""
+    """Return whether the log already reaches the snapshot's last entry, and if so, commit it.
+
+    This is safe because a snapshot only contains committed entries (§5.1).
+    """
     last = snapshot.last
     if last.index > state.log.commit and state.log.contains(last):
         state.commit_to(last.index)

@@ -1,4 +1,8 @@
-"""The one mutable state of a member, and the outboxes that ``ready()`` empties."""
+"""The mutable state of one Raft member, and the transitions that several rules share.
+
+The rules themselves are functions in the other modules. They modify a ``State`` and queue their
+output in its outboxes, which ``Core.ready`` drains.
+"""
 
 from collections.abc import Sequence
 
@@ -41,42 +45,42 @@ from kvorum.raft.types import (
     Ticket,
 )
 
-# --- read_queue:
-# Linearizable reads without log entries: the leader's queue of read batches (§6.4).
-#
-# All reads that arrive while a round of leadership checks is out form the next
-# batch. A round's number is never used twice in a term, so a late answer to an
-# earlier round can never vouch for a later read.
-
 
 class ReadRequest(Struct, frozen=True, gc=False):
-    """A read waiting at the leader; ``origin`` is the node that asked."""
+    """A ReadIndex request that waits on the leader. ``origin`` is the node that serves the read."""
 
     origin: NodeId
     ticket: Ticket
 
 
 class ReadQueue:
+    """The leader's pending ReadIndex requests, batched into confirmation rounds (§6.4).
+
+    At most one round is in progress. Requests that arrive during it form the next batch. Round
+    numbers are never reused within a term, so a late response to an earlier round cannot confirm a
+    later read.
+    """
+
     def __init__(self) -> None:
         self.round = 0
         self._forming: list[ReadRequest] = []
         self._checking: list[ReadRequest] = []
         self._index = Index(0)
-        self.waited_ticks = 0  # that the open round has waited for
-        self.witnesses: frozenset[NodeId] | None = None  # whom a round asks; None: everybody
+        self.waited_ticks = 0  # the age of the current round
+        self.witnesses: frozenset[NodeId] | None = None  # the peers to contact; None means all
 
     def asks(self, peer: NodeId) -> bool:
-        """Whether a round needs a message to ``peer`` for its own sake."""
+        """Return whether a new round requires a heartbeat to ``peer``."""
         return self.witnesses is None or peer in self.witnesses
 
     def add(self, request: ReadRequest) -> None:
         self._forming.append(request)
 
-    def begin(self, commit: Index) -> bool:
-        """Open a round for the waiting reads, unless one is out; true if opened.
+    def start_round(self, commit: Index) -> bool:
+        """Start a round if requests are waiting and none is in progress. Return whether it started.
 
-        ``commit`` is the leader's commit index now, after the reads arrived and
-        after an entry of its own term committed.
+        ``commit`` becomes the read index of the batch. It must be the leader's current commit
+        index, and the leader must have committed an entry in its term.
         """
         if self._checking or not self._forming:
             return False
@@ -88,25 +92,23 @@ class ReadQueue:
 
     @property
     def checking(self) -> bool:
+        """Whether a round is in progress."""
         return bool(self._checking)
 
     def confirm(self) -> tuple[Index, Sequence[ReadRequest]]:
-        """A majority answered the open round: its reads are safe at the index."""
+        """End the round after a quorum acknowledged it. Return its read index and requests."""
         confirmed, self._checking = self._checking, []
         return self._index, confirmed
 
     def drop(self) -> Sequence[ReadRequest]:
-        """Leadership ended: every waiting read must be asked again elsewhere."""
+        """Remove and return all requests. The leader fails them when it steps down."""
         dropped = self._checking + self._forming
         self._checking, self._forming = [], []
         return dropped
 
 
-# --- state
-
-
 class Transfer(Struct):
-    """A leader's attempt to hand over (§3.10), and how old it is in ticks."""
+    """A leadership transfer in progress (§3.10). Times are in ticks since it started."""
 
     target: NodeId
     elapsed: int = 0
@@ -115,7 +117,7 @@ class Transfer(Struct):
 
 
 class State:
-    """Plain data with a few transitions; the rules are in the modules above it."""
+    """All persistent and volatile state of a member (Figure 3.1), and its pending output."""
 
     def __init__(
         self,
@@ -131,39 +133,40 @@ class State:
         self.options = options
         self.is_introduced = is_introduced
         self.log = RaftLog(entries, hard_state.commit, base)
-        self.snapshot: Snapshot | None = None  # the newest one here: followers may get it
-        self.has_lost_snapshot = False  # it was withdrawn, and no other has come since
-        self.restarted = base.index  # where the log began at the start, or when one was installed
-        self.rebase: EntryId | None = None  # installed, but the disk's log does not say so yet
+        self.snapshot: Snapshot | None = None  # the latest one that can be sent to followers
+        self.has_lost_snapshot = False  # it was withdrawn and has not been replaced
+        self.restarted = base.index  # the log's base at startup or after the last install
+        self.rebase: EntryId | None = None  # a new base that is not on disk yet
         self.role = Role.FOLLOWER
-        # A snapshot reaches the disk before the log notes the term that it came in.
+        # An installed snapshot becomes durable before its term is written to the log, so after a
+        # crash the snapshot's term may be the higher one.
         self.term = max(hard_state.term, base.term)
         self.vote = hard_state.vote if self.term == hard_state.term else None
         self.leader: NodeId | None = None
-        self.leader_commit = Index(0)  # what it said it had committed; ours may lag behind
-        self.durable = hard_state  # term and vote that the disk holds
+        self.leader_commit = Index(0)  # the leader's commit index, which may exceed ours
+        self.durable = hard_state  # the term and vote on disk
 
-        self.is_eligible = True  # whether the node is fit to lead
-        self.election_elapsed = 0  # ticks since a leader was heard, or a campaign began
+        self.is_eligible = True  # may campaign and lead
+        self.election_elapsed = 0  # ticks since the last leader message or timer restart
         self.heartbeat_elapsed = 0
         self.lag_check_elapsed = 0  # a leader measures lag every half election timeout
         self._random_ticks = random_ticks
         self._startup_ticks = (
             options.heartbeat_ticks if options.has_run else 0
-        )  # see the timer's restart
+        )  # see restart_election_timer()
         self.delays = Delays()
         self.is_contested = False  # the timer is waiting for the outcome of an election
         self.has_deferred = False  # to another node's pre-vote, in this term
         self.election_timeout = 0
         self.restart_election_timer()
 
-        self.votes: dict[NodeId, bool] = {}  # answers to the running campaign
-        self.earlier_votes: dict[NodeId, bool] = {}  # a pre-candidate's real votes of this term
+        self.votes: dict[NodeId, bool] = {}  # responses in the current campaign
+        self.earlier_votes: dict[NodeId, bool] = {}  # real votes of a campaign that timed out
         self.progress: dict[NodeId, Progress] = {}  # empty unless leader
-        self.departing: dict[NodeId, Progress] = {}  # they hear once more that they left
+        self.departing: dict[NodeId, Progress] = {}  # removed members that get one last message
         self.transfer: Transfer | None = None
-        self.failed_successors: set[NodeId] = set()  # in this term they did not take over
-        self.is_resigning = False  # a leader that its own change of the membership removed
+        self.failed_successors: set[NodeId] = set()  # targets of failed transfers in this term
+        self.is_resigning = False  # this leader's own removal is committed
         self.reads = ReadQueue()
 
         self.messages: list[Message] = []
@@ -183,10 +186,12 @@ class State:
     def node(self) -> NodeId:
         return self.options.node
 
-    # --- log ---
+    # --- Log --------------------------------------------------------------------------
+    # The membership is derived from the log (§4.1), so the rules must change the log's entries and
+    # commit index through the following methods.
 
     def append_entry(self, kind: EntryKind, data: bytes) -> EntryId:
-        """A leader puts one entry at the end of its log; ``flush`` sends it."""
+        """Append a new entry to the leader's log. ``replication.flush`` sends it later."""
         entry = Entry(self.term, Index(self.log.last_index + 1), kind, data)
         self.log.append(entry)
         if kind is EntryKind.MEMBERSHIP:
@@ -194,9 +199,10 @@ class State:
         return entry.id
 
     def splice_entries(self, prev: Index, entries: Sequence[Entry]) -> Index | None:
-        """A follower takes its leader's entries; see ``RaftLog.splice``.
+        """Add the leader's entries to a follower's log, as ``RaftLog.splice`` does.
 
-        ``ValueError`` for a membership that this release cannot read.
+        If a membership entry is truncated, the previous membership applies again (§4.1). Raises
+        ``ValueError`` if this release cannot read a new membership.
         """
         removed = self.log.splice(prev, entries)
         if removed is not None and self.memberships.latest_index >= removed:
@@ -218,19 +224,19 @@ class State:
             self.emit(EventKind.MEMBERSHIP, reason=f"since {index}: {self.membership.describe()}")
 
     def commit_to(self, index: Index) -> None:
-        """Everything up to ``index`` is decided; so is, maybe, another membership."""
+        """Set the commit index, and handle any membership change that it commits."""
         self.log.commit = index
         if self.pending_change_index is not None and self.pending_change_index <= index:
             self.on_membership_committed()
 
     def compact_log(self, index: Index) -> None:
-        """Entries up to ``index`` leave memory."""
+        """Drop the entries up to ``index`` from memory, unless they are already compacted."""
         if index > self.log.base.index:
             self.log.compact(index)
             self.memberships.compact(index)
 
     def restart_log(self, snapshot: Snapshot) -> None:
-        """The log begins anew behind a snapshot whose state was loaded."""
+        """Replace the log and the membership with those of an installed snapshot."""
         self.log.restart(snapshot.last)
         self.rebase = snapshot.last
         self.restarted = snapshot.last.index
@@ -240,45 +246,44 @@ class State:
         self._change_membership()
         self.on_membership_committed()
 
-    # --- membership ----------------------------------------------------------------------
+    # --- Membership -------------------------------------------------------------------
 
     def use_latest_membership(self) -> None:
-        """The latest in the log is in force, decided or not (§4.1)."""
+        """Switch to the latest membership in the log, whether or not it is committed (§4.1)."""
         membership, node = self.memberships.latest, self.node
         self.membership = membership
         self.peers = membership.peers_of(node)
         self.voting_peers = tuple(peer for peer in self.peers if membership.is_voter(peer))
         self.quorums = quorums_of(membership, node)
+        # The index of the first uncommitted membership entry, or None.
         self.pending_change_index = self.memberships.after(self.log.commit)
         if self.role is Role.LEADER:
             self.refresh_progress()
 
     def on_membership_committed(self) -> None:
-        """The commit index passed an entry that changes the membership."""
+        """Handle a newly committed membership, which may have removed this node or a follower."""
         commit = self.log.commit
         self.pending_change_index = self.memberships.after(commit)
-        decided = self.memberships.at(commit)
-        was_here = decided != EMPTY_MEMBERSHIP and added_at_index(self.node) <= commit
-        if was_here and self.node not in decided.members and not self.is_removed:
+        committed = self.memberships.at(commit)
+        had_joined = committed != EMPTY_MEMBERSHIP and added_at_index(self.node) <= commit
+        if had_joined and self.node not in committed.members and not self.is_removed:
             self.is_removed = True
-            self.emit(EventKind.REMOVED, reason="it is no member of its cluster any more")
+            self.emit(EventKind.REMOVED, reason="it is no longer a member of the cluster")
         if self.role is Role.LEADER:
             self.refresh_progress()
 
     def may_campaign(self) -> bool:
-        """Only a voter that is fit to lead.
+        """Return whether this node is an eligible voter, and may therefore start an election.
 
-        One that is leaving still may until that is decided: perhaps nobody else who could
-        complete the change has as much of the log (§4.2.2).
+        A voter that is being removed may campaign until its removal is committed, because it may be
+        the only node whose log is recent enough to complete the change (§4.2.2).
         """
         if not self.is_eligible:
             return False
         return any(m.is_voter(self.node) for m in self.memberships.since(self.log.commit))
 
-    # --- followers -----------------------------------------------------------------------
-
     def refresh_progress(self) -> None:
-        """A leader follows up all members, and those leaving until that is decided."""
+        """Track the progress of every peer, including those whose removal is uncommitted."""
         known = self.memberships.since(self.log.commit)
         members = dict.fromkeys(m for one in reversed(known) for m in one.peers_of(self.node))
         before = self.progress
@@ -294,20 +299,20 @@ class State:
             inflight_bytes_max=self.options.inflight_bytes_max,
         )
 
-    # --- outboxes --------------------------------------------------------------------
+    # --- Output -----------------------------------------------------------------------
 
     def send(self, message: Message) -> None:
-        """For messages that promise nothing about this node's disk."""
+        """Queue a message that does not depend on unsaved state, and can be sent immediately."""
         self.messages.append(message)
 
     def send_after_sync(self, message: Message) -> None:
-        """For messages that promise what ``term``, ``vote`` and the log are now (§3.8)."""
+        """Queue a message that must wait until the term, vote and log are durable (§3.8)."""
         if isinstance(message, AppendResponse) and message.success:
             self._supersede_acknowledgement(message)
         self.messages_after_sync.append(message)
 
     def _supersede_acknowledgement(self, message: AppendResponse) -> None:
-        """One acknowledgement covers the earlier ones that wait for the same sync."""
+        """Drop the last queued acknowledgement if ``message`` makes it redundant."""
         if not self.messages_after_sync:
             return
         earlier = self.messages_after_sync[-1]
@@ -329,15 +334,16 @@ class State:
         *,
         is_transfer: bool = False,
     ) -> None:
+        """Queue an event for the driver to log."""
         self.events.append(Event(kind, self.term, node, reason, is_transfer))
 
     def take_messages(self) -> Sequence[Message]:
-        """Those that may leave at once, before ``ready()`` puts the rest together."""
+        """Remove and return the messages that can be sent now, without building a ``Ready``."""
         messages, self.messages = self.messages, []
         return messages
 
     def clear_outboxes(self) -> None:
-        """``ready()`` took what they held."""
+        """Clear the output that was copied into a ``Ready``."""
         self.messages.clear()
         self.receipts.clear()
         self.read_states.clear()
@@ -345,15 +351,17 @@ class State:
         self.chunks.clear()
         self.chunks_wanted.clear()
 
-    # --- roles -----------------------------------------------------------------------
+    # --- Election timer and roles -----------------------------------------------------
 
     def restart_election_timer(self, *, is_contested: bool = False) -> None:
-        """A fresh random timeout each time, so that split votes resolve (§3.4).
+        """Restart the timer with a new random timeout, which resolves split votes (§3.4).
 
-        A node that ran before may have been started with all others, and then nobody leads. So its
-        first timeout is about one heartbeat long, the next one two, and so on up to a whole one:
-        pre-votes see to it that haste disturbs no leader (§9.6). It ends when the contest is on:
-        somebody leads, or real votes are on their way.
+        ``is_contested`` means that the timer now waits for the outcome of an election.
+
+        After a restart the whole cluster may be without a leader, so the first timeout is only
+        about one heartbeat interval, and doubles until it reaches the configured value. Pre-Vote
+        keeps these early campaigns from disrupting a leader (§9.6). The short timeouts end once
+        there is a leader or a real election.
         """
         low, high = self.options.election_ticks_min, self.options.election_ticks_max
         if is_contested or self._startup_ticks >= low:
@@ -390,11 +398,11 @@ class State:
         return (self.term, self.vote) != (self.durable.term, self.durable.vote)
 
     def shorten_election_timeout(self) -> None:
-        """Votes were split: if nobody leads soon, run again before a whole timeout is over.
+        """Shorten the timeout after a split vote, so that the next election starts sooner.
 
-        At random again (§3.4), and not before those votes that can still decide had the time to
-        come: about as long as it took this candidate to vote for itself and hear of another.
-        Then pre-votes see to it that haste disturbs no leader (§9.6).
+        The new timeout is random again (§3.4). It leaves time for outstanding votes, estimated from
+        how long this candidate took to persist its vote and learn of a rival. If a leader is
+        elected meanwhile, Pre-Vote keeps the early campaign from disrupting it (§9.6).
         """
         if self.delays.election_ticks:
             return
@@ -403,7 +411,7 @@ class State:
         self.election_timeout = min(self.election_timeout, self.election_elapsed + wait)
 
     def become_follower(self, term: Term, leader: NodeId | None, reason: str) -> None:
-        """Follow ``leader`` (if known) in ``term``; whatever this node led is over."""
+        """Become a follower in ``term``, stepping down if necessary. ``leader`` may be unknown."""
         assert term >= self.term, "terms never go back"
         if self.role is Role.LEADER:
             self._clear_leadership(reason)
@@ -416,7 +424,7 @@ class State:
         self.follow(leader)
 
     def follow(self, leader: NodeId | None) -> None:
-        """Note who leads this term; tell it once."""
+        """Record the leader of the current term, and emit an event if it is new."""
         if leader is not None and leader != self.leader:
             self.emit(EventKind.FOLLOW, leader)
             if self._startup_ticks:
@@ -434,15 +442,19 @@ class State:
         for request in self.reads.drop():
             self.respond_to_read(request, None)
 
-    # --- reads -----------------------------------------------------------------------
+    # --- Reads ------------------------------------------------------------------------
 
     @property
     def has_committed_in_term(self) -> bool:
-        """An entry of its own term is committed: only then a leader knows what is (§4.1, §6.4)."""
+        """Whether an entry of the current term is committed.
+
+        Until then, a new leader's commit index may be too low. It must neither serve reads (§6.4)
+        nor change the membership (§4.1).
+        """
         return self.log.term_at(self.log.commit) == self.term
 
     def respond_to_read(self, request: ReadRequest, index: Index | None) -> None:
-        """Tell whoever asked: safe at ``index``, or (None) ask again."""
+        """Return the read index to the node that requested it. None tells that node to retry."""
         if request.origin == self.node:
             self.read_states.append(ReadState(request.ticket, index))
             return

@@ -1,7 +1,8 @@
-"""Handing leadership over without waiting for a timeout (§3.10).
+"""Leadership transfer (§3.10).
 
-The leader stops to take proposals, brings the target's log up to its own, and tells it
-to campaign at once. If that does not succeed within an election timeout, it goes on leading.
+The leader stops accepting proposals, brings the target's log up to date, and sends it TimeoutNow,
+which makes it start an election immediately. If that does not succeed within an election timeout,
+the leader aborts the transfer and accepts proposals again.
 """
 
 from kvorum.raft.messages import EventKind, TimeoutNow
@@ -9,41 +10,48 @@ from kvorum.raft.state import State, Transfer
 from kvorum.raft.types import NodeId, Role
 
 ATTEMPTS_MAX = 2
-"""TimeoutNow messages: one may be lost."""
+"""How many times TimeoutNow is sent, in case a message is lost."""
 
 
-def begin(state: State, target: NodeId | None) -> str:
-    """Hand over to ``target``, None: to the best voter. Why not, or an empty string."""
-    assert state.role is Role.LEADER, "only a leader has something to hand over"
+def start(state: State, target: NodeId | None) -> str:
+    """Start a transfer to ``target``, or to the best successor if it is None.
+
+    Returns "" if the transfer has started, and otherwise the reason why it cannot.
+    """
+    assert state.role is Role.LEADER, "only a leader can transfer leadership"
     if state.transfer is not None:
-        return f"leadership is being handed to {state.transfer.target} already"
+        return f"a leadership transfer to {state.transfer.target} is already in progress"
     reason = _check_target(state, target)
     if reason:
         return reason
     chosen = target or best_successor(state)
     if chosen is None:
-        return "no other voter answers"
+        return "no other voter is responding"
     state.transfer = Transfer(chosen)
     state.emit(EventKind.TRANSFER, chosen)
     return ""
 
 
 def _check_target(state: State, target: NodeId | None) -> str:
+    """Return the reason why ``target`` cannot become the leader, or "" if it can."""
     if target is None:
         return ""
     if target == state.node:
-        return f"{target} leads already"
+        return f"{target} is already the leader"
     if target in state.membership.learners:
         return f"{target} is a learner; promote it first"
     if target not in state.membership.voters:
-        return f"{target} is no voter"
+        return f"{target} is not a voter"
     if state.progress[target].silent_ticks >= state.options.election_ticks_max:
-        return f"{target} does not answer"
+        return f"{target} is not responding"
     return ""
 
 
 def best_successor(state: State) -> NodeId | None:
-    """The voter that answers and has the most of the log; those that failed in this term last."""
+    """Return the active voter with the highest match index, or None if no other voter is active.
+
+    Voters to which a transfer has already failed in this term are chosen last.
+    """
     timeout = state.options.election_ticks_max
     active = [
         voter
@@ -58,7 +66,7 @@ def best_successor(state: State) -> NodeId | None:
 
 
 def tick(state: State) -> None:
-    """Give up in time: a cluster that cannot write is worse than the present leader."""
+    """Abort a transfer that has timed out, because the cluster accepts no writes during one."""
     transfer = state.transfer
     if transfer is None:
         return
@@ -70,7 +78,7 @@ def tick(state: State) -> None:
 
 
 def proceed(state: State) -> None:
-    """Once the target has the whole log, it is to campaign; said twice, as it may be lost."""
+    """Send TimeoutNow once the target has the whole log, and repeat it a heartbeat later."""
     transfer = state.transfer
     if transfer is None:
         return

@@ -1,4 +1,4 @@
-"""The nouns of consensus: terms, indexes, entries and what must survive a crash."""
+"""Basic Raft types (terms, indexes, entries, persistent state) and the options of a core."""
 
 from collections.abc import Callable
 from enum import IntEnum, StrEnum
@@ -6,22 +6,20 @@ from typing import NewType
 
 from msgspec import Struct
 
-# --- types
-
 NodeId = NewType("NodeId", str)
-"""A member's identity inside the log: at bootstrap, its peer address."""
+"""The id of a member. A founding member's id is its peer address."""
 
 Term = NewType("Term", int)
 Index = NewType("Index", int)
 Ticket = NewType("Ticket", int)
-"""Chosen by the asker, echoed in the answer: pairs the two without shared state."""
+"""A request id that the caller chooses. The response repeats it."""
 
 
 class EntryId(Struct, frozen=True, order=True, gc=False):
-    """Position and origin of an entry.
+    """The term and index that identify a log entry.
 
-    The order of the fields *is* the order "at least as up to date" of §3.6.1: the
-    later term wins, then the longer log.
+    Ids compare by term and then by index, which is the "at least as up-to-date" order of §3.6.1.
+    The order of the fields therefore matters.
     """
 
     term: Term
@@ -29,20 +27,20 @@ class EntryId(Struct, frozen=True, order=True, gc=False):
 
 
 ORIGIN = EntryId(Term(0), Index(0))
-"""What precedes the first entry of every log."""
+"""The id of the position before the first entry of every log."""
 
 
 class EntryKind(IntEnum):
-    """What the state machine should make of an entry."""
+    """The type of an entry's data."""
 
-    COMMANDS = 0  # a batch for the state machine, opaque to consensus
-    NOOP = 1  # opens a term, so that older entries may commit (§3.6.2)
-    MEMBERSHIP = 2  # a membership that is in force from here on (§4.1)
-    LEVEL = 3  # from here on entries may be such as older releases cannot read
+    COMMANDS = 0  # a batch of state machine commands, opaque to Raft
+    NOOP = 1  # the first entry of a term, which lets older entries commit (§3.6.2)
+    MEMBERSHIP = 2  # a new membership, effective as soon as it is appended (§4.1)
+    LEVEL = 3  # a new format version: older releases may not understand later entries
 
 
 class Entry(Struct, frozen=True, gc=False):
-    """One slot of the replicated log; ``data`` holds a whole batch of commands."""
+    """An entry of the replicated log. One entry can hold a whole batch of commands."""
 
     term: Term
     index: Index
@@ -55,10 +53,10 @@ class Entry(Struct, frozen=True, gc=False):
 
 
 class HardState(Struct, frozen=True, gc=False):
-    """What a node must remember across crashes (§3.8).
+    """The state that a node must persist across crashes (§3.8).
 
-    ``term`` and ``vote`` are durable before anything is said that depends on
-    them. ``commit`` is only a hint that shortens recovery.
+    ``term`` and ``vote`` must be durable before any message that depends on them is sent.
+    ``commit`` is only a hint that speeds up recovery.
     """
 
     term: Term = Term(0)
@@ -73,18 +71,17 @@ class Role(StrEnum):
     LEADER = "leader"
 
 
-# --- config:
-# How patient and how generous this node is.
+# --- Configuration --------------------------------------------------------------------
 
 RandomTicks = Callable[[int, int], int]
-"""``f(low, high)`` → a number in ``low..high``, both included: the only randomness."""
+"""Returns a random integer from ``low`` to ``high``, inclusive. The core's only randomness."""
 
 IsIntroduced = Callable[[NodeId], bool]
-"""Whether it is on record, decided and applied here, which data directory a member has."""
+"""Returns whether an applied entry records which data directory a member uses."""
 
 
 def always_introduced(_member: NodeId) -> bool:
-    """For a core without a state machine that keeps such records."""
+    """Return True. This is the default for state machines that do not record data directories."""
     return True
 
 
@@ -100,16 +97,18 @@ class Delays(Struct, frozen=True, kw_only=True):
 
 
 class CoreOptions(Struct, frozen=True, kw_only=True):
-    """Timeouts in ticks, limits in messages and bytes."""
+    """The configuration of a core. Timeouts are in ticks."""
 
     node: NodeId
     heartbeat_ticks: int
     election_ticks_min: int
     election_ticks_max: int
-    has_run: bool = False  # before this start: it has a term
-    append_bytes_max: int = 1 << 20  # entries packed into one AppendEntries
+    has_run: bool = False  # the node has a term from an earlier run
+    append_bytes_max: int = 1 << 20  # size of the entries in one AppendEntries
     inflight_appends_max: int = 64  # unacknowledged AppendEntries per follower
-    inflight_bytes_max: int = 8 << 20  # and their entries' bytes
-    save_bytes_max: int = 4 << 20  # entries in one batch for the disk: a slow one takes 0.4 s
-    uncommitted_bytes_max: int = 64 << 20  # or not on its own disk: a leader takes little more
-    kept_for_snapshot_bytes_max: int = 512 << 20  # of log behind a snapshot that is on its way
+    inflight_bytes_max: int = 8 << 20  # total size of the entries in those messages
+    save_bytes_max: int = 4 << 20  # size of the entries in one save; 0.4 s on a slow disk
+    # A leader stops accepting proposals once this much is uncommitted or not yet on its own disk.
+    uncommitted_bytes_max: int = 64 << 20
+    # Size of the log after a snapshot that is retained while the snapshot is being sent.
+    kept_for_snapshot_bytes_max: int = 512 << 20

@@ -74,7 +74,7 @@ def test_leadership_is_transferred(endpoint: str, line: str, leader: str) -> Non
     [
         ("member add localhost:8001", "kvorum: localhost:8001 is the address of member"),
         ("member add localhost", "kvorum: address: 'localhost' must end in a port"),
-        ("member promote Node-1", "kvorum: localhost:8001 is a voter already"),
+        ("member promote Node-1", "kvorum: localhost:8001 is already a voter"),
         ("member remove Node-9", "kvorum: no member has the id, address or name 'Node-9'"),
         ("transfer Node-9", "kvorum: no member has the id, address or name 'Node-9'"),
     ],
@@ -238,7 +238,7 @@ class TestConventions:
         assert run.code == 1
         told = json.loads(run.err)
         assert (told["kind"], told["exitCode"]) == ("failed", 1)
-        assert told["error"].startswith("localhost:8001 is a voter already")
+        assert told["error"].startswith("localhost:8001 is already a voter")
 
     def test_the_answer_as_it_came(self, endpoint: str) -> None:
         assert kvorum("member list -o raw", endpoint).out.count("\n") == 1

@@ -140,9 +140,9 @@ async def test_changes_that_make_no_sense_are_refused_with_a_reason() -> None:
             service = cluster[node].service
             with pytest.raises(Conflict, match="address"):
                 await service.change_members(AddLearner(two))
-            with pytest.raises(Conflict, match="no member"):
+            with pytest.raises(Conflict, match="not a member"):
                 await service.change_members(Remove(NodeId("nobody")))
-            with pytest.raises(Conflict, match="voter already"):
+            with pytest.raises(Conflict, match="already a voter"):
                 await service.change_members(Promote(two))
         for node in (one, two):
             await cluster[leader].service.change_members(Remove(node))

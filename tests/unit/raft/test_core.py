@@ -23,7 +23,7 @@ from tests.support.raft_cores import (
 )
 
 
-def test_a_core_may_be_told_of_nobody() -> None:
+def test_a_core_may_start_with_an_empty_membership() -> None:
     """A node that is to join waits for a leader, and does not campaign (§4.2.1)."""
     core = Core(options(9), EMPTY_MEMBERSHIP, latest, HardState())
     time_out(core)
@@ -42,7 +42,7 @@ def test_a_new_core_has_nothing_to_do() -> None:
     assert (out.messages, out.saves, out.committed, out.events) == ([], [], [], [])
 
 
-def test_each_ready_hands_out_everything_once() -> None:
+def test_ready_returns_each_item_once() -> None:
     leader = make_leader()
     leader.propose(Ticket(1), b"x")
     first, second = leader.ready(), leader.ready()
@@ -50,7 +50,7 @@ def test_each_ready_hands_out_everything_once() -> None:
     assert (second.messages, second.receipts, second.events, second.save) == ((), (), (), None)
 
 
-def test_a_leader_beats_at_its_interval() -> None:
+def test_a_leader_sends_heartbeats_at_its_interval() -> None:
     leader = make_leader()
     for sender in (2, 3):
         feed(leader, ack(sender, term=1, match=1))
@@ -73,7 +73,7 @@ def test_a_commit_is_announced_at_the_next_tick() -> None:
     assert [append.commit for append in drain(leader).of(AppendEntries)] == [1, 1]
 
 
-def test_while_something_is_undecided_commits_are_announced_with_appends_and_heartbeats() -> None:
+def test_a_busy_leader_announces_commits_only_with_appends_and_heartbeats() -> None:
     """A leader that is busy would send as many messages again, which say nothing else."""
     leader = make_leader()
     for sender in (2, 3):
@@ -112,7 +112,7 @@ def test_a_new_leader_has_the_whole_timeout_to_hear_a_majority() -> None:
     assert roles[-1] is Role.FOLLOWER
 
 
-def test_the_first_beat_of_a_second_term_comes_after_a_whole_interval() -> None:
+def test_the_heartbeat_timer_restarts_in_a_new_term() -> None:
     leader = make_leader()
     leader.tick()  # half an interval
     feed(leader, append_entries(2, 2, term=2, prev=eid(1, 1)))
@@ -126,6 +126,6 @@ def test_the_first_beat_of_a_second_term_comes_after_a_whole_interval() -> None:
     assert leader.state.heartbeat_elapsed == 1
 
 
-def test_a_node_that_recovers_is_a_follower_of_nobody() -> None:
+def test_a_restarted_node_is_a_follower_without_a_leader() -> None:
     core = make_core(term=7, vote=1)
     assert (core.state.role, core.state.leader, core.state.term) == (Role.FOLLOWER, None, 7)

@@ -11,17 +11,17 @@ from kvorum.raft.types import Role, Ticket
 from tests.support.raft_cores import ELECTION_TICKS_MAX, make_core
 
 
-def turn_of_docs() -> Any:
+def documented_loop() -> Any:
     assert kvorum.raft.__doc__ is not None
-    found = re.search(r"::\n\n(    def turn.*?)\n\n[^ ]", kvorum.raft.__doc__, re.DOTALL)
+    found = re.search(r"::\n\n(    def run_once.*?)\n\n[^ ]", kvorum.raft.__doc__, re.DOTALL)
     assert found is not None
     names: dict[str, Any] = {}
     exec(dedent(found[1]), names)
-    return names["turn"]
+    return names["run_once"]
 
 
 def test_three_cores_elect_and_commit_by_the_documented_loop() -> None:
-    turn = turn_of_docs()
+    run_once = documented_loop()
 
     def later_than_the_last(low: int, _high: int) -> int:
         return low + next(late)
@@ -35,19 +35,19 @@ def test_three_cores_elect_and_commit_by_the_documented_loop() -> None:
         for message in messages:
             inboxes[message.to].append(message)
 
-    def all_turn(requests: Any = ()) -> None:
+    def run_all(requests: Any = ()) -> None:
         for name, core in cores.items():
             inbox, inboxes[name] = inboxes[name], []
             machine = SimpleNamespace(apply=lambda entry, to=name: applied[to].append(entry.data))
             mine = requests if core.state.role is Role.LEADER else ()
             disk = SimpleNamespace(append=lambda save: None)
-            turn(core, inbox, mine, SimpleNamespace(send=send), disk, machine)
+            run_once(core, inbox, mine, SimpleNamespace(send=send), disk, machine)
 
     for _ in range(5 * ELECTION_TICKS_MAX):
         if any(core.state.role is Role.LEADER for core in cores.values()):
             break
-        all_turn()
-    all_turn([(Ticket(1), b"colour=green")])
+        run_all()
+    run_all([(Ticket(1), b"colour=green")])
     for _ in range(ELECTION_TICKS_MAX):
-        all_turn()
+        run_all()
     assert [data[-1] for data in applied.values()] == [b"colour=green"] * 3

@@ -20,7 +20,7 @@ def test_an_empty_log() -> None:
     assert log.conflict_at(eid(1, 1)) == eid(0, 1)
 
 
-def test_what_the_disk_held_is_stable() -> None:
+def test_recovered_entries_are_stable() -> None:
     log = make_log(1, 2)
     assert (log.last, log.stable, log.unstable(1 << 20)) == (eid(2, 2), 2, ())
 
@@ -93,7 +93,7 @@ def test_next_to_try(term: int, index: int, following: int) -> None:
     assert make_log(1, 2, 2, 4, 4).next_to_try(eid(term, index)) == following
 
 
-def test_a_log_begins_behind_its_base() -> None:
+def test_a_log_begins_after_its_base() -> None:
     log = RaftLog(log_of(2, 3, first=5), Index(3), eid(2, 4))
     assert (log.first_index, log.last_index, log.commit, log.applied) == (5, 6, 4, 4)
     assert [log.term_at(Index(index)) for index in (3, 4, 5, 6, 7)] == [None, 2, 2, 3, None]
@@ -102,20 +102,20 @@ def test_a_log_begins_behind_its_base() -> None:
 
 
 def test_entries_must_follow_their_base() -> None:
-    with pytest.raises(AssertionError, match="behind its base"):
+    with pytest.raises(AssertionError, match="follow the base"):
         RaftLog(log_of(1, first=7), Index(0), eid(1, 4))
 
 
-def test_compaction_keeps_the_id_of_the_last_entry_that_went() -> None:
+def test_compaction_keeps_the_id_of_the_last_dropped_entry() -> None:
     log = make_log(1, 1, 2, 2, commit=4)
     log.take_committed(3, 99)
     log.compact(Index(3))
     assert (log.base, log.first_index, log.last) == (eid(2, 3), 4, eid(2, 4))
-    with pytest.raises(AssertionError, match="gone already"):
+    with pytest.raises(AssertionError, match="compacted"):
         log.compact(Index(2))
-    with pytest.raises(AssertionError, match="done with"):
+    with pytest.raises(AssertionError, match="applied and stable"):
         log.compact(Index(4))
-    with pytest.raises(AssertionError, match="are gone"):
+    with pytest.raises(AssertionError, match="compacted"):
         log.slice(Index(3), 99)
     with pytest.raises(AssertionError, match="not replaced"):
         log.splice(Index(2), log_of(2, first=3))
@@ -126,7 +126,7 @@ def test_a_log_that_restarts_is_empty_and_up_to_date() -> None:
     log.restart(eid(4, 2))
     assert (log.last, log.commit, log.applied, log.stable) == (eid(4, 2), 2, 2, 2)
     assert log.page(Index(1), 9) == []
-    with pytest.raises(AssertionError, match="not thrown away"):
+    with pytest.raises(AssertionError, match="ahead of the commit index"):
         log.restart(eid(4, 2))
 
 
@@ -145,7 +145,7 @@ def test_slices_end_with_the_log() -> None:
     assert log.slice(Index(3), 100) == ()
 
 
-def test_what_was_dropped_is_freed_little_by_little() -> None:
+def test_dropped_entries_are_freed_gradually() -> None:
     count = 3 * FREED_MAX
     log = RaftLog([entry(1, index) for index in range(1, count + 1)], Index(count))
     log.take_committed(count, 1 << 30)

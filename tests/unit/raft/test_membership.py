@@ -1,4 +1,4 @@
-"""Which membership a log puts in force, as the log grows, is cut, and is compacted."""
+"""The membership history as the log changes, and quorum arithmetic."""
 
 import pytest
 
@@ -13,8 +13,6 @@ from kvorum.raft.membership import (
 )
 from kvorum.raft.types import Entry, EntryKind, Index, Term
 from tests.support.raft_cores import entry, voters_up_to
-
-# --- test_membership_history
 
 
 def change(index: int, voters: int) -> Entry:
@@ -32,7 +30,7 @@ def sizes(known: tuple[Membership, ...]) -> list[int]:
     return [len(one.voters) for one in known]
 
 
-def test_the_latest_is_in_force_and_all_are_found_by_index() -> None:
+def test_memberships_are_found_by_index() -> None:
     known = three()
     assert (known.latest, known.latest_index) == (voters_up_to(3), 9)
     assert sizes(tuple(known.at(Index(i)) for i in (4, 5, 6, 8, 9, 99))) == [1, 1, 2, 2, 3, 3]
@@ -40,7 +38,7 @@ def test_the_latest_is_in_force_and_all_are_found_by_index() -> None:
     assert [known.after(Index(i)) for i in (4, 5, 6, 8, 9)] == [6, 6, 9, 9, None]
 
 
-def test_a_cut_log_forgets_what_it_lost() -> None:
+def test_truncation_restores_the_previous_membership() -> None:
     known = three()
     known.truncate(Index(10))
     assert known.latest_index == 9
@@ -59,23 +57,22 @@ def test_an_entry_that_is_known_changes_nothing() -> None:
 
 
 @pytest.mark.parametrize(("base", "left"), [(5, [1, 2, 3]), (6, [2, 3]), (8, [2, 3]), (20, [3])])
-def test_compaction_keeps_the_one_in_force(base: int, left: list[int]) -> None:
+def test_compaction_keeps_the_membership_in_effect(base: int, left: list[int]) -> None:
     known = three()
     known.compact(Index(base))
     assert sizes(known.since(Index(base))) == left
-    with pytest.raises(AssertionError, match="forgotten"):
+    with pytest.raises(AssertionError, match="compacted"):
         known.at(Index(base - 1))
 
 
-def test_a_snapshot_takes_the_place_of_all() -> None:
+def test_a_snapshot_replaces_the_history() -> None:
     known = three()
     known.restart(Index(50), voters_up_to(7))
     assert (known.latest, known.latest_index) == (voters_up_to(7), 50)
     assert known.after(Index(50)) is None
 
 
-# --- test_quorum:
-# Counting at its edges; in general it is in tests/properties/test_raft_log.py.
+# --- Quorums --------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(("voters", "needed"), [(1, 1), (2, 2), (3, 2), (4, 3), (5, 3), (7, 4)])
@@ -90,7 +87,7 @@ def test_committed_index(match: list[int], committed: int) -> None:
     assert committed_index([Index(index) for index in match]) == committed
 
 
-def test_nobody_decides_nothing() -> None:
+def test_committed_index_requires_a_voter() -> None:
     with pytest.raises(AssertionError, match="at least one voter"):
         committed_index([])
 

@@ -20,7 +20,7 @@ def test_a_new_follower_is_probed_and_owed_a_heartbeat() -> None:
     assert progress.recent_active, "it has the whole election timeout to answer"
 
 
-def test_a_probe_waits_for_its_answer() -> None:
+def test_a_probe_waits_for_its_response() -> None:
     progress = make_progress()
     assert progress.may_send_entries()
     progress.sent(Index(9), 10)
@@ -55,7 +55,7 @@ def test_an_ack_within_a_message_frees_nothing_yet() -> None:
     assert (progress.inflight, progress.match, progress.next) == (1, 6, 9)
 
 
-def test_only_a_higher_match_is_news() -> None:
+def test_only_a_higher_match_is_progress() -> None:
     progress = make_progress(replicating=True)
     assert progress.match == 4
     assert not progress.accepted(Index(4))
@@ -70,7 +70,7 @@ def test_an_ack_ahead_of_what_was_sent_moves_next() -> None:
     assert (progress.match, progress.next, progress.state) == (7, 8, ProgressState.REPLICATE)
 
 
-def test_refused_starts_over_above_match() -> None:
+def test_a_rejection_probes_above_match() -> None:
     progress = make_progress(replicating=True)
     progress.sent(Index(9), 10)
     progress.rejected(Index(2))
@@ -83,7 +83,7 @@ def test_refused_starts_over_above_match() -> None:
     assert progress.may_send_entries(), "bytes of the refused messages are forgotten"
 
 
-def test_stale_refusals() -> None:
+def test_stale_rejections() -> None:
     probing = make_progress()
     assert [probing.is_stale_rejection(Index(i)) for i in (3, 4, 5)] == [True, False, True]
     replicating = make_progress(replicating=True)
@@ -92,7 +92,7 @@ def test_stale_refusals() -> None:
     assert stale == [True, True, False, False, True]
 
 
-def test_who_never_answered_is_neither_active_nor_long_silent() -> None:
+def test_a_new_follower_is_neither_active_nor_timed_out() -> None:
     progress = make_progress()
     assert (progress.is_active(3), progress.silent_ticks) == (False, 0)
     progress.mark_active()
@@ -122,7 +122,7 @@ def test_an_acknowledgement_ends_a_snapshot() -> None:
     assert (progress.state, progress.next, progress.snapshot) == (ProgressState.REPLICATE, 10, None)
 
 
-def test_only_news_asks_for_the_next_chunk() -> None:
+def test_only_progress_requests_the_next_chunk() -> None:
     progress = sending_snapshot()
     assert [progress.chunk_acknowledged(size) for size in (0, 40, 40, 30, 60)] == [
         False,
@@ -135,7 +135,7 @@ def test_only_news_asks_for_the_next_chunk() -> None:
     assert progress.chunk_offset == 100
 
 
-def test_after_a_missing_answer_any_answer_counts_once() -> None:
+def test_after_a_resend_any_response_counts_once() -> None:
     progress = sending_snapshot()
     progress.chunk_acknowledged(40)
     progress.chunk_ticks, progress.silent_ticks = 5, 1
@@ -145,7 +145,7 @@ def test_after_a_missing_answer_any_answer_counts_once() -> None:
     assert not progress.chunk_acknowledged(10)
 
 
-def test_chunks_grow_while_their_answers_come_in_time() -> None:
+def test_chunks_grow_while_responses_arrive_in_time() -> None:
     """Otherwise a distant follower gets one small chunk per round trip, whatever its bandwidth."""
     progress = sending_snapshot()
     for _ in range(2 * CHUNK_PARTS_MAX):
@@ -157,7 +157,7 @@ def test_chunks_grow_while_their_answers_come_in_time() -> None:
     assert progress.chunk_parts == 1
 
 
-def test_after_a_missing_answer_chunks_are_small_again() -> None:
+def test_a_resend_resets_the_chunk_size() -> None:
     progress = sending_snapshot()
     progress.adjust_chunk_size(0, 25)
     progress.chunk_ticks = 5
@@ -165,7 +165,7 @@ def test_after_a_missing_answer_chunks_are_small_again() -> None:
     assert progress.chunk_parts == 1
 
 
-def test_who_is_silent_is_not_asked_again() -> None:
+def test_no_chunk_is_resent_to_an_unresponsive_follower() -> None:
     progress = sending_snapshot()
     progress.chunk_ticks = progress.silent_ticks = 9
     assert not progress.should_resend_chunk(5)

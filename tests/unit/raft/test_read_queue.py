@@ -11,7 +11,7 @@ def request(ticket: int) -> ReadRequest:
 
 def test_no_round_without_reads() -> None:
     queue = ReadQueue()
-    assert not queue.begin(Index(3))
+    assert not queue.start_round(Index(3))
     assert (queue.round, queue.checking) == (0, False)
 
 
@@ -19,7 +19,7 @@ def test_a_round_takes_everything_that_waits() -> None:
     queue = ReadQueue()
     queue.add(request(1))
     queue.add(request(2))
-    assert queue.begin(Index(3))
+    assert queue.start_round(Index(3))
     assert (queue.round, queue.checking) == (1, True)
     assert queue.confirm() == (3, [request(1), request(2)])
     assert not queue.checking
@@ -28,21 +28,21 @@ def test_a_round_takes_everything_that_waits() -> None:
 def test_the_next_round_waits_for_the_first_and_has_its_own_number_and_index() -> None:
     queue = ReadQueue()
     queue.add(request(1))
-    assert queue.begin(Index(3))
+    assert queue.start_round(Index(3))
     queue.add(request(2))
-    assert not queue.begin(Index(4))
+    assert not queue.start_round(Index(4))
     assert queue.confirm() == (3, [request(1)])
-    assert queue.begin(Index(5))
+    assert queue.start_round(Index(5))
     assert (queue.round, queue.confirm()) == (2, (5, [request(2)]))
 
 
-def test_drop_gives_back_all_and_keeps_the_numbers() -> None:
+def test_drop_returns_all_requests_and_keeps_the_round_number() -> None:
     queue = ReadQueue()
     queue.add(request(1))
-    queue.begin(Index(3))
+    queue.start_round(Index(3))
     queue.add(request(2))
     assert queue.drop() == [request(1), request(2)]
     assert (queue.checking, queue.drop()) == (False, [])
     queue.add(request(3))
-    assert queue.begin(Index(3))
+    assert queue.start_round(Index(3))
     assert queue.round == 2, "a number is never used twice"

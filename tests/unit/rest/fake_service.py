@@ -40,7 +40,7 @@ from kvorum.raft.membership import (
     ChangeRejected,
     Membership,
     address_of,
-    begin,
+    apply_change,
     leave_joint,
 )
 from kvorum.raft.types import Entry, EntryId, HardState, Index, NodeId, Ticket
@@ -400,7 +400,7 @@ class FakeService(KvService):
     def change(self, change: Change) -> None:
         """Complete a membership change at once."""
         index = self.membership_index = self.machine.applied_index + 1
-        changed = self._memberships[index] = begin(self.membership, change, Index(index))
+        changed = self._memberships[index] = apply_change(self.membership, change, Index(index))
         self.append()
         self.membership = leave_joint(changed) if changed.is_joint else changed
 

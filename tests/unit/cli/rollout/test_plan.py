@@ -29,7 +29,7 @@ from kvorum.raft.membership import (
     Promote,
     Remove,
     address_of,
-    begin,
+    apply_change,
     leave_joint,
 )
 from kvorum.raft.types import Index, NodeId
@@ -267,7 +267,7 @@ class Model:
 
     def _change(self, change: Change) -> None:
         self._index += 1
-        self.membership = begin(self.membership, change, Index(self._index))
+        self.membership = apply_change(self.membership, change, Index(self._index))
         if self.membership.is_joint:
             self.membership = leave_joint(self.membership)
         assert self.membership != NOBODY

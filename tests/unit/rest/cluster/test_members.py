@@ -126,7 +126,7 @@ async def test_the_last_voter_cannot_be_removed(app: ASGIApp, service: FakeServi
 async def test_a_voter_is_not_promoted_twice(app: ASGIApp) -> None:
     reply = await post(app, b"/cluster/members/Node-1/promote")
     assert reply.status == 409
-    assert reply.json["error"] == "localhost:8001 is a voter already"
+    assert reply.json["error"] == "localhost:8001 is already a voter"
 
 
 @pytest.mark.parametrize(
