@@ -1,17 +1,26 @@
-"""``/txn`` and ``/batch``: what they do, and how they say what is wrong."""
+"""Transactions and batches."""
 
 from typing import Any
 
 import msgspec
 import pytest
+from hypothesis import given
+from hypothesis import strategies as st
 from litestar.types import ASGIApp
 
-from kvorum.errors import NoLeader, OutcomeUnknown
-from kvorum.mvcc.commands import Compact, LeaseGrant
+from kvorum.errors import InvalidRequest, NoLeader, OutcomeUnknown, TooLarge
+from kvorum.mvcc.commands import Compact, Compare, Field, LeaseGrant, Relation, WriteOp
 from kvorum.mvcc.store import KEY_BYTES
+from kvorum.rest import txn
+from kvorum.rest.json_body import decode_body
+from kvorum.rest.schemas import BatchBody, TxnBody
+from kvorum.rest.types import RestOptions, TxnRequest
 from tests.unit.rest.asgi import JSON, Reply, call
+from tests.unit.rest.conftest import OPTIONS
 from tests.unit.rest.fake_service import FakeService
 from tests.unit.rest.routes import DOCUMENT, resolved
+
+# --- Txns -----------------------------------------------------------------------------
 
 
 async def post(app: ASGIApp, path: bytes, body: Any, *headers: tuple[bytes, bytes]) -> Reply:
@@ -19,7 +28,7 @@ async def post(app: ASGIApp, path: bytes, body: Any, *headers: tuple[bytes, byte
     return await call(app, "POST", path, headers=[JSON, *headers], body=encoded)
 
 
-async def txn(app: ASGIApp, body: Any, *headers: tuple[bytes, bytes]) -> Reply:
+async def run_txn(app: ASGIApp, body: Any, *headers: tuple[bytes, bytes]) -> Reply:
     return await post(app, b"/txn", body, *headers)
 
 
@@ -46,7 +55,7 @@ async def test_the_branch_is_chosen_by_all_comparisons(app: ASGIApp, service: Fa
         "then": [put("chosen", "then")],
         "else": [put("chosen", "else")],
     }
-    reply = await txn(app, body)
+    reply = await run_txn(app, body)
     assert reply.json == {
         "isLeader": True,
         "leaderId": "Node-1",
@@ -56,13 +65,13 @@ async def test_the_branch_is_chosen_by_all_comparisons(app: ASGIApp, service: Fa
         "results": [{"put": {}}],
     }
     await fill(app, b=3)
-    assert (await txn(app, body)).json["succeeded"] is True
+    assert (await run_txn(app, body)).json["succeeded"] is True
     assert service.value(b"chosen") == b'"then"'
 
 
 async def test_everything_happens_at_one_revision(app: ASGIApp, service: FakeService) -> None:
     await fill(app, a=1, b=2, c=3)
-    reply = await txn(
+    reply = await run_txn(
         app,
         {
             "then": [
@@ -94,7 +103,7 @@ async def test_everything_happens_at_one_revision(app: ASGIApp, service: FakeSer
 
 async def test_reads_show_the_state_before_the_writes(app: ASGIApp) -> None:
     await fill(app, a=1, b=2)
-    reply = await txn(
+    reply = await run_txn(
         app,
         {
             "then": [
@@ -119,7 +128,7 @@ async def test_reads_show_the_state_before_the_writes(app: ASGIApp) -> None:
 
 async def test_the_first_transaction_of_a_store_meets_nothing(app: ASGIApp) -> None:
     body = {"then": [put("a"), {"get": {"prefix": ""}}, {"delete": {"prefix": "b"}}]}
-    assert (await txn(app, body)).json["results"] == [
+    assert (await run_txn(app, body)).json["results"] == [
         {"put": {}},
         {"get": {"items": [], "more": False}},
         {"delete": {"deleted": 0}},
@@ -164,7 +173,7 @@ async def test_every_target_and_relation(
     await call(app, "PUT", b"/key/leased", body=b'{"value":1,"lease":"worker"}')
     headers = [(b"content-type", b"image/png")]
     await call(app, "PUT", b"/key/raw", headers=headers, body=b"\x89")
-    reply = await txn(app, {"compare": [compare]})
+    reply = await run_txn(app, {"compare": [compare]})
     assert reply.status == 200, reply.body
     assert reply.json["succeeded"] is holds
     assert reply.json["results"] == []
@@ -202,7 +211,7 @@ async def test_what_changes_nothing_makes_no_revision(app: ASGIApp) -> None:
     await fill(app, a=1)
     reply = await post(app, b"/batch", {"operations": [{"delete": {"key": "none"}}]})
     assert (reply.json["revision"], reply.json["changed"]) == (1, 0)
-    assert (await txn(app, {"then": [{"get": {"key": "a"}}]})).json["revision"] == 1
+    assert (await run_txn(app, {"then": [{"get": {"key": "a"}}]})).json["revision"] == 1
 
 
 async def test_a_repeated_transaction_gets_its_first_outcome(app: ASGIApp) -> None:
@@ -212,9 +221,9 @@ async def test_a_repeated_transaction_gets_its_first_outcome(app: ASGIApp) -> No
         "then": [put("a", 1), {"get": {"prefix": ""}}],
         "else": [put("a", 2)],
     }
-    first = await txn(app, body, ident)
+    first = await run_txn(app, body, ident)
     await fill(app, a=3)
-    again = await txn(app, body, ident)
+    again = await run_txn(app, body, ident)
     assert (again.status, again.body) == (first.status, first.body)
     assert first.json["requestId"] == "once"
 
@@ -224,7 +233,7 @@ async def test_a_transaction_that_read_too_much_is_carried_out_without_results(
 ) -> None:
     monkeypatch.setattr("kvorum.node.txn_results.RESULTS_BYTES_MAX", 20)
     await fill(app, a="x" * 20)
-    reply = await txn(app, {"then": [put("b", 1), {"get": {"prefix": "a"}}]})
+    reply = await run_txn(app, {"then": [put("b", 1), {"get": {"prefix": "a"}}]})
     assert (reply.status, reply.json["succeeded"], reply.json["revision"]) == (200, True, 2)
     assert "results" not in reply.json
     assert b"idempotent-replayed" not in reply.headers
@@ -237,16 +246,18 @@ async def test_a_repeated_transaction_may_have_forgotten_what_it_read(
     ident = (b"idempotency-key", b"once")
     body = {"then": [put("a", 1), {"get": {"key": "a"}}]}
     await fill(app, a=0)
-    assert (await txn(app, body, ident)).json["results"]
+    assert (await run_txn(app, body, ident)).json["results"]
     await fill(app, a=2)
     service.append(Compact("compact", 3))
-    again = await txn(app, body, ident)
+    again = await run_txn(app, body, ident)
     assert (again.status, again.json["succeeded"], again.json["revision"]) == (200, True, 2)
     assert "results" not in again.json
     assert again.headers[b"idempotent-replayed"] == b"true"
     put_only = (b"idempotency-key", b"put")
     for _ in range(2):
-        assert (await txn(app, {"then": [put("a", 3)]}, put_only)).json["results"] == [{"put": {}}]
+        assert (await run_txn(app, {"then": [put("a", 3)]}, put_only)).json["results"] == [
+            {"put": {}}
+        ]
         service.append(Compact("compact 4", 4))
 
 
@@ -269,12 +280,12 @@ async def test_a_full_store_takes_no_transaction_that_lets_it_grow(
     app: ASGIApp, service: FakeService
 ) -> None:
     service.quota_bytes = KEY_BYTES + 60
-    assert (await txn(app, {"then": [put("a", "x" * 40)]})).status == 200
-    full = await txn(app, {"then": [put("b", "x" * 40)]})
+    assert (await run_txn(app, {"then": [put("a", "x" * 40)]})).status == 200
+    full = await run_txn(app, {"then": [put("b", "x" * 40)]})
     assert (full.status, full.json["type"]) == (507, "urn:kvorum:problem:full")
     assert full.json["detail"].startswith("the store is full: 299 of 316 bytes are used")
     swap = {"then": [{"delete": {"key": "a"}}, put("b", "x" * 30)]}
-    assert (await txn(app, swap)).status == 200
+    assert (await run_txn(app, swap)).status == 200
 
 
 async def test_the_stores_own_key_is_nobodys(app: ASGIApp) -> None:
@@ -283,7 +294,7 @@ async def test_the_stores_own_key_is_nobodys(app: ASGIApp) -> None:
         {"else": [{"delete": {"key": "_executed"}}]},
         {"compare": [{"key": "_executed", "target": "exists"}]},
     ):
-        assert (await txn(app, body)).status == 403
+        assert (await run_txn(app, body)).status == 403
 
 
 # --- what is wrong ---------------------------------------------------------------------
@@ -368,7 +379,7 @@ WRONG: list[tuple[Any, str]] = [
 async def test_a_wrong_field_is_named_by_its_place(
     app: ASGIApp, service: FakeService, body: Any, named: str
 ) -> None:
-    reply = await txn(app, body)
+    reply = await run_txn(app, body)
     assert reply.status == 400
     assert named in reply.json["detail"]
     assert len(reply.json["detail"]) < 400
@@ -411,7 +422,7 @@ async def test_a_wrong_batch_too(app: ASGIApp, body: Any, named: str) -> None:
     ],
 )
 async def test_what_is_too_large_is_named_by_its_place(app: ASGIApp, body: Any, named: str) -> None:
-    reply = await txn(app, body)
+    reply = await run_txn(app, body)
     assert reply.status == 413
     assert named in reply.json["detail"]
 
@@ -422,7 +433,7 @@ async def test_the_limits_themselves_are_allowed(app: ASGIApp) -> None:
         "then": [put(str(number)) for number in range(512)],
         "else": [{"get": {"key": "a", "limit": 10_000}}],
     }
-    assert (await txn(app, body)).status == 200
+    assert (await run_txn(app, body)).status == 200
 
 
 async def test_the_body_must_be_json(app: ASGIApp) -> None:
@@ -462,3 +473,78 @@ async def test_the_documents_examples_work(app: ASGIApp, path: str) -> None:
     reply = await post(app, path.encode(), content["example"])
     assert reply.status == 200
     assert reply.json.get("succeeded", True) is True
+
+
+# --- Requests -------------------------------------------------------------------------
+
+
+def parse_txn(body: bytes, options: RestOptions) -> TxnRequest:
+    return txn.parse_txn(decode_body(body, TxnBody), options)
+
+
+def parse_batch(body: bytes, options: RestOptions) -> tuple[WriteOp, ...]:
+    return txn.parse_batch(decode_body(body, BatchBody), options)
+
+
+def test_an_existing_range_is_a_version_of_all_its_keys() -> None:
+    body = b'{"compare":[{"prefix":"a","target":"exists","value":false}]}'
+    assert parse_txn(body, OPTIONS).compares == (
+        Compare(b"a", Field.VERSION, Relation.EQUAL, 0, b"b"),
+    )
+
+
+texts = st.sampled_from(["key", "prefix", "start", "end", "limit", "target", "op", "value", "a"])
+leaves = st.none() | st.booleans() | st.integers(-2, 99999) | st.floats(allow_nan=False) | texts
+anything = st.recursive(
+    leaves,
+    lambda inner: (
+        st.lists(inner, max_size=3)
+        | st.dictionaries(
+            texts | st.sampled_from(["put", "delete", "get", "compare", "then", "else"]),
+            inner,
+            max_size=4,
+        )
+    ),
+    max_leaves=12,
+)
+
+
+@given(anything)
+def test_any_json_is_a_transaction_or_refused(value: object) -> None:
+    body = msgspec.json.encode(value)
+    for parse in (parse_txn, parse_batch):
+        try:
+            parse(body, OPTIONS)
+        except (InvalidRequest, TooLarge):
+            continue
+
+
+spans = st.tuples(st.sampled_from("abcd"), st.sampled_from(["", "b", "c", "d", None]))
+
+
+@given(st.lists(spans, max_size=4))
+def test_no_key_is_written_twice(spans: list[tuple[str, str | None]]) -> None:
+    """Against all keys of one or two letters."""
+    wanted = [(start, end) for start, end in spans if not end or start < end]
+    operations = [
+        {"put": {"key": start, "value": 1}}
+        if end is None
+        else {"delete": {"start": start, "end": end}}
+        for start, end in wanted
+    ]
+    if not operations:
+        return
+    universe = [first + second for first in "abcde" for second in ("", "a", "z")]
+    writers = [
+        sum(
+            key == start if end is None else start <= key and (not end or key < end)
+            for start, end in wanted
+        )
+        for key in universe
+    ]
+    body = msgspec.json.encode({"operations": operations})
+    if max(writers) > 1:
+        with pytest.raises(InvalidRequest, match="also writes"):
+            parse_batch(body, OPTIONS)
+    else:
+        assert len(parse_batch(body, OPTIONS)) == len(operations)

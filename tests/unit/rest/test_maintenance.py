@@ -1,4 +1,4 @@
-"""``/compact``, ``/snapshot``, and what ``/cluster/…`` tells of the store and its commands."""
+"""Compaction and backups over REST."""
 
 from typing import cast
 

@@ -1,4 +1,4 @@
-"""Bytes beside JSON, leases, past revisions, and what a write replaced."""
+"""Raw values, leases, TTLs and quota errors of single keys."""
 
 from base64 import b64decode, b64encode
 from collections.abc import Callable

@@ -1,4 +1,4 @@
-"""A sampled request's span: its name, what it tells, what it must not tell, and its end."""
+"""The name, attributes and duration of the span of a sampled request."""
 
 import pytest
 from litestar.types import ASGIApp, Receive, Scope, Send

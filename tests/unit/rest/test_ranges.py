@@ -1,4 +1,4 @@
-"""``/keys``: pages of one state, counts, deletions."""
+"""Listing and deleting ranges, folders, search and history."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from litestar.types import ASGIApp
 
 from kvorum.errors import InvalidRequest, NoLeader, OutcomeUnknown, Rejected
-from kvorum.mvcc.commands import Compact, DeleteOp, LeaseGrant, Put
+from kvorum.mvcc.commands import Compact, Delete, DeleteOp, LeaseGrant, Put
 from kvorum.mvcc.types import KeyRange
 from kvorum.rest.ranges import new_cursor, new_level_cursor, parse_cursor
 from kvorum.rest.types import Cursor, LevelCursor
@@ -20,6 +20,9 @@ from tests.support.wait import soon
 from tests.unit.rest.asgi import JSON, Reply, call
 from tests.unit.rest.fake_service import FakeService
 from tests.unit.rest.routes import DOCUMENT, resolved
+from tests.unit.rest.stream_client import streaming
+
+# --- Ranges ---------------------------------------------------------------------------
 
 
 def parsed(text: bytes) -> Cursor:
@@ -445,3 +448,264 @@ def test_a_damaged_cursor_is_refused_or_another_one(data: st.DataObject) -> None
     except InvalidRequest:
         return
     assert cursor.last in cursor.keys
+
+
+# --- History --------------------------------------------------------------------------
+
+
+async def history(app: ASGIApp, query: bytes = b"") -> Reply:
+    return await call(app, "GET", b"/history?key=k" + query)
+
+
+def write(service: FakeService, *values: bytes | None) -> None:
+    """Ten seconds apart; None deletes."""
+    for value in values:
+        service.skip_time(10)
+        name = service.new_request_id()
+        service.append(Delete(name, b"k") if value is None else Put(name, b"k", value))
+
+
+async def test_changes_come_with_deletions(app: ASGIApp, service: FakeService) -> None:
+    write(service, b"1", b"[2]", None, b"3")
+    reply = (await history(app)).json
+    assert (reply["more"], reply["revision"]) == (False, 4)
+    told = [(item["revision"], item.get("value"), item.get("version")) for item in reply["items"]]
+    assert told == [(4, 3, 1), (3, None, None), (2, [2], 2), (1, 1, 1)]
+    assert [item["deleted"] for item in reply["items"]] == [False, True, False, False]
+    ages = [item["ageMs"] for item in reply["items"]]
+    assert [age - ages[0] for age in ages] == [0, 10_000, 20_000, 30_000]
+
+
+async def test_history_comes_in_pages(app: ASGIApp, service: FakeService) -> None:
+    write(service, b"1", None, b"3", b"4", None)
+    found, before = list[int](), b""
+    while True:
+        reply = (await history(app, b"&limit=2" + before)).json
+        found += [item["revision"] for item in reply["items"]]
+        if not reply["more"]:
+            break
+        before = b"&before=%d" % found[-1]
+    assert found == [5, 4, 3, 2, 1]
+
+
+async def test_a_page_of_large_values_ends_early(
+    app: ASGIApp, service: FakeService, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("kvorum.rest.controllers.keys.RANGE_BYTES_MAX", 100)
+    write(service, b"1", b'"%s"' % (b"x" * 200), b'"%s"' % (b"y" * 98), b'"%s"' % (b"z" * 90), None)
+    pages = {b"": [5, 4, 3], b"&before=3": [2], b"&before=2": [1], b"&preview=2": [5, 4, 3, 2, 1]}
+    for query, revisions in pages.items():
+        reply = (await history(app, query)).json
+        assert [item["revision"] for item in reply["items"]] == revisions
+        assert reply["more"] is (revisions[-1] > 1)
+
+
+async def test_what_is_forgotten_leaves_its_value(app: ASGIApp, service: FakeService) -> None:
+    write(service, b"1", b"2", b"3")
+    service.append(Compact("compact", 2))
+    newest, oldest = (await history(app, b"&preview=9")).json["items"]
+    assert (newest["revision"], newest["preview"]) == (3, "3")
+    assert (oldest["revision"], oldest["preview"], oldest["ageMs"]) == (2, "2", None)
+    reply = await history(app, b"&before=2")
+    assert (reply.status, reply.json["oldestRevision"]) == (410, 2)
+
+
+async def test_a_key_that_never_was_has_none(app: ASGIApp) -> None:
+    reply = await history(app, b"&consistency=stale")
+    assert (reply.status, reply.json["items"]) == (200, [])
+
+
+@pytest.mark.parametrize(
+    ("target", "status"),
+    [
+        (b"/history", 400),
+        (b"/history?key=", 400),
+        (b"/history?key=k&before=0", 400),
+        (b"/history?key=k&before=9", 400),
+        (b"/history?key=" + b"k" * 65, 413),
+        (b"/history?key=_executed", 403),
+    ],
+)
+async def test_what_cannot_be_told(app: ASGIApp, target: bytes, status: int) -> None:
+    assert (await call(app, "GET", target)).status == status
+
+
+# --- Folders, offsets, search and previews --------------------------------------------
+
+TREE = ("a/", "a/b/1", "a/b/2", "a/c", "a/d/e/f", "a/d/g", "a/z", "b", "b/1")
+
+
+# Folders -------------------------------------------------------------------------------------
+
+
+async def test_a_level_has_keys_and_folders(app: ASGIApp) -> None:
+    await fill(app, *TREE)
+    reply = (await keys(app, b"?prefix=a/&delimiter=/")).json
+    assert [item["key"] for item in reply["items"]] == ["a/", "a/c", "a/z"]
+    assert reply["folders"] == [
+        {"prefix": "a/b/", "keys": 2, "offset": 1},
+        {"prefix": "a/d/", "keys": 2, "offset": 4},
+    ]
+    assert (reply["count"], reply["more"], reply["revision"]) == (7, False, 9)
+    assert "cursor" not in reply
+
+
+async def test_the_first_level_needs_no_prefix(app: ASGIApp) -> None:
+    await fill(app, *TREE)
+    reply = (await keys(app, b"?delimiter=%2F")).json
+    assert [item["key"] for item in reply["items"]] == ["b"]
+    assert [folder["prefix"] for folder in reply["folders"]] == ["a/", "b/"]
+
+
+async def test_folders_can_be_had_alone(app: ASGIApp) -> None:
+    await fill(app, *TREE)
+    reply = (await keys(app, b"?prefix=a/&delimiter=/&countOnly=true")).json
+    assert "items" not in reply
+    assert (reply["count"], len(reply["folders"])) == (7, 2)
+
+
+@pytest.mark.parametrize("limit", [1, 2, 4])
+async def test_a_level_comes_in_parts(app: ASGIApp, limit: int) -> None:
+    await fill(app, *TREE)
+    found = list[str]()
+    async for page in pages(app, b"?prefix=a/&delimiter=/&keysOnly=true&limit=%d" % limit):
+        part = [item["key"] for item in page["items"]] + [
+            each["prefix"] for each in page["folders"]
+        ]
+        assert len(part) <= limit
+        found += part
+    assert sorted(found) == ["a/", "a/b/", "a/c", "a/d/", "a/z"]
+
+
+async def test_the_cursor_knows_the_level(app: ASGIApp) -> None:
+    await fill(app, *TREE)
+    cursor = (await keys(app, b"?prefix=a/&delimiter=/&limit=2")).json["cursor"].encode()
+    rest = (await keys(app, b"?cursor=" + cursor)).json
+    assert [item["key"] for item in rest["items"]] == ["a/c", "a/z"]
+    for other in (b"&prefix=b", b"&prefix=a/&delimiter=.", b"&prefix="):
+        reply = await keys(app, b"?cursor=" + cursor + other)
+        assert (reply.status, "another listing" in reply.json["detail"]) == (400, True)
+    plain = (await keys(app, b"?prefix=a/&limit=2")).json["cursor"].encode()
+    assert (await keys(app, b"?delimiter=/&cursor=" + plain)).status == 400
+
+
+@pytest.mark.parametrize(
+    ("query", "why"),
+    [
+        (b"delimiter=//", "one character"),
+        (b"delimiter=%2F&start=a", "combined with prefix"),
+        (b"delimiter=%2F&key=a", "combined with prefix"),
+        (b"delimiter=%2F&reverse=true", "reverse cannot be combined with delimiter"),
+        (b"delimiter=%2F&revision=1", "revision cannot be combined with delimiter"),
+        (b"delimiter=%2F&offset=1", "offset cannot be combined with delimiter"),
+        (b"delimiter=%2F&limits=1", "parameter 'limits'"),
+        (b"offset=1&revision=1", "cannot be combined with offset"),
+        (b"offset=-1", "must be an integer"),
+        (b"offset=1&countOnly=true", "offset cannot be combined with countOnly"),
+        (b"preview=0", "must be an integer, 1 to 1000"),
+        (b"preview=5&keysOnly=true", "preview cannot be combined with keysOnly"),
+    ],
+)
+async def test_what_makes_no_sense_is_refused(app: ASGIApp, query: bytes, why: str) -> None:
+    await fill(app, "a")
+    reply = await keys(app, b"?" + query)
+    assert reply.status == 400
+    assert why in reply.json["detail"]
+
+
+# Places --------------------------------------------------------------------------------------
+
+
+async def test_a_page_begins_anywhere(app: ASGIApp) -> None:
+    await fill(app, "a", *(f"k{number}" for number in range(9)), "z")
+    reply = (await keys(app, b"?prefix=k&offset=4&limit=2")).json
+    assert [item["key"] for item in reply["items"]] == ["k4", "k5"]
+    assert (reply["count"], reply["more"]) == (9, True)
+    assert await names(app, b"?cursor=" + reply["cursor"].encode()) == ["k6", "k7", "k8"]
+    assert await names(app, b"?prefix=k&offset=7&reverse=true") == ["k1", "k0"]
+    assert await names(app, b"?prefix=k&offset=0&limit=1") == ["k0"]
+    for query in (b"offset=9", b"offset=99", b"offset=9&reverse=true"):
+        beyond = (await keys(app, b"?prefix=k&" + query)).json
+        assert (beyond["items"], beyond["more"], beyond["count"]) == ([], False, 9)
+
+
+async def test_an_offset_goes_with_no_cursor(app: ASGIApp) -> None:
+    await fill(app, "a", "b")
+    cursor = (await keys(app, b"?limit=1")).json["cursor"].encode()
+    assert (await keys(app, b"?offset=1&cursor=" + cursor)).status == 400
+
+
+# Names ---------------------------------------------------------------------------------------
+
+
+async def test_names_are_searched_behind_the_prefix(app: ASGIApp) -> None:
+    await fill(app, "config/on", "config/off", "config/colour", "one")
+    assert await names(app, b"?prefix=config/&contains=on") == ["config/on"]
+    assert await names(app, b"?contains=on") == [
+        *("config/colour", "config/off", "config/on"),
+        "one",
+    ]
+    assert await names(app, b"?prefix=config/&contains=none") == []
+
+
+async def test_a_search_looks_at_so_many_keys(
+    app: ASGIApp, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("kvorum.mvcc.store.PASSED_OVER_MAX", 3)
+    await fill(app, *(f"k{number}" for number in range(9)), "x")
+    found = [page async for page in pages(app, b"?contains=x")]
+    assert [len(page["items"]) for page in found] == [0, 0, 1]
+
+
+# Beginnings ----------------------------------------------------------------------------------
+
+
+async def test_values_are_shown_by_their_beginnings(app: ASGIApp) -> None:
+    await call(app, "PUT", b"/key/a", headers=[JSON], body='{"value":"äöü€😀"}'.encode())
+    for key, kind, body in (
+        (b"b", b"image/png", b"\x89PNG"),
+        (b"c", b"text/plain", "größer".encode()),
+    ):
+        await call(app, "PUT", b"/key/" + key, headers=[(b"content-type", kind)], body=body)
+    text, image, plain = (await keys(app, b"?preview=3")).json["items"]
+    assert (text["preview"], text["sizeBytes"], "value" in text) == ('"äö', 15, False)
+    assert (image.get("preview"), image["sizeBytes"], image["contentType"]) == (
+        *(None, 4),
+        "image/png",
+    )
+    assert (plain["preview"], plain["sizeBytes"], plain["contentType"]) == ("grö", 8, "text/plain")
+
+
+async def test_large_values_do_not_end_a_page_of_beginnings(
+    app: ASGIApp, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("kvorum.node.reads.RANGE_BYTES_MAX", 600)
+    for key in (b"a", b"b", b"c"):
+        body = b'{"value":"' + b"x" * 500 + b'"}'
+        await call(app, "PUT", b"/key/" + key, headers=[JSON], body=body)
+    assert len(await names(app)) == 2
+    for query in (b"?preview=20", b"?keysOnly=true", b"?preview=20&delimiter=/"):
+        assert len(await names(app, query)) == 3
+
+
+async def test_a_watch_shows_beginnings(app: ASGIApp, service: FakeService) -> None:
+    async with (
+        streaming(app, b"/watch?prefix=&previous=true&preview=2") as short,
+        streaming(app, b"/watch?prefix=&preview=3") as longer,
+        streaming(app, b"/watch?prefix=") as whole,
+    ):
+        for client in (short, longer, whole):
+            await client.event()
+        for value in ("first", "second"):
+            body = msgspec.json.encode({"value": value})
+            await call(app, "PUT", b"/key/a", headers=[JSON], body=body)
+        told = [
+            [(await client.event()).data["events"][0] for _ in "12"] for client in (short, longer)
+        ]
+        assert [event["preview"] for event in told[0]] == ['"f', '"s']
+        assert [event["sizeBytes"] for event in told[0]] == [7, 8]
+        assert told[0][0]["previous"] is None
+        assert told[0][1]["previous"]["preview"] == '"f'
+        assert [event["preview"] for event in told[1]] == ['"fi', '"se']
+        assert "value" not in told[1][0]
+        assert (await whole.event()).data["events"][0]["value"] == "first"

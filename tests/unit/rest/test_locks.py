@@ -1,4 +1,4 @@
-"""``/locks…`` and ``/elections…``."""
+"""Locks and elections over REST."""
 
 import asyncio
 

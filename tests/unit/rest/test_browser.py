@@ -1,4 +1,4 @@
-"""Pages of other sites change nothing; programs notice nothing."""
+"""Host and origin checks, CORS and the login cookie."""
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -13,10 +13,13 @@ from prometheus_client import CollectorRegistry
 from kvorum.addresses import canonical_origin
 from kvorum.errors import InvalidRequest
 from kvorum.rest.app import create_app
-from kvorum.rest.browser import ANY, BrowserRules, build_rules
+from kvorum.rest.browser import ANY, BrowserRules, build_rules, login_cookie
+from tests.unit.rest.asgi import http_scope
 from tests.unit.rest.conftest import OPTIONS
 from tests.unit.rest.fake_auth import auth_disabled
 from tests.unit.rest.fake_service import FakeService
+
+# --- Browser rules --------------------------------------------------------------------
 
 LOCAL = build_rules("localhost", ["node-1.example"], (), ())
 OPEN = build_rules("0.0.0.0", ["node-1.example"], (), ["https://console.example"])
@@ -168,3 +171,36 @@ def test_origins_are_written_as_browsers_do() -> None:
     for text in ("console.example", "https://", "https://a/b", "*", "ftp://a"):
         with pytest.raises(ValueError, match="origin"):
             canonical_origin(text)
+
+
+# --- Login cookie ---------------------------------------------------------------------
+
+ID = "5f0c2a9e3b7d1846"
+
+
+def test_a_new_login_replaces_one_by_https_that_comes_over_http() -> None:
+    """Browsers send it to ``localhost``, and keep a new one from there."""
+    old = b"kvorum-login-https-5f0c2a9e3b7d1846=kvt_old"
+    headers = [(b"origin", b"http://localhost:8081"), (b"cookie", old)]
+    cookie = login_cookie(http_scope("POST", b"/auth/login", headers), ID, "kvt_new")
+    assert cookie.startswith(b"kvorum-login-https-5f0c2a9e3b7d1846=kvt_new; ")
+    assert cookie.endswith(b"; Secure")
+
+
+@pytest.mark.parametrize(
+    ("scheme", "origin", "is_secure"),
+    [
+        ("http", b"https://kv.example", True),
+        ("https", b"http://kv.example", False),
+        ("https", b"null", True),
+        ("http", b"null", False),
+    ],
+)
+def test_the_browsers_scheme_counts_and_not_the_proxys(
+    scheme: str, origin: bytes, is_secure: bool
+) -> None:
+    scope = http_scope("POST", b"/auth/login", [(b"origin", origin)])
+    scope["scheme"] = scheme
+    cookie = login_cookie(scope, ID, "kvt_new")
+    name = b"kvorum-login-https-" if is_secure else b"kvorum-login-http-"
+    assert (cookie.startswith(name), cookie.endswith(b"; Secure")) == (True, is_secure)

@@ -1,0 +1,456 @@
+"""The OpenAPI document is complete, agrees with the application, and is up to date in api/."""
+
+import json
+import re
+from collections.abc import Iterator
+from typing import Any
+from urllib.parse import quote, urlencode, urljoin
+
+import msgspec
+import pytest
+from litestar.types import ASGIApp
+
+from kvorum.rest.api import openapi_document
+from kvorum.rest.errors import PROBLEM_TYPES
+from tests.unit.rest.asgi import JSON, Reply, call
+from tests.unit.rest.conftest import app_of
+from tests.unit.rest.fake_service import FakeService
+from tests.unit.rest.key_requests import CASES, Case
+from tests.unit.rest.range_requests import PLAIN, SPECIAL
+from tests.unit.rest.routes import DOCUMENT, ROUTES, resolved
+from tools.generate_openapi import render
+from tools.generated_files import outdated
+
+# --- Document -------------------------------------------------------------------------
+
+UNDOCUMENTED = {  # pages for browsers
+    *("/console", "/console/{asset}", "/swagger", "/swagger/{asset}"),
+}
+
+
+def operations() -> Iterator[tuple[str, str, dict[str, Any]]]:
+    for path, item in openapi_document()["paths"].items():
+        for method in ("get", "put", "post", "patch", "delete"):
+            if method in item:
+                yield path, method, item[method]
+
+
+def test_the_generated_files_are_up_to_date() -> None:
+    assert outdated(render()) == [], "run: make generate"
+
+
+def test_the_document_is_the_same_every_time() -> None:
+    assert openapi_document() == openapi_document()
+
+
+def test_the_document_names_exactly_the_apps_routes() -> None:
+    served = {(path, method.lower()) for path, methods in ROUTES.items() for method in methods}
+    documented = {(path, method) for path, method, _ in operations()}
+    assert documented == {
+        (path, method)
+        for path, method in served
+        if path not in UNDOCUMENTED and method not in ("options", "head")
+    }
+
+
+def test_every_reference_leads_somewhere() -> None:
+    document = openapi_document()
+
+    def walk(part: Any) -> None:
+        if isinstance(part, dict):
+            if "$ref" in part:
+                target: Any = document
+                for step in part["$ref"].removeprefix("#/").split("/"):
+                    target = target[step]
+            for inner in part.values():
+                walk(inner)
+        elif isinstance(part, list):
+            for inner in part:
+                walk(inner)
+
+    walk(document)
+
+
+def test_every_number_says_that_it_may_need_64_bits() -> None:
+    """Generated clients would take 32: too few for a quota, and for revisions after a restore."""
+
+    def walk(part: Any) -> Iterator[tuple[str, str | None]]:
+        if isinstance(part, dict):
+            kinds = part.get("type")
+            for kind in kinds if isinstance(kinds, list) else [kinds]:
+                if kind in ("integer", "number"):
+                    yield kind, part.get("format")
+            part = list(part.values())
+        if isinstance(part, list):
+            for inner in part:
+                yield from walk(inner)
+
+    assert set(walk(openapi_document())) == {("integer", "int64"), ("number", "double")}
+
+
+@pytest.mark.parametrize(("path", "method", "operation"), list(operations()))
+def test_every_operation_is_described_with_examples(
+    path: str, method: str, operation: dict[str, Any]
+) -> None:
+    assert operation["summary"]
+    assert operation["description"]
+    assert operation["operationId"]
+    assert "500" in operation["responses"]
+    for status, reference in operation["responses"].items():
+        response = resolved(reference)
+        assert ("$ref" in reference) == (status not in ("200", "201"))
+        assert response["description"], (path, method, status)
+        assert "content" in response or status == "304"
+        for content in response.get("content", {}).values():
+            assert content["example"], (path, method, status)
+    if "requestBody" in operation:
+        assert operation["requestBody"]["content"]["application/json"]["example"]
+
+
+def test_operation_ids_are_unique() -> None:
+    ids = [operation["operationId"] for _, _, operation in operations()]
+    assert len(ids) == len(set(ids))
+
+
+def test_every_parameter_and_header_is_described() -> None:
+    for _, _, operation in operations():
+        responses = map(resolved, operation["responses"].values())
+        headers = [header for each in responses for header in each.get("headers", {}).values()]
+        for part in (*operation.get("parameters", ()), *headers):
+            assert part["description"]
+            assert part["schema"]
+
+
+@pytest.mark.parametrize(("path", "method", "operation"), list(operations()))
+def test_who_is_not_signed_in_is_told_how_to(
+    path: str, method: str, operation: dict[str, Any]
+) -> None:
+    refusal = operation["responses"].get("401")
+    assert refusal is None or "WWW-Authenticate" in resolved(refusal)["headers"]
+
+
+@pytest.mark.parametrize("path", ["/auth/login", "/auth/logout"])
+def test_the_cookie_of_a_login_is_documented(path: str) -> None:
+    done = openapi_document()["paths"][path]["post"]["responses"]["200"]
+    assert "Set-Cookie" in done["headers"]
+
+
+def test_every_kind_of_problem_is_listed() -> None:
+    description = openapi_document()["info"]["description"]
+    for kind in PROBLEM_TYPES:
+        assert kind.uri in description
+
+
+async def test_the_app_serves_the_document(app: ASGIApp) -> None:
+    assert (await call(app, "GET", b"/swagger/openapi.json")).json == openapi_document()
+
+
+@pytest.mark.parametrize("prefix", ["", "/kv"])
+def test_the_server_is_relative_to_the_document(prefix: str) -> None:
+    served = f"http://proxy.example{prefix}/swagger/openapi.json"
+    server = urljoin(served, openapi_document()["servers"][0]["url"])
+    assert server == f"http://proxy.example{prefix}/"
+
+
+@pytest.mark.parametrize(
+    ("name", "media_type", "cached"),
+    [
+        (b"index.html", b"text/html; charset=utf-8", False),
+        (b"start.js", b"text/javascript; charset=utf-8", False),
+        (b"swagger-ui-bundle.js", b"text/javascript; charset=utf-8", True),
+        (b"swagger-ui.css", b"text/css; charset=utf-8", True),
+        (b"favicon-32x32.png", b"image/png", True),
+        (b"openapi.json", b"application/json", False),
+    ],
+)
+async def test_assets_have_types_and_caching(
+    app: ASGIApp, name: bytes, media_type: bytes, cached: bool
+) -> None:
+    reply = await call(app, "GET", b"/swagger/" + name)
+    assert reply.status == 200
+    assert reply.headers[b"content-type"] == media_type
+    assert (b"max-age" in reply.headers[b"cache-control"]) == cached
+    assert b"default-src 'self'" in reply.headers[b"content-security-policy"]
+    again = await call(
+        app, "GET", b"/swagger/" + name, headers=[(b"if-none-match", reply.headers[b"etag"])]
+    )
+    assert (again.status, again.body) == (304, b"")
+
+
+async def test_the_page_loads_nothing_from_elsewhere(app: ASGIApp) -> None:
+    for name in (b"index.html", b"start.js"):
+        body = (await call(app, "GET", b"/swagger/" + name)).body
+        assert not re.search(rb"(?:https?:)?//[a-z]", body)
+
+
+async def test_swagger_redirects_to_the_page(app: ASGIApp) -> None:
+    for target in ("/swagger", "/swagger/"):
+        reply = await call(app, "GET", target.encode())
+        assert reply.status == 308
+        for prefix in ("", "/kv"):  # of a proxy
+            location = urljoin(prefix + target, reply.headers[b"location"].decode())
+            assert location == f"{prefix}/swagger/index.html"
+
+
+# --- Documented defaults --------------------------------------------------------------
+
+STREAMS = {"/watch", "/elections/{name}/observe", "/snapshot"}
+OPERATIONS = [found for found in operations() if found[0] not in STREAMS]
+DEFAULT_TYPE = "application/octet-stream"
+
+
+def with_defaults(schema: dict[str, Any], value: Any) -> Any:
+    """``value`` with the defaults of all its members, as a model of it would be sent."""
+    schema = resolved(schema)
+    if isinstance(value, list):
+        return [with_defaults(schema.get("items", {}), item) for item in value]
+    if not isinstance(value, dict):
+        return value
+    members = schema.get("properties", {})
+    defaults = {
+        name: resolved(each)["default"] for name, each in members.items() if "default" in each
+    }
+    return defaults | {
+        name: with_defaults(members.get(name, {}), each) for name, each in value.items()
+    }
+
+
+def flags(operation: dict[str, Any]) -> list[str]:
+    """Its parameters that ask for another kind of answer; "" for none."""
+    parameters = list(map(resolved, operation.get("parameters", [])))
+    switches = [each["name"] for each in parameters if each["schema"].get("type") == "boolean"]
+    return ["", *switches, *(each["name"] for each in parameters if each["name"] == "delimiter")]
+
+
+async def answer(app: ASGIApp, path: str, method: str, flag: str, *, explicit: bool) -> Reply:
+    """To the document's example, with ``flag`` on."""
+    operation = DOCUMENT["paths"][path][method]
+    query: dict[str, Any] = {}
+    for parameter in map(resolved, operation.get("parameters", [])):
+        if parameter["in"] == "path":
+            path = path.replace("{" + parameter["name"] + "}", quote(parameter["example"], safe=""))
+        elif parameter.get("required"):
+            query[parameter["name"]] = parameter["example"]
+        elif explicit and "default" in parameter["schema"]:
+            query[parameter["name"]] = msgspec.json.encode(parameter["schema"]["default"]).strip(
+                b'"'
+            )
+        elif explicit and parameter["in"] == "query" and "examples" in parameter:
+            query[parameter["name"]] = next(iter(parameter["examples"].values()))["value"]
+    body = b""
+    if "requestBody" in operation:
+        content = operation["requestBody"]["content"]["application/json"]
+        example = content["example"]
+        body = msgspec.json.encode(
+            with_defaults(content["schema"], example) if explicit else example
+        )
+    if flag:
+        query[flag] = "/" if flag == "delimiter" else "true"
+    target = f"{path}?{urlencode(query)}".encode()
+    return await call(app, method.upper(), target, headers=[JSON] if body else [], body=body)
+
+
+async def furnish(app: ASGIApp) -> None:
+    for target, body in (
+        (b"/leases", b'{"ttlSeconds":3600,"id":"worker-7"}'),
+        (b"/locks/reports", b'{"lease":"worker-7"}'),
+        (b"/elections/scheduler", b'{"lease":"worker-7"}'),
+        (b"/key/colour", b'{"value":{"colour":"green"}}'),
+        (b"/key/stock%2Fnuts", b'{"value":12}'),
+    ):
+        assert (await call(app, "POST", target, headers=[JSON], body=body)).status in (200, 201)
+
+
+@pytest.mark.parametrize(
+    ("path", "method", "flag"),
+    [(path, method, flag) for path, method, found in OPERATIONS for flag in flags(found)],
+)
+async def test_a_default_that_is_sent_changes_nothing(path: str, method: str, flag: str) -> None:
+    replies = []
+    for explicit in (False, True):
+        app = app_of(FakeService())
+        await furnish(app)
+        replies.append(await answer(app, path, method, flag, explicit=explicit))
+    assert replies[0] == replies[1]
+
+
+async def test_the_default_type_of_bytes_may_stand_beside_json(app: ASGIApp) -> None:
+    fields = {"value": 5, "contentType": DEFAULT_TYPE}
+    body = msgspec.json.encode(fields)
+    assert (await call(app, "PUT", b"/key/a", headers=[JSON], body=body)).status == 200
+    put = {"operations": [{"put": fields | {"key": "b"}}]}
+    reply = await call(app, "POST", b"/batch", headers=[JSON], body=msgspec.json.encode(put))
+    assert reply.status == 200
+    items = (await call(app, "GET", b"/keys")).json["items"]
+    assert [(item["value"], "contentType" in item) for item in items] == [(5, False), (5, False)]
+    for wrong in ({"value": 5, "contentType": "image/png"}, {"contentType": DEFAULT_TYPE}):
+        body = msgspec.json.encode(wrong)
+        assert (await call(app, "PUT", b"/key/a", headers=[JSON], body=body)).status == 400
+
+
+async def test_a_cursor_goes_on_beside_the_default_direction(app: ASGIApp) -> None:
+    for key in (b"a", b"b"):
+        await call(app, "PUT", b"/key/" + key, headers=[JSON], body=b'{"value":1}')
+    cursor = (await call(app, "GET", b"/keys?reverse=true&limit=1")).json["cursor"].encode()
+    reply = await call(app, "GET", b"/keys?reverse=false&cursor=" + cursor)
+    assert [item["key"] for item in reply.json["items"]] == ["a"]
+
+
+async def test_many_single_keys_are_read_with_the_default_limit(app: ASGIApp) -> None:
+    gets = [{"get": {"key": str(number), "limit": 100}} for number in range(512)]
+    body = msgspec.json.encode({"then": gets})
+    assert (await call(app, "POST", b"/txn", headers=[JSON], body=body)).status == 200
+
+
+def test_no_object_hides_its_members_from_generators() -> None:
+    for name, schema in DOCUMENT["components"]["schemas"].items():
+        if "properties" in schema:
+            assert not {"oneOf", "anyOf", "allOf", "not"} & set(schema), name
+
+
+# --- Duplicate fields -----------------------------------------------------------------
+
+VALUES = ("value", "oldValue", "newValue")
+"""What they hold is stored as it was sent."""
+
+
+def repeated(part: Any, place: str = "") -> Iterator[tuple[str, str]]:
+    """``part`` as JSON with one member twice, for each of its members, and the place of that."""
+    if isinstance(part, list):
+        items = [json.dumps(item) for item in part]
+        for number, item in enumerate(part):
+            for inside, text in repeated(item, f"{place}[{number}]"):
+                yield inside, f"[{','.join([*items[:number], text, *items[number + 1 :]])}]"
+    elif isinstance(part, dict):
+        members = {
+            name: f"{json.dumps(name)}:{json.dumps(member)}" for name, member in part.items()
+        }
+        for name, member in part.items():
+            here = f"{place}.{name}" if place else name
+            yield here, f"{{{','.join([*members.values(), members[name]])}}}"
+            for inside, text in () if name in VALUES else repeated(member, here):
+                changed = members | {name: f"{json.dumps(name)}:{text}"}
+                yield inside, f"{{{','.join(changed.values())}}}"
+
+
+BODIES = [
+    pytest.param(path, method, text, place, id=f"{method} {path} {place}")
+    for path, method, operation in operations()
+    if "requestBody" in operation
+    for place, text in repeated(operation["requestBody"]["content"]["application/json"]["example"])
+]
+
+
+@pytest.mark.parametrize(("path", "method", "body", "place"), BODIES)
+async def test_it_is_refused(app: ASGIApp, path: str, method: str, body: str, place: str) -> None:
+    target = path.replace("{", "").replace("}", "").encode()
+    reply = await call(app, method.upper(), target, headers=[JSON], body=body.encode())
+    assert (reply.status, reply.json["error"]) == (400, f"{place} is given twice; give it once")
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        b'{"value":{"a":1,"a":2}}',
+        b'{"value":{"a":1,"a":2},"contentType":"application/octet-stream"}',
+        b'{"value":"\\u0022"}',
+        b'{ "value" : 1                                   }',
+    ],
+)
+async def test_what_a_value_holds_is_not_looked_at(app: ASGIApp, body: bytes) -> None:
+    assert (await call(app, "PUT", b"/key/a", headers=[JSON], body=body)).status == 200
+
+
+async def test_an_escaped_quote_hides_nothing(app: ASGIApp) -> None:
+    body = b'{"operations":[{"delete":{"key":"x","key":"\\u0022\\u0022\\u0022\\u0022"}}]}'
+    reply = await call(app, "POST", b"/batch", headers=[JSON], body=body)
+    assert reply.status == 400
+    assert "operations[0].delete.key is given twice" in reply.json["error"]
+
+
+# --- Responses match the document -----------------------------------------------------
+
+
+async def run_case(case: Case) -> tuple[Reply, FakeService]:
+    service = FakeService()
+    app = app_of(service)
+    seed = await call(app, "PUT", b"/key/colour", body=b'{"value":"green"}')
+    assert seed.status == 200
+    case.prepare(service)
+    reply = await call(app, case.method, case.target, headers=case.headers, body=case.body)
+    return reply, service
+
+
+@pytest.mark.parametrize("case", [*CASES, *PLAIN, *SPECIAL], ids=lambda case: case.name)
+async def test_the_status_is_as_expected(case: Case) -> None:
+    reply, _ = await run_case(case)
+    assert reply.status == case.status, reply.body
+
+
+@pytest.mark.parametrize("case", CASES, ids=lambda case: case.name)
+async def test_every_answer_is_documented(case: Case) -> None:
+    if case.method in ("HEAD", "OPTIONS"):
+        return
+    reply, _ = await run_case(case)
+    operation = DOCUMENT["paths"]["/key/{key}"][case.method.lower()]
+    documented = resolved(operation["responses"][str(reply.status)])
+    assert documented_headers(documented) >= sent_headers(reply) >= required_headers(documented)
+    if reply.status == 304:
+        assert not reply.body
+        return
+    if b"kvorum-version" in reply.headers:  # the bytes themselves, of whatever type
+        assert "*/*" in documented["content"]
+    else:
+        content_type = reply.headers[b"content-type"].decode()
+        assert_fits(reply.json, documented["content"][content_type]["schema"])
+
+
+_ORDINARY = {
+    "cache-control",
+    "content-type",
+    "content-length",
+    "connection",
+    "content-security-policy",
+    "vary",
+}
+
+
+def sent_headers(reply: Reply) -> set[str]:
+    names = {name.decode() for name in reply.headers}
+    return {name for name in names if name not in _ORDINARY and not name.startswith("x-")}
+
+
+def documented_headers(response: dict[str, Any]) -> set[str]:
+    return {name.lower() for name in response.get("headers", {})}
+
+
+def required_headers(response: dict[str, Any]) -> set[str]:
+    """Others come with the bytes of a value, or with an answer that is repeated."""
+    optional = ("kvorum-", "idempotent-replayed")
+    return {name for name in documented_headers(response) if not name.startswith(optional)}
+
+
+def assert_fits(value: dict[str, Any], schema: dict[str, str]) -> None:
+    """Every required member is there, and no member that the schema does not name."""
+    components = DOCUMENT["components"]["schemas"]
+    described = components[schema["$ref"].rpartition("/")[2]]
+    assert set(described["required"]) <= set(value)
+    assert set(value) <= set(described["properties"])
+
+
+@pytest.mark.parametrize(
+    "case", [case for case in CASES if case.status >= 400], ids=lambda case: case.name
+)
+async def test_every_error_is_a_problem_with_the_contracts_fields(case: Case) -> None:
+    reply, service = await run_case(case)
+    assert reply.headers[b"content-type"] == b"application/problem+json"
+    problem = reply.json
+    assert problem["status"] == reply.status
+    assert problem["type"].startswith("urn:kvorum:problem:")
+    assert problem["title"]
+    assert problem["detail"] == problem["error"]
+    assert problem["isLeader"] is True
+    assert problem["leaderId"] == "Node-1"
+    assert "secret" not in problem["detail"]
+    if case.status < 500:  # certainly not applied
+        assert service.machine.revision == 1
