@@ -274,6 +274,7 @@ paths:
         in: query
         required: false
         description: Include each key as it was before the change.
+        allowEmptyValue: true
         schema:
           type: boolean
           default: false
@@ -407,6 +408,7 @@ paths:
         in: query
         required: false
         description: Include each key as it was before the change.
+        allowEmptyValue: true
         schema:
           type: boolean
           default: false
@@ -519,6 +521,7 @@ paths:
         in: query
         required: false
         description: Include each key as it was before the change.
+        allowEmptyValue: true
         schema:
           type: boolean
           default: false
@@ -619,6 +622,7 @@ paths:
         in: query
         required: false
         description: Include each key as it was before the change.
+        allowEmptyValue: true
         schema:
           type: boolean
           default: false
@@ -762,6 +766,7 @@ paths:
         in: query
         required: false
         description: List the keys in descending order.
+        allowEmptyValue: true
         schema:
           type: boolean
           default: false
@@ -769,6 +774,7 @@ paths:
         in: query
         required: false
         description: Omit the values.
+        allowEmptyValue: true
         schema:
           type: boolean
           default: false
@@ -777,6 +783,7 @@ paths:
         required: false
         description: Only count the keys, and with `delimiter` those of each folder. Cannot be combined
           with paging parameters.
+        allowEmptyValue: true
         schema:
           type: boolean
           default: false
@@ -931,6 +938,7 @@ paths:
         in: query
         required: false
         description: Confirm that every key is to be deleted.
+        allowEmptyValue: true
         schema:
           type: boolean
           default: false
@@ -1330,6 +1338,7 @@ paths:
         in: query
         required: false
         description: Include each key as it was before the change.
+        allowEmptyValue: true
         schema:
           type: boolean
           default: false
@@ -1361,6 +1370,7 @@ paths:
         in: query
         required: false
         description: Send heartbeats as `bookmark` events.
+        allowEmptyValue: true
         schema:
           type: boolean
           default: false
@@ -1427,6 +1437,7 @@ paths:
         in: query
         required: false
         description: Include the first 10,000 attached keys.
+        allowEmptyValue: true
         schema:
           type: boolean
           default: false
@@ -3674,6 +3685,7 @@ paths:
         in: query
         required: false
         description: Revoke the tokens of all users.
+        allowEmptyValue: true
         schema:
           type: boolean
           default: false

@@ -277,9 +277,9 @@ def _parameter(generated: Json) -> Json:
         parameter["example"] = examples[0]
     if schema.get("type") == "array":
         parameter |= {"style": "form", "explode": False}
-    if not schema:
-        schema, parameter = {"title": "Anything"}, parameter | {"allowEmptyValue": True}
-    return parameter | {"schema": schema}
+    if not schema or schema["type"] == "boolean":  # A flag without a value is true.
+        parameter["allowEmptyValue"] = True
+    return parameter | {"schema": schema or {"title": "Anything"}}
 
 
 def _split_media_types(content: Json, bytes_type: str) -> None:
