@@ -22,7 +22,7 @@ from kvorum.cli.rollout_plan import (
 )
 from kvorum.client.model import Member
 from kvorum.raft.membership import (
-    NOBODY,
+    EMPTY_MEMBERSHIP,
     AddLearner,
     Change,
     Membership,
@@ -270,7 +270,7 @@ class Model:
         self.membership = apply_change(self.membership, change, Index(self._index))
         if self.membership.is_joint:
             self.membership = leave_joint(self.membership)
-        assert self.membership != NOBODY
+        assert self.membership != EMPTY_MEMBERSHIP
 
 
 @pytest.mark.parametrize("now", range(1, 8))
