@@ -109,7 +109,7 @@ REQUESTS = (
                 "    if receipt.entry is not None:\n"
                 "        from kvorum.mvcc.types import Status\n"
                 "        for write in batch.writes:\n"
-                "            self.writes.answer(\n"
+                "            self.writes.resolve(\n"
                 '                [Outcome(write.request_id, Status.SUCCESS, "done", 0, 0)]\n'
                 "            )\n"
                 "        return\n",
@@ -142,8 +142,8 @@ REQUESTS = (
         (
             Edit(
                 PendingWrites,
-                "_give_up",
-                "if write.unsure or not write.queued:",
+                "_time_out",
+                "if write.in_doubt or not write.queued:",
                 "if not write.queued:",
             ),
         ),
@@ -159,7 +159,7 @@ REQUESTS = (
                 "self._supersede(batch)",
                 "from kvorum.mvcc.types import Status\n"
                 "            for write in batch.writes:\n"
-                "                self.writes.answer(\n"
+                "                self.writes.resolve(\n"
                 '                    [Outcome(write.request_id, Status.SUCCESS, "done", 0, 0)]\n'
                 "                )",
             ),

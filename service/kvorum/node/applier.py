@@ -16,11 +16,11 @@ from kvorum.raft.types import Entry, EntryKind, Index
 
 # --- applier
 
-APPLY_TURN_S = 0.02
+APPLY_SLICE_S = 0.02
 """After so long no further entry is applied before messages and time had their turn."""
 
 
-class Watcher(Protocol):
+class ApplyListener(Protocol):
     """Told of every entry once it is applied; cheap, because that is the hot path."""
 
     def applied(self, index: Index, size_bytes: int, /) -> None: ...
@@ -36,12 +36,12 @@ class Applier:
         context: NodeContext,
         proposals: Proposals,
         log_time: LogTime,
-        watchers: Sequence[Watcher] = (),
+        listeners: Sequence[ApplyListener] = (),
     ) -> None:
         self._state_machine = context.machine
         self._proposals = proposals
         self._log_time = log_time
-        self._watchers = watchers
+        self._listeners = listeners
         self._core = context.core
         self._clock = context.clock
         self._apply_times = context.metrics.replication.applies
@@ -59,7 +59,7 @@ class Applier:
         Entries are taken one at a time, because one can cost as much as thousands of others.
         """
         now_s = self._clock.monotonic_s()
-        until_s = now_s + APPLY_TURN_S
+        until_s = now_s + APPLY_SLICE_S
         for _ in range(COMMITTED_MAX):
             entries = self._core.take_committed(1)
             if not entries:
@@ -86,8 +86,8 @@ class Applier:
             else:
                 self._apply_other(entry)
                 self._proposals.on_applied(entry, ())
-            for watcher in self._watchers:
-                watcher.applied(entry.index, len(entry.data))
+            for listener in self._listeners:
+                listener.applied(entry.index, len(entry.data))
             if tracing is not None:
                 tracing.after_apply(entry, began_ns)
 
@@ -104,8 +104,8 @@ class Applier:
         """A snapshot's state takes the place of ours, and whoever waits is told."""
         self._state_machine.adopt(machine)
         self._log_time.observe(self._state_machine.time_ms)
-        for watcher in self._watchers:
-            watcher.restored()
+        for listener in self._listeners:
+            listener.restored()
         self._proposals.on_restored(self._state_machine.outcome, self.applied)
         if self._tracing is not None:
             self._tracing.restored(self.applied)

@@ -71,7 +71,7 @@ _Callback = Callable[[_Result | None, BaseException | None], None]
 class Audit(Struct, frozen=True):
     """The destination and the settings of the audit log."""
 
-    tell: Callable[[Event], None]
+    record: Callable[[Event], None]
     trace_id: Callable[[], str] = str  # Returns the current request's trace id, or "".
     has_reads: bool = False  # Also log reads, watches and lease renewals.
 
@@ -124,7 +124,7 @@ class Auditor:
         finally:
             if not isinstance(error, PermissionDenied):  # AuthAuditor has logged that.
                 event = self._event(Kind.ADMINISTRATION, action.operation, self._source(), error)
-                self._audit.tell(replace(event, subject=action.subject))
+                self._audit.record(replace(event, subject=action.subject))
 
     def _source(self) -> _Source:
         return _Source(ADDRESS.get() or "", self._audit.trace_id())
@@ -152,7 +152,7 @@ class Auditor:
             )
         if isinstance(command, ChangeUsers):
             event = _with_change(event, command.change)
-        self._audit.tell(event)
+        self._audit.record(event)
         if self.has_reads and txn is not None and outcome is not None:
             branch = branch_taken(outcome, txn.then, txn.orelse)
             reads = [op.range for op in branch if isinstance(op, Get)]
@@ -169,7 +169,7 @@ class Auditor:
     ) -> None:
         if self.has_reads:
             texts = tuple(map(_range_text, keys))
-            self._audit.tell(self._event(Kind.READS, operation, source, error, texts))
+            self._audit.record(self._event(Kind.READS, operation, source, error, texts))
 
     def _event(
         self,
@@ -238,7 +238,7 @@ class AuthAuditor:
         if action.change is not None:
             changed = _with_change(event, action.change)
             event = replace(changed, operation="ask", asked=changed.operation)
-        audit.tell(event)
+        audit.record(event)
 
     def _record(
         self,
@@ -252,7 +252,7 @@ class AuthAuditor:
             return
         user, via = identity
         status, reason = _status_of(error)
-        self._audit.tell(
+        self._audit.record(
             Event(
                 kind=kind,
                 operation=operation,

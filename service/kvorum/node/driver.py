@@ -52,107 +52,107 @@ from kvorum.raft.types import EntryKind, Index, NodeId, Role, Term
 # A turn costs about as much as some requests do. So what cannot be done before something else
 # has ended asks for none: whatever ends that takes a turn itself.
 
-Step = Callable[[], None]
+Callback = Callable[[], None]
 
 
 class Scheduler:
     """Make it inside the event loop that runs the driver.
 
-    ``is_batch_out`` is the driver's to set: new writes have to wait for the end of a save
-    or for a leader's receipt, and gather until then. So is ``rest_ticks``: how many ticks may
+    ``is_batch_in_flight`` is the driver's to set: new writes have to wait for the end of a save
+    or for a leader's receipt, and gather until then. So is ``idle_ticks``: how many ticks may
     pass before the next turn if nobody asks for one.
     """
 
     def __init__(self) -> None:
         self._loop = asyncio.get_running_loop()
-        self._turn: Step | None = None
+        self._step: Callback | None = None
         self._ended: Future[None] = self._loop.create_future()
         self._context = copy_context()
         self._scheduled: Handle | None = None
         self._timer: TimerHandle | None = None
         self._tick_s = 0.0
-        self._is_due = False  # since before there was somebody to take it
-        self.is_batch_out = False
-        self.rest_ticks = 1
-        self._resting_ticks = 1  # for which the timer was set
-        self._taken_s = 0.0  # the last turn, by the clock of the loop
+        self._was_woken = False  # since before there was somebody to take it
+        self.is_batch_in_flight = False
+        self.idle_ticks = 1
+        self._timer_ticks = 1  # for which the timer was set
+        self._last_step_s = 0.0  # the last turn, by the clock of the loop
 
-    async def run(self, turn: Step, tick_s: float) -> None:
+    async def run(self, step: Callback, tick_s: float) -> None:
         """Take turns, asked for or not, until cancelled; raises what one raises.
 
         All run in the context of whoever calls this.
         """
-        self._turn, self._context, self._tick_s = turn, copy_context(), tick_s
-        self._taken_s = self._loop.time()
+        self._step, self._context, self._tick_s = step, copy_context(), tick_s
+        self._last_step_s = self._loop.time()
         self._start_timer()
-        if self._is_due:
-            self.ask()
+        if self._was_woken:
+            self.wake()
         try:
             await self._ended
         finally:
             self._end()
 
-    def ask(self) -> None:
+    def wake(self) -> None:
         """There is something to do."""
         if self._scheduled is not None:
             return
-        if self._turn is None:
-            self._is_due = True
+        if self._step is None:
+            self._was_woken = True
         else:
-            self._scheduled = self._loop.call_soon(self.take, context=self._context)
+            self._scheduled = self._loop.call_soon(self.step_now, context=self._context)
 
-    def ask_to_write(self) -> None:
+    def wake_for_writes(self) -> None:
         """There is something to propose."""
-        if not self.is_batch_out:
-            self.ask()
+        if not self.is_batch_in_flight:
+            self.wake()
 
     def now_s(self) -> float:
         """By the clock of the loop, which may count whole milliseconds."""
         return self._loop.time()
 
-    def soon(self, step: Step) -> None:
+    def call_soon(self, callback: Callback) -> None:
         """No turn but ``step``, in the next iteration of the loop."""
-        self._loop.call_soon(step, context=self._context)
+        self._loop.call_soon(callback, context=self._context)
 
-    def later(self, delay_s: float, step: Step) -> TimerHandle:
+    def call_later(self, delay_s: float, callback: Callback) -> TimerHandle:
         """No turn but ``step``, which may ask for one."""
-        return self._loop.call_later(delay_s, step)
+        return self._loop.call_later(delay_s, callback)
 
-    def take(self) -> None:
+    def step_now(self) -> None:
         """The turn, now: whatever it was asked for is part of it."""
         if self._scheduled is not None:
             self._scheduled.cancel()
             self._scheduled = None
-        if self._turn is None or self._ended.done():
+        if self._step is None or self._ended.done():
             return
         try:
-            self._turn()
+            self._step()
         except Exception as error:  # noqa: BLE001 - ``run`` raises it
             self._ended.set_exception(error)
-        self._taken_s = self._loop.time()
-        if self.rest_ticks < self._resting_ticks and self._timer is not None:
+        self._last_step_s = self._loop.time()
+        if self.idle_ticks < self._timer_ticks and self._timer is not None:
             self._timer.cancel()
             self._start_timer()
 
     def _start_timer(self) -> None:
         """For the rest that began with the last turn."""
-        self._resting_ticks = self.rest_ticks
-        self._timer = self._loop.call_later(self._left_s(), self._on_timer)
+        self._timer_ticks = self.idle_ticks
+        self._timer = self._loop.call_later(self._remaining_s(), self._on_timer)
 
-    def _left_s(self) -> float:
-        return self._taken_s + self.rest_ticks * self._tick_s - self._loop.time()
+    def _remaining_s(self) -> float:
+        return self._last_step_s + self.idle_ticks * self._tick_s - self._loop.time()
 
     def _on_timer(self) -> None:
-        if self._left_s() >= self._tick_s:  # somebody asked for a turn meanwhile
+        if self._remaining_s() >= self._tick_s:  # somebody asked for a turn meanwhile
             self._start_timer()
             return
-        self._resting_ticks = 0
-        self.take()
-        if self._turn is not None:
+        self._timer_ticks = 0
+        self.step_now()
+        if self._step is not None:
             self._start_timer()
 
     def _end(self) -> None:
-        self._turn = None
+        self._step = None
         for waiting in (self._scheduled, self._timer):
             if waiting is not None:
                 waiting.cancel()
@@ -165,7 +165,7 @@ class Scheduler:
 # A batch takes the leader and its followers as much work as some thirty writes do. Clients that
 # were just answered often write again: they get a moment to come back, and share one batch.
 
-PATIENCE: Final = 16
+QUIET_ITERATIONS: Final = 16
 """Iterations of the event loop without another write, some 50 µs in all. Each reads all sockets."""
 WAIT_S_MAX: Final = 0.001
 """For the first of them; a loop that has other work takes longer for an iteration."""
@@ -174,50 +174,50 @@ WAIT_S_MAX: Final = 0.001
 class BatchDelay:
     """Asks for the driver's turns on behalf of writes."""
 
-    def __init__(self, turns: Scheduler) -> None:
-        self._turns = turns
-        self._coming = 0  # clients that were answered and did not write again
-        self._patience = 0
-        self._over_s = 0.0
-        self._is_looking = False
-        self.is_on = False
+    def __init__(self, scheduler: Scheduler) -> None:
+        self._scheduler = scheduler
+        self._expected = 0  # clients that were answered and did not write again
+        self._iterations_left = 0
+        self._deadline_s = 0.0
+        self._is_polling = False
+        self.is_active = False
         """Nothing is to be proposed yet."""
 
-    def answered(self, clients: int) -> None:
+    def on_responses(self, clients: int) -> None:
         """So many may write again."""
-        self._coming += clients
+        self._expected += clients
 
-    def came(self) -> None:
+    def on_write(self) -> None:
         """There is something to propose."""
-        if self._coming:
-            self._coming -= 1
-        if self._turns.is_batch_out:
+        if self._expected:
+            self._expected -= 1
+        if self._scheduler.is_batch_in_flight:
             return
-        if not self._coming:
+        if not self._expected:
             self._end()
             return
-        if not self.is_on:
-            self.is_on = True
-            self._over_s = self._turns.now_s() + WAIT_S_MAX
-        self._patience = PATIENCE
-        if not self._is_looking:
-            self._is_looking = True
-            self._turns.soon(self._look)
+        if not self.is_active:
+            self.is_active = True
+            self._deadline_s = self._scheduler.now_s() + WAIT_S_MAX
+        self._iterations_left = QUIET_ITERATIONS
+        if not self._is_polling:
+            self._is_polling = True
+            self._scheduler.call_soon(self._poll)
 
-    def _look(self) -> None:
+    def _poll(self) -> None:
         """Every iteration, until nobody came for long enough."""
-        self._patience -= 1
-        if self.is_on and self._patience and self._turns.now_s() <= self._over_s:
-            self._turns.soon(self._look)
+        self._iterations_left -= 1
+        if self.is_active and self._iterations_left and self._scheduler.now_s() <= self._deadline_s:
+            self._scheduler.call_soon(self._poll)
             return
-        self._is_looking = False
-        if self.is_on:
-            self._coming = 0
+        self._is_polling = False
+        if self.is_active:
+            self._expected = 0
             self._end()
 
     def _end(self) -> None:
-        self.is_on = False
-        self._turns.ask_to_write()
+        self.is_active = False
+        self._scheduler.wake_for_writes()
 
 
 # --- ticker:
@@ -238,12 +238,12 @@ class Ticker:
         self._next_s = clock.monotonic_s() + tick_s
         self.late_s = 0.0  # by how much the last ticks came later than was meant
 
-    def take_due(self, rest_ticks: int = 1) -> int:
-        """How many ticks passed since the last call; ``rest_ticks`` were meant to."""
+    def take_due(self, idle_ticks: int = 1) -> int:
+        """How many ticks passed since the last call; ``idle_ticks`` were meant to."""
         late_s = self._clock.monotonic_s() - self._next_s
         if late_s < 0:
             return 0
-        self.late_s = max(0.0, late_s - (rest_ticks - 1) * self._tick_s)
+        self.late_s = max(0.0, late_s - (idle_ticks - 1) * self._tick_s)
         due = int(late_s / self._tick_s) + 1
         self._next_s += due * self._tick_s
         return min(due, self._catch_up_max)
@@ -251,7 +251,7 @@ class Ticker:
 
 # --- driver
 
-_SLOW_GATHER_TICKS = 4
+_SLOW_BATCH_TICKS = 4
 """While commits are slow, writes wait this long for others: missing a batch costs a whole sync."""
 
 _log = logging.getLogger("kvorum.node")
@@ -265,16 +265,16 @@ class Driver:
         applier: Applier,
         proposals: Proposals,
         reads: LinearizableReads,
-        collector: SnapshotReceiver,
+        receiver: SnapshotReceiver,
         state_check: StateComparison,
         periodic: PeriodicWork,
         observer: NodeObserver,
         timing: WaitTimes,
         stamps: Stamps,
-        turns: Scheduler,
-        gathering: BatchDelay,
+        scheduler: Scheduler,
+        batch_delay: BatchDelay,
     ) -> None:
-        """``turns`` are asked for by whoever has something for the driver."""
+        """``scheduler`` are asked for by whoever has something for the driver."""
         self._options = context.options
         self._core = context.core
         self._log = context.log
@@ -283,7 +283,7 @@ class Driver:
         self._proposals = proposals
         self._reads = reads
         self._leadership = context.leadership
-        self._collector = collector
+        self._receiver = receiver
         self._state_check = state_check
         self._periodic = periodic
         self._fence = context.fence
@@ -291,8 +291,8 @@ class Driver:
         self._timing = timing
         self._stamps = stamps
         self._tracing = context.tracing
-        self._turns = turns
-        self._gathering = gathering
+        self._scheduler = scheduler
+        self._batch_delay = batch_delay
         self._ticker = Ticker(
             context.clock, context.options.tick_s, context.options.heartbeat_ticks
         )
@@ -315,14 +315,14 @@ class Driver:
             self._tracing.delivered(messages)
         room = self._options.inbox_max - len(self._inbox)
         self._inbox.extend(messages[:room])
-        self._turns.ask()
+        self._scheduler.wake()
         if len(messages) > room:
             self._observer.inbox_full(len(messages) - room)
 
     async def run(self) -> None:
         """Until cancelled. Any exception is final: Raft recovers from the disk, not from here."""
         try:
-            await self._turns.run(self._turn, self._options.tick_s)
+            await self._scheduler.run(self._step, self._options.tick_s)
         finally:
             self._proposals.close()
             self._reads.close()
@@ -336,27 +336,27 @@ class Driver:
         """
         done: Future[None] = self._loop.create_future()
         self._loaded = (snapshot, machine, done)
-        self._turns.ask()
+        self._scheduler.wake()
         return done
 
     def offer(self, snapshot: Snapshot, keep_from: Index) -> None:
         """A snapshot of our own is durable: the log before ``keep_from`` may go (§5.1)."""
         self._offered = (snapshot, keep_from)
-        self._turns.ask()
+        self._scheduler.wake()
 
     # --- one turn ----------------------------------------------------------------------
 
-    def _turn(self) -> None:
-        self._turns.is_batch_out = False  # what is done in here may change that
+    def _step(self) -> None:
+        self._scheduler.is_batch_in_flight = False  # what is done in here may change that
         self._finish_save()
-        self._take_snapshots()
+        self._process_snapshots()
         self._step_messages()
-        is_alone = self._proposals.pending == 1 and _has_one_due(self._core)
+        is_alone = self._proposals.pending == 1 and _has_one_unapplied(self._core)
         self._is_cut_short = is_alone and not self._is_cut_short  # never twice in succession
         if self._is_cut_short:
             # Somebody waits alone: the answer leaves before the rest, which is the next turn.
             self._applier.apply_committed()
-            self._turns.ask()
+            self._scheduler.wake()
             return
         self._tick()
         self._note_leadership()
@@ -367,14 +367,14 @@ class Driver:
         self._periodic.settle()
         if self._is_removed and not self._core.has_more():
             self._fence.raise_for("it was removed from the cluster")
-        if self._core.has_more() and not self._applies_later():
-            self._turns.ask()
+        if self._core.has_more() and not self._defers_apply():
+            self._scheduler.wake()
         if self._saving is not None and self._written is None:
             self._start_save(self._saving)
-        self._turns.is_batch_out = self._is_batch_out()
-        self._turns.rest_ticks = self._rest_ticks()
+        self._scheduler.is_batch_in_flight = self._is_batch_in_flight()
+        self._scheduler.idle_ticks = self._idle_ticks()
 
-    def _is_batch_out(self) -> bool:
+    def _is_batch_in_flight(self) -> bool:
         """Return whether new writes must wait: for the leader's disk, or for its receipt.
 
         During a slow write a leader still proposes once per heartbeat interval. Followers can
@@ -388,7 +388,7 @@ class Driver:
             is_overdue and self._is_slow and self._proposals.writes.size_bytes < SMALL_BATCH_BYTES
         )
 
-    def _rest_ticks(self) -> int:
+    def _idle_ticks(self) -> int:
         """While nobody waits for anything, time passes in longer steps: that costs less.
 
         No more than may be made up at once; by so much leases end late at most.
@@ -436,19 +436,19 @@ class Driver:
                 "refused a batch that this release cannot read",
                 extra={"peer": proposal.sender, "why": str(error)},
             )
-            self._peers.send((_refusal_of(proposal, self._core.state.term),))
+            self._peers.send((_rejection_of(proposal, self._core.state.term),))
             return
         data = stamped(proposal.data, self._stamps.now())
         self._core.step(msgspec.structs.replace(proposal, data=data))
 
     def _tick(self) -> None:
-        due = self._ticker.take_due(self._turns.rest_ticks)
+        due = self._ticker.take_due(self._scheduler.idle_ticks)
         self._ticks_since_batch += due
         for _ in range(due):
             self._core.tick()
         state = self._core.state
         if due and state.role is Role.LEADER and state.heartbeat_elapsed < due:
-            self._ask_how_old()  # with a heartbeat, which is answered in any case
+            self._probe_freshness()  # with a heartbeat, which is answered in any case
         if due:
             self._queued_ticks = self._queued_ticks + 1 if self._proposals.has_queued else 0
             self._proposals.expire()
@@ -456,7 +456,7 @@ class Driver:
             self._periodic.tick(self._ticker.late_s)
             self._is_slow = self._periodic.monitor.is_slow()
 
-    def _ask_how_old(self) -> None:
+    def _probe_freshness(self) -> None:
         """Until when this node certainly had everything (:mod:`kvorum.node.leader`)."""
         ticket = self._leadership.freshness.ask()
         if ticket is not None:
@@ -467,18 +467,18 @@ class Driver:
         if self._leadership.leader is None:
             return
         if self._leadership.freshness.is_doubtful:
-            self._ask_how_old()
-        if not (self._is_batch_out() or self._gathering.is_on):
+            self._probe_freshness()
+        if not (self._is_batch_in_flight() or self._batch_delay.is_active):
             self._propose_batches()
-        ticket_or_none = self._reads.take_ticket()
-        if ticket_or_none is not None:
-            self._core.read_index(ticket_or_none)
+        ticket = self._reads.take_ticket()
+        if ticket is not None:
+            self._core.read_index(ticket)
 
     def _propose_batches(self) -> None:
         empty_batches = self._periodic.empty_batches
         if not (self._proposals.pending or empty_batches.is_due):
             return
-        if self._is_slow and self._queued_ticks < _SLOW_GATHER_TICKS and self._proposals.has_queued:
+        if self._is_slow and self._queued_ticks < _SLOW_BATCH_TICKS and self._proposals.has_queued:
             return
         self._ticks_since_batch = 0
         stamp = self._stamps.now()
@@ -506,17 +506,17 @@ class Driver:
             self._proposals.on_receipt(receipt, self._applier.applied)
             self._periodic.changes.on_receipt(receipt)
         if ready.chunks:
-            self._collector.collect(ready.chunks[-1])
+            self._receiver.collect(ready.chunks[-1])
         for wanted in ready.chunks_wanted:
             self._periodic.sender.want(wanted)
         for read in ready.read_states:
             self._reads.on_read_state(read)
             self._leadership.freshness.answered(self._core.state.log, read, self._core.state.term)
-        if self._core.has_more() and not self._applies_later():
+        if self._core.has_more() and not self._defers_apply():
             self._applier.apply_committed()
         self._reads.serve(self._applier.applied)
 
-    def _applies_later(self) -> bool:
+    def _defers_apply(self) -> bool:
         """Whether the disk comes first: the end of a save takes a turn in any case.
 
         So a follower acknowledges a write before it applies the one before it, unless somebody
@@ -525,13 +525,13 @@ class Driver:
         return (
             self._saving is not None
             and self._written is None
-            and _has_one_due(self._core)
+            and _has_one_unapplied(self._core)
             and not (self._proposals.pending or self._reads.pending)
         )
 
     # --- disk --------------------------------------------------------------------------
 
-    def _take_snapshots(self) -> None:
+    def _process_snapshots(self) -> None:
         """The core and the state machine go over to a leader's snapshot in one step."""
         if self._loaded is not None:
             (snapshot, machine, done), self._loaded = self._loaded, None
@@ -558,7 +558,7 @@ class Driver:
             self._tracing.saving(save.entries, self._written)
         self._ticks_since_batch = 0
         self._periodic.stall.write_began()
-        self._written.add_done_callback(lambda _: self._turns.take())
+        self._written.add_done_callback(lambda _: self._scheduler.step_now())
 
     def _finish_save(self) -> None:
         """A failed write raises here and ends the node: it is never retried."""
@@ -569,12 +569,12 @@ class Driver:
         self._periodic.stall.write_ended()
         written.result()
         self._core.advance(save)  # only now do our promises leave (§3.8)
-        promises = self._core.state.take_messages()
-        if promises:
+        messages = self._core.state.take_messages()
+        if messages:
             if self._tracing is not None:
-                self._tracing.sending(promises)
-            self._peers.send(promises)
-            self._periodic.monitor.sent(promises)
+                self._tracing.sending(messages)
+            self._peers.send(messages)
+            self._periodic.monitor.sent(messages)
 
     # --- who leads -----------------------------------------------------------------------
 
@@ -591,13 +591,13 @@ class Driver:
             self._proposals.on_new_leader()
 
 
-def _has_one_due(core: Core) -> bool:
+def _has_one_unapplied(core: Core) -> bool:
     """Whether a single committed entry is to be applied."""
     log = core.state.log
     return log.applied + 1 == log.commit
 
 
-def _refusal_of(proposal: Propose, term: Term) -> ProposeResponse:
+def _rejection_of(proposal: Propose, term: Term) -> ProposeResponse:
     return ProposeResponse(
         to=proposal.sender, sender=proposal.to, term=term, ticket=proposal.ticket, entry=None
     )

@@ -42,22 +42,22 @@ class Timer(Protocol):
     def cancel(self) -> None: ...
 
 
-Later = Callable[[float, Callable[[], None]], Timer]
+CallLater = Callable[[float, Callable[[], None]], Timer]
 """Calls a function so many seconds later, unless the timer is cancelled."""
 
 
-class RoundPause:
-    def __init__(self, later: Later, wake: Callable[[], None]) -> None:
+class ReadBatchDelay:
+    def __init__(self, call_later: CallLater, wake: Callable[[], None]) -> None:
         """``wake`` lets a round begin; called here when too few came in time."""
         self.wake = wake
-        self._later = later
+        self._call_later = call_later
         self._needed = 0
-        self._came = 0  # so far, while the next round waits
+        self._arrived = 0  # so far, while the next round waits
         self._timer: Timer | None = None
         self._skipped = 1  # rounds, the last time that too few came
         self._to_skip = 0
 
-    def answered(self, count: int, waiting: int) -> None:
+    def on_responses(self, count: int, waiting: int) -> None:
         """``count`` reads were answered together, and ``waiting`` others had come meanwhile."""
         if self._to_skip:
             self._to_skip -= 1
@@ -65,26 +65,26 @@ class RoundPause:
         needed = min(waiting + count - count // STRAGGLERS, ENOUGH)
         if needed < 2 or self._timer is not None:
             return
-        self._needed, self._came = needed, waiting
-        self._timer = self._later(WAIT_S, self._give_up)
+        self._needed, self._arrived = needed, waiting
+        self._timer = self._call_later(WAIT_S, self._on_timeout)
 
-    def came(self, waiting: int) -> bool:
+    def on_read(self, waiting: int) -> bool:
         """Whether the last of ``waiting`` reads to come is the one to begin a round for."""
-        return self.may_go(waiting) if self._needed else waiting == 1
+        return self.is_ready(waiting) if self._needed else waiting == 1
 
-    def may_go(self, waiting: int) -> bool:
+    def is_ready(self, waiting: int) -> bool:
         """Whether ``waiting`` reads are enough for a round now."""
         if waiting < self._needed:
-            self._came = waiting
+            self._arrived = waiting
             return False
         if self._timer is not None:
             self._timer.cancel()
             self._timer, self._needed, self._skipped = None, 0, 1
         return True
 
-    def _give_up(self) -> None:
+    def _on_timeout(self) -> None:
         self._timer = None
-        if self._came < self._needed // 2:
+        if self._arrived < self._needed // 2:
             self._to_skip = self._skipped = min(2 * self._skipped, SKIPPED_MAX)
         self._needed = 0
         self.wake()
@@ -101,7 +101,7 @@ class LongCounts:
     """Of one node. Only one of them takes a step a turn."""
 
     def __init__(self) -> None:
-        self._turn = asyncio.Lock()
+        self._lock = asyncio.Lock()
         self._waiting = 0
 
     async def finish(self, steps: Iterator[int | None]) -> int:
@@ -113,7 +113,7 @@ class LongCounts:
             )
         self._waiting += 1
         try:
-            async with self._turn:
+            async with self._lock:
                 count = None
                 while count is None:
                     await asyncio.sleep(0)
@@ -158,21 +158,21 @@ class _Batch:
 
 
 class LinearizableReads:
-    def __init__(self, context: NodeContext, gathering: RoundPause) -> None:
+    def __init__(self, context: NodeContext, batch_delay: ReadBatchDelay) -> None:
         self._metrics = context.metrics.raft
         self._options = context.options
         self._clock = context.clock
         self._leadership = context.leadership
         self._traces = None if context.tracing is None else context.tracing.reads
-        self._gathering = gathering
-        self._wake = gathering.wake
-        self._forming: _Batch | None = None
-        self._asking: _Batch | None = None
-        self._has_ended = False  # a round, and whether the next one goes is to be seen
+        self._batch_delay = batch_delay
+        self._wake = batch_delay.wake
+        self._next: _Batch | None = None
+        self._in_flight: _Batch | None = None
+        self._has_round_ended = False  # a round, and whether the next one goes is to be seen
         self._ticket: Ticket | None = None  # of the present attempt
-        self._asked_s = 0.0  # the present attempt
-        self._asked_first_s = 0.0  # the first one of the batch
-        self._refused = False
+        self._sent_s = 0.0  # the present attempt
+        self._first_sent_s = 0.0  # the first one of the batch
+        self._was_rejected = False
         self._retry_s = 2 * context.options.heartbeat_ticks * context.options.tick_s
         self._confirmed: deque[tuple[Index, _Batch]] = deque()
         self._first_ticket = self._last_ticket = (
@@ -199,12 +199,12 @@ class LinearizableReads:
         self._pending_weight += read.weight
         if self._pending_weight > PENDING_WEIGHT_FACTOR * self._options.pending_reads_max:
             self._check_weight(read.weight)
-        if self._forming is None:
+        if self._next is None:
             deadline_s = self._clock.monotonic_s() + self._options.request_timeout_s
-            self._forming = _Batch(deadline_s)
-        self._forming.reads.append(read)
+            self._next = _Batch(deadline_s)
+        self._next.reads.append(read)
         self.pending += 1
-        if self._asking is None and self._gathering.came(len(self._forming.reads)):
+        if self._in_flight is None and self._batch_delay.on_read(len(self._next.reads)):
             self._wake()
         if self._traces is not None:
             self._traces.submitted(read.waiter)
@@ -219,46 +219,46 @@ class LinearizableReads:
                 "(PENDING_READS_MAX); try again shortly, or ask for shorter pages"
             )
 
-    def _may_ask(self) -> bool:
+    def _is_next_ready(self) -> bool:
         """Whether the batch that is forming should ask now."""
-        if self._asking is not None or self._forming is None:
+        if self._in_flight is not None or self._next is None:
             return False
-        return self._gathering.may_go(len(self._forming.reads))
+        return self._batch_delay.is_ready(len(self._next.reads))
 
     def take_ticket(self) -> Ticket | None:
         """The ticket to ask the core under now, or None: nothing to ask."""
         if self._leadership.leader is None:
             return None
-        if self._asking is None:
-            if not self._may_ask():
+        if self._in_flight is None:
+            if not self._is_next_ready():
                 return None
-            self._asking, self._forming = self._forming, None
+            self._in_flight, self._next = self._next, None
             self._ticket = None
             self._first_ticket = self._last_ticket + 1
         if self._ticket is not None:
             return None
         self._last_ticket += 1
         self._ticket = Ticket(self._last_ticket)
-        self._asked_s = self._clock.monotonic_s()
+        self._sent_s = self._clock.monotonic_s()
         is_first = self._last_ticket == self._first_ticket
         if is_first:
-            self._asked_first_s = self._asked_s
+            self._first_sent_s = self._sent_s
         if self._traces is not None:
             self._traces.asked(self._ticket, is_new=is_first)
         return self._ticket
 
     def on_read_state(self, state: ReadState) -> None:
         """An attempt was answered; an answer to an earlier batch means nothing."""
-        if self._asking is None or not self._first_ticket <= state.ticket <= self._last_ticket:
+        if self._in_flight is None or not self._first_ticket <= state.ticket <= self._last_ticket:
             return
         if state.index is None:
-            self._refused = True  # it does not lead (any more): the next tick asks again
+            self._was_rejected = True  # it does not lead (any more): the next tick asks again
             return
-        self._confirmed.append((state.index, self._asking))
-        self._asking, self._has_ended = None, True
+        self._confirmed.append((state.index, self._in_flight))
+        self._in_flight, self._has_round_ended = None, True
         if self._traces is not None:
             self._traces.confirmed(state.index)
-        took_s = self._clock.monotonic_s() - self._asked_first_s
+        took_s = self._clock.monotonic_s() - self._first_sent_s
         self._metrics.read_index_batch(took_s)
         if took_s > self._leadership.latency.normal_s_max:
             self._leadership.latency.requests.add(took_s)
@@ -271,12 +271,12 @@ class LinearizableReads:
         before = self.pending
         if not self._serve(applied):
             self._wake()
-        if self.pending < before and self._asking is None:  # else they gather while it asks
-            forming = len(self._forming.reads) if self._forming else 0
-            self._gathering.answered(before - self.pending, forming)
-        if self._has_ended:
-            self._has_ended = False
-            if self._may_ask():
+        if self.pending < before and self._in_flight is None:  # else they gather while it asks
+            waiting = len(self._next.reads) if self._next else 0
+            self._batch_delay.on_responses(before - self.pending, waiting)
+        if self._has_round_ended:
+            self._has_round_ended = False
+            if self._is_next_ready():
                 self._wake()
 
     def _serve(self, applied: Index) -> bool:
@@ -299,8 +299,8 @@ class LinearizableReads:
     def expire(self) -> None:
         """Repeat an attempt without answer, give up on batches that waited too long."""
         now_s = self._clock.monotonic_s()
-        if self._refused or now_s - self._asked_s >= self._retry_s:
-            self._ticket, self._refused = None, False
+        if self._was_rejected or now_s - self._sent_s >= self._retry_s:
+            self._ticket, self._was_rejected = None, False
         if not self.pending:
             return
         leadership = self._leadership
@@ -310,12 +310,12 @@ class LinearizableReads:
         def late(batch: _Batch | None) -> bool:
             return batch is not None and (is_hopeless or batch.deadline_s <= late_s)
 
-        if late(self._asking):
-            self._fail(self._asking)
-            self._asking = None
-        if late(self._forming):
-            self._fail(self._forming)
-            self._forming = None
+        if late(self._in_flight):
+            self._fail(self._in_flight)
+            self._in_flight = None
+        if late(self._next):
+            self._fail(self._next)
+            self._next = None
         while self._confirmed and late(self._confirmed[0][1]):
             self._fail(self._confirmed.popleft()[1])
 
@@ -330,9 +330,9 @@ class LinearizableReads:
     def close(self) -> None:
         """The node stops, or stops serving: nobody may be left waiting, or begin to."""
         self._is_closed = True
-        for batch in (self._asking, self._forming, *(batch for _, batch in self._confirmed)):
+        for batch in (self._in_flight, self._next, *(batch for _, batch in self._confirmed)):
             self._fail(batch)
-        self._asking = self._forming = None
+        self._in_flight = self._next = None
         self._confirmed.clear()
 
     def reopen(self) -> None:

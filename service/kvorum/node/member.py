@@ -32,7 +32,7 @@ from kvorum.node.health import (
 from kvorum.node.housekeeping import FirstRevision, FormatLevel, PeriodicWork, SelfIntroduction
 from kvorum.node.latency import LatencyMonitor, StallDetector
 from kvorum.node.leader import Fence, Fitness, KnownLeader
-from kvorum.node.linearizable import LinearizableReads, RoundPause
+from kvorum.node.linearizable import LinearizableReads, ReadBatchDelay
 from kvorum.node.locks import WaitQueues
 from kvorum.node.log_time import EmptyBatches, LeaseGrace, LogTime, Stamps
 from kvorum.node.membership import LeaderHandover, MembershipChanges
@@ -65,7 +65,7 @@ from kvorum.telemetry.metrics.store import BackupSample, StoreSample
 
 _log = logging.getLogger("kvorum.node")
 
-_SUCCESSORS_ASKED = 2
+_HANDOVER_ATTEMPTS = 2
 """By a leader that stops: the best one may be unfit to lead, which only that one knows."""
 
 
@@ -105,7 +105,7 @@ class Member:
         )
         self.fence = Fence()
         self.leadership = KnownLeader(options, clock, self._is_connected, ports.lasting_clock)
-        self.turns = turns = Scheduler()
+        self.scheduler = scheduler = Scheduler()
         self._ports = ports
         self._request_ids = count(1)
         self._context = context = NodeContext(
@@ -121,7 +121,7 @@ class Member:
             metrics=metrics,
             tracing=ports.tracing,
             name_of=ports.name_of,
-            wake=turns.ask,
+            wake=scheduler.wake,
         )
 
         # Health
@@ -135,10 +135,12 @@ class Member:
         self.state_check.restored()
 
         # Requests
-        self._gathering = gathering = BatchDelay(turns)
-        self.proposals = Proposals(context, gathering.came, gathering.answered)
-        self.reads = LinearizableReads(context, RoundPause(turns.later, turns.ask))
-        self.log_time = LogTime(clock, self._makes_the_time)
+        self._batch_delay = batch_delay = BatchDelay(scheduler)
+        self.proposals = Proposals(context, batch_delay.on_write, batch_delay.on_responses)
+        self.reads = LinearizableReads(
+            context, ReadBatchDelay(scheduler.call_later, scheduler.wake)
+        )
+        self.log_time = LogTime(clock, self._owns_log_time)
         self.log_time.observe(machine.time_ms)
         self.stamps = Stamps(context, self.log_time)
         per_user = options.user_watches_max
@@ -158,7 +160,7 @@ class Member:
         self._log_memory = LogMemory(context)
         self._taker = SnapshotTaker(context, taken=self._on_snapshot, freezing=freezing)
         self._backups = Backups(context, freezing=freezing)
-        self._collector = SnapshotReceiver(
+        self._receiver = SnapshotReceiver(
             context,
             install=lambda *loaded: self.driver.install(*loaded),  # noqa: PLW0108 - created below
             freezing=freezing,
@@ -168,7 +170,7 @@ class Member:
         self.auth = Authenticator(context, self._components(), self.periodic.token_uses)
         self.service = self.auth.anonymous
         self.driver = self._driver()
-        self._heed_fence()
+        self._connect_fence()
         newest = ports.snapshots.newest
         if newest is not None:
             self._offer(newest)
@@ -181,7 +183,7 @@ class Member:
             tasks.create_task(self.driver.run(), name="driver")
             tasks.create_task(self._taker.run(), name="snapshots")
             tasks.create_task(self._backups.run(), name="backups")
-            tasks.create_task(self._collector.run(), name="snapshot collector")
+            tasks.create_task(self._receiver.run(), name="snapshot collector")
             tasks.create_task(self.periodic.sender.run(), name="snapshot sender")
 
     def deliver(self, messages: Sequence[Message]) -> None:
@@ -197,7 +199,7 @@ class Member:
 
     async def hand_over(self) -> None:
         """If this node leads, wait until another one does, or until two have failed to."""
-        for _ in range(_SUCCESSORS_ASKED):
+        for _ in range(_HANDOVER_ATTEMPTS):
             if not self.leadership.is_leader:
                 return
             try:
@@ -208,23 +210,23 @@ class Member:
             except Rejected as reason:  # the core asks another one next
                 _log.info("nobody took over from this node, which stops: %s", reason)
 
-    def _makes_the_time(self) -> bool:
+    def _owns_log_time(self) -> bool:
         state = self.core.state
         return (
             state.role is Role.LEADER
             and state.log.term_at(Index(self.machine.applied_index)) == state.term
         )
 
-    def _heed_fence(self) -> None:
+    def _connect_fence(self) -> None:
         """It may be up from the start."""
-        self.fence.when_raised(self._on_fence)
+        self.fence.when_raised(self._on_fence_raised)
         self.fence.when_lowered(self._on_fence_lowered)
         self.state_check.recall()
 
     def _is_connected(self, member: NodeId) -> bool:
         return self._ports.peers.level_max_of(member) > 0
 
-    def _on_fence(self) -> None:
+    def _on_fence_raised(self) -> None:
         self.fitness.judge()
         self.give_up_requests()
 
@@ -336,14 +338,14 @@ class Member:
             applier=Applier(context, self.proposals, self.log_time, listeners),
             proposals=self.proposals,
             reads=self.reads,
-            collector=self._collector,
+            receiver=self._receiver,
             state_check=self.state_check,
             periodic=self.periodic,
             observer=NodeObserver(context.metrics.raft, context.name_of),
             timing=WaitTimes(context),
             stamps=self.stamps,
-            turns=self.turns,
-            gathering=self._gathering,
+            scheduler=self.scheduler,
+            batch_delay=self._batch_delay,
         )
 
 

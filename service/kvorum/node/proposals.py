@@ -40,7 +40,7 @@ NEVER_S = float("-inf")
 class Write:
     """One command and everyone who waits for its outcome.
 
-    ``queued`` is true while no attempt is under way; ``unsure`` once an attempt
+    ``queued`` is true while no attempt is under way; ``in_doubt`` once an attempt
     ended without news, so that it may yet be applied.
     """
 
@@ -49,10 +49,10 @@ class Write:
         "_waiter",
         "command",
         "deadline_s",
+        "in_doubt",
         "permissions",
         "queued",
         "request_id",
-        "unsure",
         "weight",
     )
 
@@ -73,7 +73,7 @@ class Write:
         self.weight = weight
         self.permissions = permissions
         self.queued = True
-        self.unsure = False
+        self.in_doubt = False
         self._waiter = waiter
         self._others: tuple[Waiter[Outcome], ...] = ()
 
@@ -85,12 +85,12 @@ class Write:
         """Answered, or everyone has gone away."""
         return self._waiter.done() and all(waiter.done() for waiter in self._others)
 
-    def answer(self, outcome: Outcome) -> None:
+    def resolve(self, outcome: Outcome) -> None:
         if outcome.status is _EXPIRED:
             self.fail(self.unknown_outcome())
             return
         if self.permissions.prefix:
-            outcome = replace(outcome, request_id=self._told_id())
+            outcome = replace(outcome, request_id=self._client_id())
         if not self._waiter.done():
             self._waiter.set_result(outcome)
         for waiter in self._others:
@@ -102,15 +102,15 @@ class Write:
         try:
             self.permissions.check_command(decode_command(self.command))
         except KvorumError as error:
-            self.fail(self.unknown_outcome() if self.unsure else error)
+            self.fail(self.unknown_outcome() if self.in_doubt else error)
 
     def unknown_outcome(self) -> OutcomeUnknown:
         return OutcomeUnknown(
             "the outcome is unknown: the write was sent to the cluster but not confirmed in time",
-            request_id=self._told_id(),
+            request_id=self._client_id(),
         )
 
-    def _told_id(self) -> str:
+    def _client_id(self) -> str:
         return self.request_id.removeprefix(self.permissions.prefix)
 
     def fail(self, error: Exception) -> None:
@@ -133,7 +133,7 @@ class PendingWrites:
         self._in_doubt_max = max(IN_DOUBT_MIN, IN_DOUBT_FACTOR * context.options.pending_writes_max)
         self.is_closed = False
         self.size_bytes = 0  # of the commands in _by_id
-        self.refused_s = NEVER_S  # when the present leader last took no more
+        self.rejected_s = NEVER_S  # when the present leader last took no more
 
     def __len__(self) -> int:
         return len(self._by_id)
@@ -155,19 +155,19 @@ class PendingWrites:
         """
         deadline_s = self._clock.monotonic_s() + self._options.request_timeout_s
         write = Write(request_id, command, waiter, deadline_s, weight, permissions=permissions)
-        write.unsure = request_id in self._in_doubt
+        write.in_doubt = request_id in self._in_doubt
         try:
-            self._check_room(len(command))
-        except Rejected as refusal:
-            if write.unsure:
-                raise write.unknown_outcome() from refusal
+            self._check_capacity(len(command))
+        except Rejected as rejection:
+            if write.in_doubt:
+                raise write.unknown_outcome() from rejection
             raise
         self._by_id[request_id] = write
         self._by_age.append(write)
         self.size_bytes += len(command)
         return write
 
-    def _check_room(self, size_bytes: int) -> None:
+    def _check_capacity(self, size_bytes: int) -> None:
         options = self._options
         if self.is_closed:
             raise Stopped("this node is stopping; nothing was applied, ask another one")
@@ -183,9 +183,9 @@ class PendingWrites:
             self._metrics.proposals_failed("overloaded")
             raise Overloaded(f"{full}; nothing was applied, try again shortly")
 
-    def answer(self, outcomes: Iterable[Outcome]) -> int:
+    def resolve(self, outcomes: Iterable[Outcome]) -> int:
         """Hand outcomes to those who wait for them; how many writes got one."""
-        by_id, in_doubt, answered = self._by_id, self._in_doubt, 0
+        by_id, in_doubt, resolved = self._by_id, self._in_doubt, 0
         if not by_id and not in_doubt:
             return 0
         for outcome in outcomes:
@@ -196,19 +196,19 @@ class PendingWrites:
                 continue
             self.size_bytes -= len(write.command)
             write.command = b""
-            write.answer(outcome)
+            write.resolve(outcome)
             if outcome.status is _EXPIRED:
                 self._metrics.proposals_failed("unknown")
             else:
-                answered += 1
-        return answered
+                resolved += 1
+        return resolved
 
-    def answer_known(self, outcome_of: Callable[[str], Outcome | None]) -> None:
+    def resolve_known(self, outcome_of: Callable[[str], Outcome | None]) -> None:
         """Answer everyone whose outcome is known without having been applied here."""
         for request_id in list(self._by_id):
             outcome = outcome_of(request_id)
             if outcome is not None:
-                self.answer((outcome,))
+                self.resolve((outcome,))
 
     def forget(self, write: Write) -> None:
         """Nobody waits any more: free what it holds, and remember if it may yet be applied."""
@@ -216,16 +216,16 @@ class PendingWrites:
             del self._by_id[write.request_id]
             self.size_bytes -= len(write.command)
             write.command = b""
-            if write.unsure or not write.queued:
-                self._doubt(write.request_id)
+            if write.in_doubt or not write.queued:
+                self._mark_in_doubt(write.request_id)
 
-    def _doubt(self, request_id: str) -> None:
+    def _mark_in_doubt(self, request_id: str) -> None:
         self._in_doubt.pop(request_id, None)
         self._in_doubt[request_id] = self._clock.monotonic_s()
         if len(self._in_doubt) > self._in_doubt_max:
             del self._in_doubt[next(iter(self._in_doubt))]
 
-    def _trust(self, now_s: float) -> None:
+    def _expire_doubts(self, now_s: float) -> None:
         """Forget what is in doubt for as long as outcomes are kept."""
         last_s = now_s - self._options.outcomes_age_s_max
         while self._in_doubt:
@@ -237,7 +237,7 @@ class PendingWrites:
     def expire(self) -> None:
         """Give up on those who waited too long, or on all while no leader is in sight."""
         now_s = self._clock.monotonic_s()
-        self._trust(now_s)
+        self._expire_doubts(now_s)
         is_leaderless = self._leadership.is_leaderless()
         late_s = now_s - self._leadership.latency.extra_request_s()
         while self._by_age:
@@ -248,15 +248,15 @@ class PendingWrites:
             elif oldest.deadline_s > late_s and not is_leaderless:
                 break
             else:
-                self._give_up(oldest)
+                self._time_out(oldest)
             self._by_age.popleft()
 
-    def _give_up(self, write: Write) -> None:
+    def _time_out(self, write: Write) -> None:
         self.forget(write)
-        if write.unsure or not write.queued:
+        if write.in_doubt or not write.queued:
             self._metrics.proposals_failed("unknown")
             write.fail(write.unknown_outcome())
-        elif self._waited_for_room(write):
+        elif self._was_rejected_by_leader(write):
             self._metrics.proposals_failed("overloaded")
             write.fail(
                 Overloaded(
@@ -268,17 +268,17 @@ class PendingWrites:
             self._metrics.proposals_failed("no_leader")
             write.fail(NoLeader(self._leadership.no_leader_message()))
 
-    def _waited_for_room(self, write: Write) -> bool:
+    def _was_rejected_by_leader(self, write: Write) -> bool:
         """The leader refused it, or what was ahead of it."""
         waits_since_s = write.deadline_s - self._options.request_timeout_s
-        return self._leadership.leader is not None and self.refused_s >= waits_since_s
+        return self._leadership.leader is not None and self.rejected_s >= waits_since_s
 
     def close(self) -> None:
         """The node stops: nobody may be left waiting, or begin to."""
         self.is_closed = True
         for write in self._by_age:
             if not write.is_done():
-                self._give_up(write)
+                self._time_out(write)
         self._by_age.clear()
 
 
@@ -310,7 +310,7 @@ class _Batch:
         self.entry: EntryId | None = None
 
 
-class _Pace:
+class _FlowControl:
     """How much is handed over at once, and after which time without a receipt it is repeated.
 
     On a slow link receipts take long. Each copy of a batch would delay the next ones, and what
@@ -318,23 +318,23 @@ class _Pace:
     """
 
     def __init__(self, options: NodeOptions) -> None:
-        self._patience_s_min = options.election_timeout_s_max
+        self._timeout_s_min = options.election_timeout_s_max
         # What was lost has to leave once more before its clients give up. Until then nothing
         # else leaves, also if the way to the leader has worked again for long.
-        self._patience_s_max = min(
-            max(options.request_timeout_s / 2, self._patience_s_min), 4 * self._patience_s_min
+        self._timeout_s_max = min(
+            max(options.request_timeout_s / 2, self._timeout_s_min), 4 * self._timeout_s_min
         )
-        self.begin()
+        self.reset()
 
-    def begin(self) -> None:
+    def reset(self) -> None:
         """Nothing is known of the way to a new leader."""
-        self.patience_s = self._patience_s_min
+        self.timeout_s = self._timeout_s_min
         self.bytes_max = BATCH_BYTES_MAX
 
-    def waited(self, seconds: float) -> None:
+    def observe(self, seconds: float) -> None:
         """So long for the last receipt for what left together, or in vain."""
-        self.patience_s = min(max(2 * seconds, self._patience_s_min), self._patience_s_max)
-        if 2 * seconds > self._patience_s_min:
+        self.timeout_s = min(max(2 * seconds, self._timeout_s_min), self._timeout_s_max)
+        if 2 * seconds > self._timeout_s_min:
             # After a refusal it is less already.
             self.bytes_max = min(self.bytes_max, max(self.bytes_max // 2, BATCH_BYTES_MAX))
         else:
@@ -345,16 +345,16 @@ class Proposals:
     def __init__(
         self,
         context: NodeContext,
-        wake: Callable[[], None],
-        answered: Callable[[int], None],
+        on_queued: Callable[[], None],
+        on_resolved: Callable[[int], None],
     ) -> None:
-        self._answered = answered
+        self._on_resolved = on_resolved
         self._machine = context.machine
         self._traces = None if context.tracing is None else context.tracing.writes
-        self._pace = _Pace(context.options)
+        self._flow = _FlowControl(context.options)
         self._clock = context.clock
         self._metrics = context.metrics.raft
-        self._wake = wake
+        self._on_queued = on_queued
         self.writes = PendingWrites(context)
         self._queue: deque[Write] = deque()
         self._batches: dict[Ticket, _Batch] = {}  # sent, no receipt yet
@@ -362,8 +362,8 @@ class Proposals:
         self._applied_term = Term(0)
         self._restored = Index(0)  # up to here a snapshot told, and not entries
         self._last_ticket = context.options.incarnation
-        self._refused = False  # by the core or the leader, just now
-        self._pause_s = context.options.heartbeat_ticks * context.options.tick_s / 2
+        self._is_backing_off = False  # by the core or the leader, just now
+        self._backoff_s = context.options.heartbeat_ticks * context.options.tick_s / 2
 
     @property
     def pending(self) -> int:
@@ -395,7 +395,7 @@ class Proposals:
             if known is not None:  # All of its clients have gone away.
                 self.writes.forget(known)
             self._queue.append(self.writes.admit(request_id, command, waiter, weight, permissions))
-            self._wake()
+            self._on_queued()
         if self._traces is not None:
             self._traces.submitted(request_id, waiter)
 
@@ -407,7 +407,7 @@ class Proposals:
         size_bytes = 0
         # With authentication on, the batch records the state against which it was authorized.
         checked_index = self._machine.applied_index if self._machine.users.counters.mode else None
-        while self._queue and not self._refused and size_bytes < self._pace.bytes_max:
+        while self._queue and not self._is_backing_off and size_bytes < self._flow.bytes_max:
             writes = self._take_writes()
             if not writes:
                 break
@@ -425,7 +425,7 @@ class Proposals:
     def _take_writes(self) -> list[Write]:
         taken: list[Write] = []
         size_bytes = weight = 0
-        bytes_max = min(BATCH_BYTES_MAX, self._pace.bytes_max)
+        bytes_max = min(BATCH_BYTES_MAX, self._flow.bytes_max)
         while self._queue and weight < BATCH_WEIGHT_MAX:
             size_bytes += len(self._queue[0].command)
             weight += self._queue[0].weight
@@ -448,11 +448,11 @@ class Proposals:
             return
         now_s = self._clock.monotonic_s()
         if not self._batches:  # the last of those that left together waited longest
-            self._pace.waited(now_s - batch.sent_s)
+            self._flow.observe(now_s - batch.sent_s)
         if receipt.entry is None:
             # Not again at once, nor much: whoever refused would refuse again.
-            self._refused, self.writes.refused_s = True, now_s
-            self._pace.bytes_max = SMALL_BATCH_BYTES
+            self._is_backing_off, self.writes.rejected_s = True, now_s
+            self._flow.bytes_max = SMALL_BATCH_BYTES
             self._requeue(batch)
             self._queue = deque(sorted(self._queue, key=_is_large))
         elif receipt.entry.index <= self._restored:
@@ -466,10 +466,10 @@ class Proposals:
 
     def on_applied(self, entry: Entry, outcomes: Sequence[Outcome]) -> None:
         """Answer everyone who waits for what this entry did."""
-        answered = self.writes.answer(outcomes)
-        if answered:
-            self._metrics.proposals_committed(answered)
-            self._answered(answered)
+        resolved = self.writes.resolve(outcomes)
+        if resolved:
+            self._metrics.proposals_committed(resolved)
+            self._on_resolved(resolved)
         for batch in self._placed.pop(entry.index, ()):
             # Without outcomes nothing of it was done: a right was taken away just before.
             if batch.entry != entry.id or not outcomes:
@@ -494,15 +494,15 @@ class Proposals:
 
     def on_new_leader(self) -> None:
         """Whatever the former leader did not acknowledge is proposed to the new one."""
-        self._refused, self.writes.refused_s = False, NEVER_S
-        self._pace.begin()
+        self._is_backing_off, self.writes.rejected_s = False, NEVER_S
+        self._flow.reset()
         for ticket in reversed(list(self._batches)):
             self._requeue_in_doubt(self._batches.pop(ticket))
 
     def _requeue_in_doubt(self, batch: _Batch) -> None:
         """Propose again what may have been applied; even its outcome may be forgotten."""
         for write in batch.writes:
-            write.unsure = True
+            write.in_doubt = True
         self._requeue(batch)
 
     def _requeue(self, batch: _Batch) -> None:
@@ -515,18 +515,18 @@ class Proposals:
                 self.writes.forget(write)
             else:
                 self._queue.appendleft(write)
-        self._wake()
+        self._on_queued()
 
-    def on_permissions_revoked(self, is_of_tokens: bool) -> None:
+    def on_permissions_revoked(self, only_tokens: bool) -> None:
         """What waits here was allowed before; what is under way is looked at if it comes back.
 
-        ``is_of_tokens``: if one write of a caller is still allowed, so are the others.
+        ``only_tokens``: if one write of a caller is still allowed, so are the others.
         """
-        _recheck(self._queue, is_of_tokens)
+        _recheck(self._queue, only_tokens)
 
     def on_restored(self, outcome_of: Callable[[str], Outcome | None], applied: Index) -> None:
         """A snapshot took the place of all entries up to ``applied``: who was in them?"""
-        self.writes.answer_known(outcome_of)
+        self.writes.resolve_known(outcome_of)
         self._restored = applied
         for index in sorted((i for i in self._placed if i <= applied), reverse=True):
             for batch in reversed(self._placed.pop(index)):
@@ -537,18 +537,18 @@ class Proposals:
     def expire(self) -> None:
         """Answer those who waited too long; called at every tick."""
         now_s = self._clock.monotonic_s()
-        if self._refused and now_s - self.writes.refused_s >= self._pause_s:
-            self._refused = False
+        if self._is_backing_off and now_s - self.writes.rejected_s >= self._backoff_s:
+            self._is_backing_off = False
         self.writes.expire()
-        self._drop_answered()
-        overdue_s = now_s - self._pace.patience_s
+        self._drop_done()
+        overdue_s = now_s - self._flow.timeout_s
         overdue = [ticket for ticket, batch in self._batches.items() if batch.sent_s < overdue_s]
         if overdue:
-            self._pace.waited(self._pace.patience_s)
+            self._flow.observe(self._flow.timeout_s)
         for ticket in reversed(overdue):
             self._requeue_in_doubt(self._batches.pop(ticket))
 
-    def _drop_answered(self) -> None:
+    def _drop_done(self) -> None:
         """Oldest first. While the disk hangs no batch is taken, and they would pile up."""
         while self._queue and self._queue[0].is_done():
             self.writes.forget(self._queue.popleft())
@@ -566,12 +566,12 @@ def _is_large(write: Write) -> bool:
     return len(write.command) > SMALL_COMMAND_BYTES
 
 
-def _recheck(writes: Iterable[Write], is_of_tokens: bool = False) -> None:
+def _recheck(writes: Iterable[Write], only_tokens: bool = False) -> None:
     """Whoever may not write any more is told so."""
-    lasting = set[Permissions]()
+    still_valid = set[Permissions]()
     for write in writes:
-        if write.is_done() or write.permissions in lasting:
+        if write.is_done() or write.permissions in still_valid:
             continue
         write.recheck()
-        if is_of_tokens and not write.is_done():
-            lasting.add(write.permissions)
+        if only_tokens and not write.is_done():
+            still_valid.add(write.permissions)

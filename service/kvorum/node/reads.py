@@ -219,12 +219,12 @@ class ReadService:
         return execute(query, self.staleness())
 
     def _get(self, query: KeyQuery, staleness: Staleness | None) -> ReadResult:
-        machine, request_id, key = self._machine, query.request_id, query.key
+        store, request_id, key = self._machine.store, query.request_id, query.key
         self._permissions.check_key(key)
         if query.revision:
-            record = machine.get_at(key, query.revision)
+            record = store.get_at(key, query.revision)
             return ReadResult(request_id, record, query.revision, staleness)
-        result = ReadResult(request_id, machine.get(key), machine.revision, staleness)
+        result = ReadResult(request_id, store.get(key), store.revision, staleness)
         if request_id:  # Without an id, the result cannot be looked up later.
             cache = self._awaited if query.is_awaited else self._recent
             cache.add(result, self._permissions.prefix)

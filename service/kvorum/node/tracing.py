@@ -380,39 +380,39 @@ class ReadTraces:
 
     def __init__(self, spans: Spans) -> None:
         self._spans = spans
-        self._forming: list[TracedRead] = []
-        self._asking: list[TracedRead] = []
+        self._next: list[TracedRead] = []
+        self._in_flight: list[TracedRead] = []
         self._ticket: Ticket | None = None
 
     def submitted(self, waiter: Waiter[Any]) -> None:
         if not isinstance(waiter, Future):
             return
         request = self._spans.current()
-        if request is None or len(self._forming) >= OPEN_MAX:
+        if request is None or len(self._next) >= OPEN_MAX:
             return
         read = TracedRead(self._spans, request.context)
-        self._forming.append(read)
+        self._next.append(read)
         waiter.add_done_callback(read.on_done)
 
     def asked(self, ticket: Ticket, *, is_new: bool) -> None:
         """An attempt of a batch that is ``is_new``, or of the one that asks already."""
         if is_new:
-            self._asking, self._forming = self._forming, []
-            for other in self._asking[1 : LINKS_MAX + 1]:
-                self._asking[0].link(other.context)
-                other.link(self._asking[0].context)
+            self._in_flight, self._next = self._next, []
+            for other in self._in_flight[1 : LINKS_MAX + 1]:
+                self._in_flight[0].link(other.context)
+                other.link(self._in_flight[0].context)
         self._ticket = ticket
 
     def context(self, ticket: Ticket) -> SpanContext | None:
         """What travels with the question to the leader."""
-        return self._asking[0].context if self._asking and ticket == self._ticket else None
+        return self._in_flight[0].context if self._in_flight and ticket == self._ticket else None
 
     def confirmed(self, index: Index) -> None:
-        if self._asking:
+        if self._in_flight:
             at_ns = self._spans.now_ns()
-            for read in self._asking:
+            for read in self._in_flight:
                 read.confirmed(index, at_ns)
-            self._asking = []
+            self._in_flight = []
 
 
 class _Confirm(Struct, eq=False):
@@ -562,7 +562,7 @@ class NodeTracing:
         self.entries = EntryTraces(spans, self._replication)
         self._confirms = ConfirmTraces(spans)
         self._proposed: _Proposals = {}  # by followers, not yet stepped; oldest first
-        self._answered: _Proposals = {}  # the answer did not leave yet; oldest first
+        self._responding: _Proposals = {}  # the answer did not leave yet; oldest first
 
     @property
     def is_idle(self) -> bool:
@@ -573,7 +573,7 @@ class NodeTracing:
             and self.writes.is_idle
             and self._confirms.is_idle
             and not self._proposed
-            and not self._answered
+            and not self._responding
         )
 
     # --- from the driver ---------------------------------------------------------------
@@ -621,25 +621,25 @@ class NodeTracing:
             case AppendResponse(success=True):
                 self.entries.acknowledged(message, at_ns)
             case ProposeResponse():
-                self._on_answer(message, at_ns)
+                self._on_propose_response(message, at_ns)
             case ReadIndexResponse():
                 self._confirms.answered(message.to, message.ticket, message.index, at_ns)
             case _:
                 pass
 
-    def _on_answer(self, answer: ProposeResponse, at_ns: int) -> None:
-        key = answer.to, answer.ticket
+    def _on_propose_response(self, response: ProposeResponse, at_ns: int) -> None:
+        key = response.to, response.ticket
         proposed = self._proposed.pop(key, None)
-        if proposed is None or answer.entry is None:
+        if proposed is None or response.entry is None:
             return
-        context = self.entries.lead(answer.entry, proposed.contexts, proposed.at_ns, {})
-        if context is not None and len(self._answered) < OPEN_MAX:
-            self._answered[key] = _Proposed(at_ns, [context])
+        context = self.entries.lead(response.entry, proposed.contexts, proposed.at_ns, {})
+        if context is not None and len(self._responding) < OPEN_MAX:
+            self._responding[key] = _Proposed(at_ns, [context])
 
     def _expire(self, at_ns: int) -> None:
         for traces in (self.writes, self.entries, self._replication, self._confirms):
             traces.expire(at_ns)
-        for table in (self._proposed, self._answered):
+        for table in (self._proposed, self._responding):
             for key in overdue(table.items(), at_ns):
                 del table[key]
 
@@ -696,9 +696,9 @@ class NodeTracing:
                     contexts = batch.contexts if batch is not None else ()
                     notes += (TraceNote(Subject.PROPOSAL, ticket, 0, each) for each in contexts)
                 case ProposeResponse(ticket=ticket):
-                    answered = self._answered.pop((peer, ticket), None)
-                    if answered is not None:
-                        [context] = answered.contexts
+                    responding = self._responding.pop((peer, ticket), None)
+                    if responding is not None:
+                        [context] = responding.contexts
                         notes.append(TraceNote(Subject.RECEIPT, ticket, 0, context))
                 case ReadIndex(ticket=ticket):
                     asking = self.reads.context(ticket)

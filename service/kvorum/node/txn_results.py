@@ -70,7 +70,7 @@ RESULTS_BYTES_MAX: Final = 64 << 20
 PASSED_OVER_MAX: Final = 1 << 21
 """Revisions that the ranges of a transaction pass over, each all that came after it: more take too
 long."""
-ITEMS_PER_TURN: Final = 512
+ITEMS_PER_SLICE: Final = 512
 """After so many items or operations others have a turn."""
 LIGHT_MAX: Final = 16
 """Keys that are looked up in one go: each passes over the changes that the key has had since."""
@@ -111,9 +111,9 @@ class TxnReads:
         """All in one go: for branches that are :func:`is_light`."""
         ops, revision = branch_taken(outcome, then, orelse), revision_before(outcome)
         if not revision:
-            return TxnResult(outcome, tuple(map(_of_nothing, ops)))
+            return TxnResult(outcome, tuple(map(_empty_result, ops)))
         try:
-            return TxnResult(outcome, tuple([self._met(op, revision) for op in ops]))
+            return TxnResult(outcome, tuple([self._result_of(op, revision) for op in ops]))
         except Compacted:
             return TxnResult(outcome, None)
 
@@ -123,33 +123,33 @@ class TxnReads:
         """Others have their turns in between: the revision stays, whatever comes after it."""
         ops, revision = branch_taken(outcome, then, orelse), revision_before(outcome)
         if not revision:  # asked for revision 0, the machine would show what is there now
-            return TxnResult(outcome, tuple(map(_of_nothing, ops)))
+            return TxnResult(outcome, tuple(map(_empty_result, ops)))
         ranges = sum(not is_light((op,)) for op in ops)
         if ranges * (self._machine.revision - revision) > PASSED_OVER_MAX:
             return TxnResult(outcome, None)
         try:
-            return TxnResult(outcome, await self._met_by_all(ops, revision))
+            return TxnResult(outcome, await self._results_of(ops, revision))
         except Compacted:
             return TxnResult(outcome, None)
 
-    async def _met_by_all(
+    async def _results_of(
         self, ops: Sequence[TxnOp], revision: int
     ) -> tuple[TxnOpResult, ...] | None:
         """None if that is more than RESULTS_BYTES_MAX."""
         size_bytes = work = 0
         results: list[TxnOpResult] = []
         for op in ops:
-            if work >= ITEMS_PER_TURN:
+            if work >= ITEMS_PER_SLICE:
                 work = 0
                 await asyncio.sleep(0)
             bytes_max = max(1, READ_BYTES_MAX - size_bytes)
             if isinstance(op, DeleteOp) and op.end is not None:
                 keys = KeyRange(op.key, op.end or None)
-                result: TxnOpResult = await self._deleted(keys, op.limit, revision)
+                result: TxnOpResult = await self._count_deleted(keys, op.limit, revision)
             else:
-                result = self._met(op, revision, bytes_max)
+                result = self._result_of(op, revision, bytes_max)
             if isinstance(op, Get) and isinstance(result, RangePage):
-                result = await self._whole(op, result, bytes_max)
+                result = await self._complete_page(op, result, bytes_max)
                 size_bytes += _size_of(result)
                 if size_bytes > RESULTS_BYTES_MAX:
                     return None
@@ -157,7 +157,7 @@ class TxnReads:
             work += _work_of(result, revisions_since=self._machine.revision - revision)
         return tuple(results)
 
-    async def _whole(self, op: Get, page: RangePage, bytes_max: int) -> RangePage:
+    async def _complete_page(self, op: Get, page: RangePage, bytes_max: int) -> RangePage:
         """Also behind many keys that did not exist then, where a page of the past ends early."""
         while page.more and len(page.items) < op.limit and _size_of(page) < bytes_max:
             assert page.last is not None, "it passed over something"
@@ -171,7 +171,7 @@ class TxnReads:
             page = replace(rest, items=page.items + rest.items)
         return page
 
-    async def _deleted(self, keys: KeyRange, limit: int, revision: int) -> Deleted:
+    async def _count_deleted(self, keys: KeyRange, limit: int, revision: int) -> Deleted:
         steps = self._machine.store.counting(keys, revision)
         count = next(steps)
         while count is None:
@@ -179,7 +179,7 @@ class TxnReads:
             count = next(steps)
         return Deleted(min(count, limit) if limit else count)
 
-    def _met(self, op: TxnOp, revision: int, bytes_max: int = READ_BYTES_MAX) -> TxnOpResult:
+    def _result_of(self, op: TxnOp, revision: int, bytes_max: int = READ_BYTES_MAX) -> TxnOpResult:
         """What ``op`` found at ``revision``; a single key is looked up, that is much quicker.
 
         Not for deletions of ranges.
@@ -217,7 +217,7 @@ def _work_of(result: TxnOpResult, revisions_since: int) -> int:
     return items + revisions_since
 
 
-def _of_nothing(op: TxnOp) -> TxnOpResult:
+def _empty_result(op: TxnOp) -> TxnOpResult:
     """What an operation meets in the first transaction of a store."""
     match op:
         case Get():

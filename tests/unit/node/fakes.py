@@ -21,7 +21,7 @@ from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import Outcome, Status
 from kvorum.node.context import NodeContext
 from kvorum.node.leader import Fence, KnownLeader
-from kvorum.node.linearizable import LinearizableReads, RoundPause
+from kvorum.node.linearizable import LinearizableReads, ReadBatchDelay
 from kvorum.node.member import core_options
 from kvorum.node.options import NodeOptions
 from kvorum.node.proposals import Proposals
@@ -207,7 +207,7 @@ class Bench:
         self.wakes = 0
         self.proposals = Proposals(self.context, self._wake, lambda _count: None)
         self.timers = FakeTimers()
-        self.reads = LinearizableReads(self.context, RoundPause(self.timers.later, self._wake))
+        self.reads = LinearizableReads(self.context, ReadBatchDelay(self.timers.later, self._wake))
 
     def submit(
         self, request_id: str, command: bytes, *args: Any, **named: Any

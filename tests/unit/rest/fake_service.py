@@ -224,7 +224,7 @@ class FakeService(KvService):
             return
         self._is_stepping = True
         for _ in range(_STEPS):
-            self.member.driver._turn()
+            self.member.driver._step()
         self._is_stepping = False
 
     def _intercept(self) -> None:

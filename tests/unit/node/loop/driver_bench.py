@@ -73,7 +73,7 @@ class DriverBench:
             self.metrics,
         )
         member = self.member
-        self.core, self.machine, self.turns = member.core, member.machine, member.turns
+        self.core, self.machine, self.scheduler = member.core, member.machine, member.scheduler
         self.log_time = member.log_time
         self.leadership, self.proposals, self.reads = (
             member.leadership,
@@ -96,7 +96,7 @@ class DriverBench:
     # --- inputs ------------------------------------------------------------------------
 
     async def turn(self) -> None:
-        self.turns.ask()
+        self.scheduler.wake()
         await settle()
 
     async def tick(self, ticks: int = 1) -> None:

@@ -8,7 +8,7 @@ from kvorum.errors import NoLeader, OutcomeUnknown
 from kvorum.mvcc.commands import UNSTAMPED, Stamp, decode_batch, encode_batch
 from kvorum.mvcc.format_level import NEWEST_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.applier import APPLY_TURN_S
+from kvorum.node.applier import APPLY_SLICE_S
 from kvorum.node.options import NodeOptions
 from kvorum.raft.core import COMMITTED_MAX
 from kvorum.raft.messages import (
@@ -432,7 +432,7 @@ async def test_replay_yields_to_other_work() -> None:
 
     bench = DriverBench(HardState(Term(1), None, Index(count)), entries)
     async with bench, asyncio.timeout(5):
-        bench.turns.ask()
+        bench.scheduler.wake()
         await other_work(bench)
     assert any(0 < applied < count for applied in seen)
 
@@ -442,10 +442,10 @@ async def test_slow_entries_are_applied_over_several_turns(
 ) -> None:
     """Heartbeats and messages come in between, however many entries are decided at once."""
     bench = DriverBench()
-    apply, turns = StateMachine.apply_noop, list[int]()
+    apply, scheduler = StateMachine.apply_noop, list[int]()
 
     def slowly(machine: StateMachine, index: int) -> None:
-        bench.clock.advance(0.6 * APPLY_TURN_S)
+        bench.clock.advance(0.6 * APPLY_SLICE_S)
         apply(machine, index)
 
     async with bench:
@@ -456,8 +456,8 @@ async def test_slow_entries_are_applied_over_several_turns(
         while bench.machine.applied_index < 9:
             assert bench.core.state.log.applied == bench.machine.applied_index
             await asyncio.sleep(0)
-            turns.append(bench.machine.applied_index)
-    assert sorted(set(turns) - {0}) == [2, 4, 6, 8, 9]
+            scheduler.append(bench.machine.applied_index)
+    assert sorted(set(scheduler) - {0}) == [2, 4, 6, 8, 9]
 
 
 async def test_who_was_just_deposed_raises_no_level() -> None:
@@ -481,17 +481,17 @@ async def test_time_passes_in_longer_steps_while_nobody_waits() -> None:
         await bench.acknowledge(THIRD, 1)
         await bench.tick(bench.options.heartbeat_ticks)
         heartbeat_ticks = bench.options.heartbeat_ticks
-        assert bench.turns.rest_ticks == heartbeat_ticks
+        assert bench.scheduler.idle_ticks == heartbeat_ticks
         _ = await bench.put("a")
-        assert bench.turns.rest_ticks == 1
+        assert bench.scheduler.idle_ticks == 1
         await bench.saved()
         await bench.acknowledge(OTHER, 2)
-        assert bench.turns.rest_ticks == 1, "OTHER knows nothing of the commit yet"
+        assert bench.scheduler.idle_ticks == 1, "OTHER knows nothing of the commit yet"
 
 
 async def test_a_follower_wakes_up_for_its_election_timeout() -> None:
     async with DriverBench() as bench:
         await bench.follow()
-        assert bench.turns.rest_ticks == bench.options.heartbeat_ticks
+        assert bench.scheduler.idle_ticks == bench.options.heartbeat_ticks
         await bench.tick(bench.options.election_ticks_max - 2)
-        assert bench.turns.rest_ticks == 2
+        assert bench.scheduler.idle_ticks == 2

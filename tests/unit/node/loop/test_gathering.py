@@ -2,7 +2,7 @@
 
 import asyncio
 
-from kvorum.node.driver import PATIENCE, WAIT_S_MAX, BatchDelay
+from kvorum.node.driver import QUIET_ITERATIONS, WAIT_S_MAX, BatchDelay
 from tests.support.virtual_time import in_virtual_time
 from tests.unit.node.fakes import OTHER, settle
 from tests.unit.node.loop.driver_bench import DriverBench
@@ -11,12 +11,12 @@ from tests.unit.node.loop.test_turns import Counted, running
 
 async def test_a_write_leaves_at_once_if_nobody_else_was_answered() -> None:
     kit = Counted()
-    gathering = BatchDelay(kit.turns)
-    async with running(kit.turns, kit):
+    batch_delay = BatchDelay(kit.scheduler)
+    async with running(kit.scheduler, kit):
         for _ in range(3):
-            gathering.answered(1)
-            gathering.came()
-            assert not gathering.is_on
+            batch_delay.on_responses(1)
+            batch_delay.on_write()
+            assert not batch_delay.is_active
             await asyncio.sleep(0)
         assert len(kit.taken) == 3
 
@@ -24,56 +24,56 @@ async def test_a_write_leaves_at_once_if_nobody_else_was_answered() -> None:
 @in_virtual_time
 async def test_those_who_were_answered_together_share_a_turn() -> None:
     kit = Counted()
-    gathering = BatchDelay(kit.turns)
-    async with running(kit.turns, kit):
-        gathering.answered(3)
+    batch_delay = BatchDelay(kit.scheduler)
+    async with running(kit.scheduler, kit):
+        batch_delay.on_responses(3)
         for left in (2, 1, 0):
-            await settle(PATIENCE - 2)
+            await settle(QUIET_ITERATIONS - 2)
             assert kit.taken == []
-            gathering.came()
-            assert gathering.is_on == bool(left)
+            batch_delay.on_write()
+            assert batch_delay.is_active == bool(left)
         await settle(2)
         assert len(kit.taken) == 1
-        await settle(2 * PATIENCE)
+        await settle(2 * QUIET_ITERATIONS)
         assert len(kit.taken) == 1
 
 
 @in_virtual_time
 async def test_whoever_does_not_come_back_is_waited_for_once_and_briefly() -> None:
     kit = Counted()
-    gathering = BatchDelay(kit.turns)
-    async with running(kit.turns, kit):
-        gathering.answered(1000)
-        gathering.came()
-        await settle(PATIENCE + 2)
+    batch_delay = BatchDelay(kit.scheduler)
+    async with running(kit.scheduler, kit):
+        batch_delay.on_responses(1000)
+        batch_delay.on_write()
+        await settle(QUIET_ITERATIONS + 2)
         assert len(kit.taken) == 1
-        assert not gathering.is_on
-        gathering.came()
+        assert not batch_delay.is_active
+        batch_delay.on_write()
         await settle(2)
         assert len(kit.taken) == 2
 
 
 async def test_nobody_waits_for_long_for_others_who_come_one_by_one() -> None:
     kit = Counted()
-    gathering = BatchDelay(kit.turns)
-    async with running(kit.turns, kit):
-        gathering.answered(1_000_000)
-        before_s = kit.turns.now_s()
+    batch_delay = BatchDelay(kit.scheduler)
+    async with running(kit.scheduler, kit):
+        batch_delay.on_responses(1_000_000)
+        before_s = kit.scheduler.now_s()
         while not kit.taken:
-            gathering.came()
+            batch_delay.on_write()
             await asyncio.sleep(0)
-        assert kit.turns.now_s() - before_s >= WAIT_S_MAX
+        assert kit.scheduler.now_s() - before_s >= WAIT_S_MAX
 
 
 async def test_while_a_batch_is_out_no_time_is_spent_on_waiting() -> None:
     kit = Counted()
-    gathering = BatchDelay(kit.turns)
-    async with running(kit.turns, kit):
-        kit.turns.is_batch_out = True
-        gathering.answered(5)
-        gathering.came()
-        assert not gathering.is_on
-        await settle(2 * PATIENCE)
+    batch_delay = BatchDelay(kit.scheduler)
+    async with running(kit.scheduler, kit):
+        kit.scheduler.is_batch_in_flight = True
+        batch_delay.on_responses(5)
+        batch_delay.on_write()
+        assert not batch_delay.is_active
+        await settle(2 * QUIET_ITERATIONS)
         assert kit.taken == []
 
 

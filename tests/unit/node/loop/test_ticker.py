@@ -48,8 +48,8 @@ def test_a_rest_is_no_delay() -> None:
     clock = FakeClock()
     ticker = Ticker(clock, TICK_S, 10)
     clock.advance(TICK_S * 3)
-    assert ticker.take_due(rest_ticks=3) == 3
+    assert ticker.take_due(idle_ticks=3) == 3
     assert ticker.late_s == 0
     clock.advance(TICK_S * 5)
-    assert ticker.take_due(rest_ticks=3) == 5
+    assert ticker.take_due(idle_ticks=3) == 5
     assert ticker.late_s == TICK_S * 2

@@ -23,7 +23,7 @@ from kvorum.mvcc.store import PASSED_OVER_MAX as LOOKED_AT_MAX
 from kvorum.mvcc.types import KeyRange, Outcome, RangePage, Status, prefix_range, single_key
 from kvorum.node.options import TXN_OPS_MAX
 from kvorum.node.txn_results import (
-    ITEMS_PER_TURN,
+    ITEMS_PER_SLICE,
     LIGHT_MAX,
     PASSED_OVER_MAX,
     RESULTS_BYTES_MAX,
@@ -139,9 +139,9 @@ async def test_an_answer_asked_for_again_soon_is_the_first_one() -> None:
 
 async def test_many_reads_leave_turns_to_others_and_stay_at_their_revision() -> None:
     bench = ServiceBench()
-    fill(bench, "k", ITEMS_PER_TURN)
+    fill(bench, "k", ITEMS_PER_SLICE)
     apply(bench, [Txn("txn", (), (PutOp(b"a", b"1"),))])
-    ops = [Get(prefix_range(b"k"), ITEMS_PER_TURN) for _ in range(20)]
+    ops = [Get(prefix_range(b"k"), ITEMS_PER_SLICE) for _ in range(20)]
     asked = asyncio.create_task(bench.service.txn("txn", (), (*ops, PutOp(b"a", b"1")), ()))
     turns = 0
     while not asked.done():
