@@ -1,5 +1,8 @@
-"""One running member: the driver that owns the core, and what clients wait for.
+"""A running cluster member: the Raft core and the state machine, connected to their clients.
 
-Everything here runs on one event loop and is owned by one task; front ends hand
-in requests and get futures. No locks, no threads.
+Everything here runs on one event loop. Start with :mod:`~kvorum.node.member`, which assembles the
+components. Requests take these paths::
+
+    write: service -> writes -> proposals -> driver -> (Raft) -> applier -> waiter
+    read:  service -> reads -> linearizable -> driver -> (Raft) -> waiter
 """

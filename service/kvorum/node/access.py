@@ -1,8 +1,11 @@
-"""What somebody may do: asked before anything is done, and again when it is done.
+"""What admitting a request depends on: the caller's permissions, and the request's weight.
 
-A service of the node acts on behalf of one such object, so no front end can forget to ask. Rights
-that are taken away count from the log's entry that does so: writes that are still to come into the
-log, and reads that wait for their turn, are looked at again.
+Each ``KvService`` is bound to one ``Permissions`` object, so a front end cannot forget a check. A
+revocation takes effect at its log entry: queued writes and waiting reads are checked again.
+
+A weight estimates a request's cost in advance. The unit is a put or get of one small key, a few
+microseconds. Weights limit batches and driver steps, so that expensive requests do not block the
+event loop.
 """
 
 import asyncio
@@ -31,18 +34,19 @@ from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, single_key
 from kvorum.node.types import Action
 
-# --- rights
+# --- Permissions ----------------------------------------------------------------------
 
 Need = tuple[Access, KeyRange]
-"""READ or WRITE, to all of these keys."""
+"""Read or write access to all keys of a range."""
 
 
 class Permissions:
-    """Those of the node itself: everything.
+    """What a caller may do. This base class allows everything.
 
-    All methods raise ``Forbidden`` or ``Unauthenticated`` if it may not be. ``prefix`` begins the
-    ids of all requests in the log and is never told: so ids of two users never meet. ``user`` is
-    the name, "" if nobody signed in; ``via`` says how they did.
+    The ``check_*`` methods raise ``Forbidden`` or ``Unauthenticated`` to deny. ``prefix`` is
+    prepended to the caller's request ids in the log, so that the ids of different users never
+    collide; clients never see it. ``user`` is the user name, or "" if unauthenticated, and ``via``
+    names the credential.
     """
 
     __slots__ = ("prefix", "user", "via")
@@ -53,48 +57,49 @@ class Permissions:
         self.via = via
 
     def check_command(self, command: Command) -> None:
-        """To have this carried out."""
+        """Require permission to execute a command."""
 
     def check_key(self, key: bytes) -> None:
-        """To read it."""
+        """Require read access to a key."""
 
     def check_keys(self, access: Access, keys: KeyRange) -> None:
-        """To do that with all keys of a range."""
+        """Require ``access`` to every key of a range."""
 
     def check_lease(self, access: Access, lease: Lease | None) -> None:
-        """To do that with all keys of a lease; None: there is no such lease."""
+        """Require ``access`` to every key of a lease, which is None if it does not exist."""
 
     def check_role(self, role: str, action: Action) -> None:
-        """To do what takes one of the fixed roles; ``action`` is told of if it is refused."""
+        """Require a built-in role. ``action`` is what the audit log shows for a denial."""
 
     def check_change(self, change: Change) -> None:
-        """To change users, roles or tokens so."""
+        """Require permission to make a change to users, roles or tokens."""
 
     def check_view(self, user: str | None, role: str | None) -> None:
-        """To be told of that user or role; neither: of all."""
+        """Require permission to view a user or a role, or all of them if both are None."""
 
     def check_age(self, behind_ms: int | None) -> None:
-        """To be served by a node that may be so far behind; raises ``Rejected``."""
+        """Raise ``Rejected`` if a node that lags by ``behind_ms`` may not serve this caller."""
 
     def end_ms(self, _now_ms: int) -> int:
-        """When what the caller came with ends, in the log's time; 0: it has no fixed end."""
+        """Return the log time at which the caller's credential expires, or 0 if it has none."""
         return 0
 
     @property
     def is_bounded(self) -> bool:
-        """Whether it matters what a request needs as a whole: see :meth:`for_request`."""
+        """Whether the caller is restricted, so that :meth:`for_request` has an effect."""
         return False
 
     def for_request(self, _needs: Sequence[Need]) -> "Permissions":
-        """For one request that needs no more than this; the same object if that is no matter."""
+        """Authorize all needs of one request at once, and return the permissions to run it with."""
         return self
 
 
 UNRESTRICTED: Final = Permissions()
+"""The permissions of the node itself. Its requests are not audited."""
 
 
 class TxnReadPermissions(Permissions):
-    """For a command whose answer shows ``keys``, of which it does not tell itself."""
+    """Permissions that also require read access to ``keys``, which a ``Txn`` command omits."""
 
     __slots__ = ("_keys", "_permissions")
 
@@ -114,7 +119,7 @@ _WRITE: Final = Access.WRITE
 
 
 def needs_of(command: Put | CompareAndSet | Delete | Txn) -> Iterator[Need]:
-    """To keys; those of a transaction in both branches."""
+    """Yield the key access that a command needs, for both branches of a transaction."""
     match command:
         case Txn(_, compares, then, orelse):
             for compare in compares:
@@ -134,18 +139,11 @@ def _keys(one: Compare | WriteOp) -> KeyRange:
     return single_key(one.key)
 
 
-# --- waiter:
-# What gets the result of a request: a future, or an object of the front end.
-#
-# A future wakes its task, or calls its callbacks, one by one at a later time. A front end that
-# answers hundreds of requests at once can do with less.
+# --- Futures --------------------------------------------------------------------------
 
 
 class Futures:
-    """Makes futures of the running event loop.
-
-    It asks which one that is only once: in Python 3.11 the question is a system call.
-    """
+    """Creates futures. It caches the running loop, whose lookup is a system call in Python 3.11."""
 
     __slots__ = ("_loop",)
 
@@ -153,31 +151,27 @@ class Futures:
         self._loop: AbstractEventLoop | None = None
 
     def new(self) -> "Future[Any]":
-        """Call it on the event loop, always the same one."""
+        """Return a new future. Always call this from the same event loop."""
         if self._loop is None:
             self._loop = asyncio.get_running_loop()
         return self._loop.create_future()
 
 
-# --- request_cost:
-# What commands and reads cost, roughly, before they are done: what fits into one turn.
-#
-# The unit is a put or a read of one small key, some microseconds. Whatever costs more says so
-# here, so that a batch is closed, or a turn ended, before it holds up everybody else.
+# --- Request weights ------------------------------------------------------------------
 
-_VALUE = Field.VALUE  # fetching a member of an enum costs more than a name
+_VALUE = Field.VALUE  # A global is faster to load than an enum member.
 HEAVY = 256
-"""Of what only a few may do in one batch, whatever it finds."""
+"""The weight of an operation of unknown cost, of which only a few fit into one batch."""
 BEHIND_MAX = 16_384
-"""Revisions that are charged to a read of the past, which looks at what came since too."""
+"""The most later revisions that are charged to a read of the past, which scans them."""
 _COMPARED_BYTES = 4096
-"""Of JSON, for the price of one key."""
+"""Comparing this many bytes of JSON weighs 1."""
 _KEYS_OF_A_RANGE = 8
-"""Compared or read in order, for the price of one."""
+"""Comparing or reading this many consecutive keys weighs 1."""
 
 
 def weight_of(command: Command, machine: StateMachine) -> int:
-    """Going by the store as it is now."""
+    """Estimate the cost of applying a command to the store in its current state."""
     match command:
         case CompareAndSet(key=key, expected=expected):
             return 1 + (len(expected) + _value_bytes(machine, key)) // _COMPARED_BYTES
@@ -195,7 +189,7 @@ def weight_of(command: Command, machine: StateMachine) -> int:
 
 
 def weight_of_page(limit: int, behind: int) -> int:
-    """A read of a range, or a count of one (limit 0), as it was ``behind`` revisions ago."""
+    """Estimate the cost of a range read, or a count (limit 0), ``behind`` revisions ago."""
     return 1 + (limit + min(max(behind, 0), BEHIND_MAX)) // _KEYS_OF_A_RANGE
 
 
@@ -204,7 +198,7 @@ def _weight_of_compare(compare: Compare, machine: StateMachine) -> int:
     if end is not None:
         keys = machine.count(KeyRange(compare.key, end or None))
         weight = 1 + min(keys, DELETE_KEYS_MAX) // _KEYS_OF_A_RANGE
-        return weight + HEAVY if of_value else weight  # values may be of any size
+        return weight + HEAVY if of_value else weight  # Values can be of any size.
     if not of_value:
         return 1
     operand_bytes = len(compare.operand) if isinstance(compare.operand, bytes) else 0
@@ -212,7 +206,7 @@ def _weight_of_compare(compare: Compare, machine: StateMachine) -> int:
 
 
 def _weight_of_branch(ops: Sequence[WriteOp], machine: StateMachine) -> int:
-    """1 for each operation, and for each key of a range that is to be deleted."""
+    """Return 1 for each operation, plus 1 for each key that a range delete removes."""
     weight = len(ops)
     for op in ops:
         if isinstance(op, DeleteOp) and op.end is not None:

@@ -1,4 +1,4 @@
-"""Committed entries into the state machine, outcomes out to those who wait."""
+"""Applies committed entries to the state machine, and bounds the log that stays in memory."""
 
 from collections.abc import Sequence
 from typing import Final, Protocol
@@ -14,23 +14,23 @@ from kvorum.raft.membership import decode_membership
 from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import Entry, EntryKind, Index
 
-# --- applier
-
 APPLY_SLICE_S = 0.02
-"""After so long no further entry is applied before messages and time had their turn."""
+"""After this long, applying pauses so that messages and ticks are handled."""
 
 
 class ApplyListener(Protocol):
-    """Told of every entry once it is applied; cheap, because that is the hot path."""
+    """A component that is notified of every applied entry. This is the hot path: keep it cheap."""
 
     def applied(self, index: Index, size_bytes: int, /) -> None: ...
 
     def restored(self) -> None:
-        """A snapshot's state took the place of the one that was there."""
+        """Handle the replacement of the state by a snapshot."""
         ...
 
 
 class Applier:
+    """Applies entries, delivers their outcomes to pending writes and notifies listeners."""
+
     def __init__(
         self,
         context: NodeContext,
@@ -51,6 +51,7 @@ class Applier:
 
     @property
     def applied(self) -> Index:
+        """The index of the last applied entry."""
         return Index(self._state_machine.applied_index)
 
     def apply_committed(self) -> None:
@@ -64,21 +65,21 @@ class Applier:
             entries = self._core.take_committed(1)
             if not entries:
                 return
-            began_s = now_s
+            start_s = now_s
             self.apply(entries)
             now_s = self._clock.monotonic_s()
-            self._apply_times.observe(now_s - began_s)
+            self._apply_times.observe(now_s - start_s)
             if now_s >= until_s:
                 return
 
     def apply(self, entries: Sequence[Entry]) -> None:
-        """Apply in order; an entry that cannot be read stops the node.
+        """Apply entries in order. An entry that cannot be decoded raises, which stops the node.
 
-        Skipping it would make this replica differ from the others.
+        Skipping it would make this replica diverge from the others.
         """
         tracing = self._tracing
         for entry in entries:
-            began_ns = None if tracing is None else tracing.before_apply(entry)
+            start_ns = None if tracing is None else tracing.before_apply(entry)
             if entry.kind is EntryKind.COMMANDS:
                 outcomes = self._state_machine.apply(entry.index, entry.data)
                 self._log_time.observe(self._state_machine.time_ms)
@@ -89,7 +90,7 @@ class Applier:
             for listener in self._listeners:
                 listener.applied(entry.index, len(entry.data))
             if tracing is not None:
-                tracing.after_apply(entry, began_ns)
+                tracing.after_apply(entry, start_ns)
 
     def _apply_other(self, entry: Entry) -> None:
         if entry.kind is EntryKind.MEMBERSHIP:
@@ -101,7 +102,7 @@ class Applier:
             self._state_machine.apply_noop(entry.index)
 
     def replace_state(self, machine: StateMachine) -> None:
-        """A snapshot's state takes the place of ours, and whoever waits is told."""
+        """Adopt the state of a snapshot, and notify listeners and pending writes."""
         self._state_machine.adopt(machine)
         self._log_time.observe(self._state_machine.time_ms)
         for listener in self._listeners:
@@ -111,20 +112,18 @@ class Applier:
             self._tracing.restored(self.applied)
 
 
-# --- log_memory:
-# How much of the log stays in memory: as much as helps, and no more than the data justify.
-#
-# Entries that are applied and durable are there for followers that lag. What every member holds
-# goes first, once the log takes more than a share of the data. What somebody lacks stays for
-# longer: until a snapshot covers it, and behind that as long as it is not more than the data, which
-# could be sent instead, and the whole log not much more than them (:mod:`kvorum.raft.compaction`).
-
 DATA_SHARE: Final = 32
-"""Of the log, one part in so many of the data is kept even if nobody lacks it."""
+"""The log may use 1/32 of the store's size even for entries that every member has."""
 
 
 class LogMemory:
-    """Told of every entry that is applied."""
+    """Scales the memory budget of the log with the size of the store.
+
+    Applied entries are kept only for lagging followers. Those that every member has are dropped
+    first, when the log exceeds its share. Those that a member lacks stay until a snapshot covers
+    them, and after that as long as they are smaller than the store, which could be sent instead
+    (:mod:`kvorum.raft.compaction`).
+    """
 
     def __init__(self, context: NodeContext) -> None:
         self._options = context.options
@@ -136,10 +135,10 @@ class LogMemory:
         self._core.log_bytes_max = max(least, self._machine.size_bytes // DATA_SHARE)
 
     def restored(self) -> None:
-        """The log was begun anew."""
+        """Do nothing, because the log is empty after a snapshot is installed."""
 
     def keep_from(self, snapshot: Snapshot) -> Index:
-        """Where the entries begin that stay behind ``snapshot``."""
+        """Return the first index to keep in the log after taking ``snapshot``."""
         return first_kept(
             self._core.state.log,
             snapshot.last.index,

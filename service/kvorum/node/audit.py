@@ -1,4 +1,8 @@
-"""From what somebody does to events of the audit log."""
+"""Turns requests and their results into audit log events.
+
+The services call an ``Auditor`` when they accept a request. It observes the request's waiter, and
+logs the event when the result arrives.
+"""
 
 from asyncio import CancelledError, Future
 from collections.abc import Awaitable, Callable, Iterable, Iterator

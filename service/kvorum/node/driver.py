@@ -1,9 +1,20 @@
-"""The only owner of the core: inputs in, ``Ready`` out to disk, network and applier.
+"""The driver, which feeds the Raft core and carries out its ``Ready`` output.
 
-One turn handles everything that is waiting: messages, then time, then requests.
-The disk works beside the loop, one batch at a time; while it does, messages are
-still handled, and new writes gather for the next batch (group commit without a
-timer: an idle node never waits).
+The core does no I/O. The driver plays the role of the ``Ready`` loop in etcd's ``raftNode``. It is
+not a coroutine: the ``Scheduler`` calls the synchronous ``Driver._step`` when a component has work,
+when a log write completes, or when a tick is due. One step does all pending work, in this order:
+
+1. Finish the log write that completed, and only then send the votes and acknowledgements that
+   depend on it (thesis §3.8).
+2. Install or register snapshots, and pass received messages to the core.
+3. Tick. Messages come first, so that a stalled event loop does not look like a silent leader.
+4. Propose the queued writes, and request a read index for the queued reads.
+5. Process ``Ready``: send messages, apply committed entries and serve reads.
+6. Start the next log write. It overlaps with replication (§10.2.1).
+
+At most one log write is in flight. Steps continue meanwhile, and new writes accumulate for the next
+batch. This is group commit without a timer, so a write to an idle node starts at once. Any
+exception stops the node, which recovers from its disk on restart.
 """
 
 import asyncio
@@ -46,21 +57,18 @@ from kvorum.raft.messages import (
 )
 from kvorum.raft.types import EntryKind, Index, NodeId, Role, Term
 
-# --- turns:
-# When the driver takes a turn: in the next iteration of the loop, once for all who ask.
-#
-# A turn costs about as much as some requests do. So what cannot be done before something else
-# has ended asks for none: whatever ends that takes a turn itself.
-
 Callback = Callable[[], None]
 
 
 class Scheduler:
-    """Make it inside the event loop that runs the driver.
+    """Runs the driver's step on the event loop, once for any number of wake-ups.
 
-    ``is_batch_in_flight`` is the driver's to set: new writes have to wait for the end of a save
-    or for a leader's receipt, and gather until then. So is ``idle_ticks``: how many ticks may
-    pass before the next turn if nobody asks for one.
+    A step costs as much as several requests. Work that is blocked therefore does not wake the
+    driver; the event that unblocks it does.
+
+    The driver sets two attributes. ``is_batch_in_flight`` means that new writes must wait for a log
+    write or for the leader's receipt. ``idle_ticks`` is the number of ticks until the next step if
+    nothing wakes the driver. Create the scheduler inside the running event loop.
     """
 
     def __init__(self) -> None:
@@ -71,16 +79,17 @@ class Scheduler:
         self._scheduled: Handle | None = None
         self._timer: TimerHandle | None = None
         self._tick_s = 0.0
-        self._was_woken = False  # since before there was somebody to take it
+        self._was_woken = False  # before run() was called
         self.is_batch_in_flight = False
         self.idle_ticks = 1
-        self._timer_ticks = 1  # for which the timer was set
-        self._last_step_s = 0.0  # the last turn, by the clock of the loop
+        self._timer_ticks = 1  # the value of idle_ticks when the timer was armed
+        self._last_step_s = 0.0  # in event loop time
 
     async def run(self, step: Callback, tick_s: float) -> None:
-        """Take turns, asked for or not, until cancelled; raises what one raises.
+        """Run ``step`` on wake-ups and on the timer until cancelled, or until it raises.
 
-        All run in the context of whoever calls this.
+        Steps run in the caller's ``contextvars`` context, not in that of the request that caused
+        them.
         """
         self._step, self._context, self._tick_s = step, copy_context(), tick_s
         self._last_step_s = self._loop.time()
@@ -93,7 +102,7 @@ class Scheduler:
             self._end()
 
     def wake(self) -> None:
-        """There is something to do."""
+        """Schedule a step for the next loop iteration, unless one is already scheduled."""
         if self._scheduled is not None:
             return
         if self._step is None:
@@ -102,24 +111,23 @@ class Scheduler:
             self._scheduled = self._loop.call_soon(self.step_now, context=self._context)
 
     def wake_for_writes(self) -> None:
-        """There is something to propose."""
+        """Schedule a step for queued writes, unless they must wait for the batch in flight."""
         if not self.is_batch_in_flight:
             self.wake()
 
     def now_s(self) -> float:
-        """By the clock of the loop, which may count whole milliseconds."""
+        """Return the event loop's time, whose resolution may be one millisecond."""
         return self._loop.time()
 
     def call_soon(self, callback: Callback) -> None:
-        """No turn but ``step``, in the next iteration of the loop."""
+        """Run ``callback`` in the next loop iteration, in the driver's context."""
         self._loop.call_soon(callback, context=self._context)
 
     def call_later(self, delay_s: float, callback: Callback) -> TimerHandle:
-        """No turn but ``step``, which may ask for one."""
         return self._loop.call_later(delay_s, callback)
 
     def step_now(self) -> None:
-        """The turn, now: whatever it was asked for is part of it."""
+        """Run a step immediately, in place of any scheduled one."""
         if self._scheduled is not None:
             self._scheduled.cancel()
             self._scheduled = None
@@ -135,7 +143,7 @@ class Scheduler:
             self._start_timer()
 
     def _start_timer(self) -> None:
-        """For the rest that began with the last turn."""
+        """Arm the timer for ``idle_ticks`` after the last step."""
         self._timer_ticks = self.idle_ticks
         self._timer = self._loop.call_later(self._remaining_s(), self._on_timer)
 
@@ -143,7 +151,7 @@ class Scheduler:
         return self._last_step_s + self.idle_ticks * self._tick_s - self._loop.time()
 
     def _on_timer(self) -> None:
-        if self._remaining_s() >= self._tick_s:  # somebody asked for a turn meanwhile
+        if self._remaining_s() >= self._tick_s:  # A wake-up has caused a step since.
             self._start_timer()
             return
         self._timer_ticks = 0
@@ -159,36 +167,34 @@ class Scheduler:
         self._scheduled = self._timer = None
 
 
-# --- gathering:
-# When the writes that wait leave as a batch: at once, unless more are about to come.
-#
-# A batch takes the leader and its followers as much work as some thirty writes do. Clients that
-# were just answered often write again: they get a moment to come back, and share one batch.
-
 QUIET_ITERATIONS: Final = 16
-"""Iterations of the event loop without another write, some 50 µs in all. Each reads all sockets."""
+"""The delay ends after this many loop iterations without a new write, about 50 µs in total."""
 WAIT_S_MAX: Final = 0.001
-"""For the first of them; a loop that has other work takes longer for an iteration."""
+"""The longest delay of a write. It matters on a busy loop, whose iterations take longer."""
 
 
 class BatchDelay:
-    """Asks for the driver's turns on behalf of writes."""
+    """Delays a batch briefly while more writes are expected.
+
+    A batch costs the cluster about as much as 30 writes. Clients that just got a response often
+    write again, so they get a moment to join the same batch. The driver proposes nothing while
+    ``is_active`` is set.
+    """
 
     def __init__(self, scheduler: Scheduler) -> None:
         self._scheduler = scheduler
-        self._expected = 0  # clients that were answered and did not write again
+        self._expected = 0  # clients that got a response and have not written again
         self._iterations_left = 0
         self._deadline_s = 0.0
         self._is_polling = False
         self.is_active = False
-        """Nothing is to be proposed yet."""
 
     def on_responses(self, clients: int) -> None:
-        """So many may write again."""
+        """Record that this many clients got a response and may write again."""
         self._expected += clients
 
     def on_write(self) -> None:
-        """There is something to propose."""
+        """Record a queued write, and wake the driver unless more writes are expected."""
         if self._expected:
             self._expected -= 1
         if self._scheduler.is_batch_in_flight:
@@ -205,7 +211,7 @@ class BatchDelay:
             self._scheduler.call_soon(self._poll)
 
     def _poll(self) -> None:
-        """Every iteration, until nobody came for long enough."""
+        """Check in each loop iteration whether the delay is over."""
         self._iterations_left -= 1
         if self.is_active and self._iterations_left and self._scheduler.now_s() <= self._deadline_s:
             self._scheduler.call_soon(self._poll)
@@ -220,15 +226,11 @@ class BatchDelay:
         self._scheduler.wake_for_writes()
 
 
-# --- ticker:
-# Real time into ticks.
-
-
 class Ticker:
-    """Counts the ticks that are due, at most ``catch_up_max`` after a pause.
+    """Converts elapsed time into Raft ticks, at most ``catch_up_max`` at once.
 
-    The cap keeps a stalled event loop from starting an election: messages that
-    waited meanwhile must be heard before time is said to have passed.
+    The cap keeps a stalled event loop from starting an election before it has read the messages
+    that arrived during the stall.
     """
 
     def __init__(self, clock: Clock, tick_s: float, catch_up_max: int) -> None:
@@ -236,10 +238,10 @@ class Ticker:
         self._tick_s = tick_s
         self._catch_up_max = catch_up_max
         self._next_s = clock.monotonic_s() + tick_s
-        self.late_s = 0.0  # by how much the last ticks came later than was meant
+        self.late_s = 0.0  # how much later than planned the last ticks were taken
 
     def take_due(self, idle_ticks: int = 1) -> int:
-        """How many ticks passed since the last call; ``idle_ticks`` were meant to."""
+        """Return the ticks due since the last call, which was planned ``idle_ticks`` ago."""
         late_s = self._clock.monotonic_s() - self._next_s
         if late_s < 0:
             return 0
@@ -249,15 +251,15 @@ class Ticker:
         return min(due, self._catch_up_max)
 
 
-# --- driver
-
 _SLOW_BATCH_TICKS = 4
-"""While commits are slow, writes wait this long for others: missing a batch costs a whole sync."""
+"""How long writes wait for others while commits are slow, when a missed batch costs a sync."""
 
 _log = logging.getLogger("kvorum.node")
 
 
 class Driver:
+    """Connects the Raft core to the log, the network, the state machine and pending requests."""
+
     def __init__(
         self,
         context: NodeContext,
@@ -274,7 +276,6 @@ class Driver:
         scheduler: Scheduler,
         batch_delay: BatchDelay,
     ) -> None:
-        """``scheduler`` are asked for by whoever has something for the driver."""
         self._options = context.options
         self._core = context.core
         self._log = context.log
@@ -299,18 +300,18 @@ class Driver:
         self._loop = asyncio.get_running_loop()
         self._inbox: list[Message] = []
         self._saving: Save | None = None
-        self._written: Future[None] | None = None  # done when that is durable
-        self._ticks_since_batch = 0  # or since the last save began
-        self._queued_ticks = 0  # since a write was first waiting for a batch
-        self._is_slow = False  # recent commits
-        self._is_cut_short = False  # the last turn
-        self._is_removed = False  # whoever asked for that is answered first
+        self._written: Future[None] | None = None  # completes when _saving is durable
+        self._ticks_since_batch = 0  # or since the last log write began
+        self._queued_ticks = 0  # how long writes have been waiting for a batch
+        self._is_slow = False  # whether recent commits were slow
+        self._is_cut_short = False  # whether the last step ended after applying
+        self._is_removed = False  # The fence goes up once the removal has been applied.
         self._loaded: tuple[Snapshot, StateMachine, Future[None]] | None = None
         self._offered: tuple[Snapshot, Index] | None = None
         self._term_and_leader: tuple[Term, NodeId | None] = (Term(0), None)
 
     def deliver(self, messages: Sequence[Message]) -> None:
-        """Queue messages."""
+        """Queue messages from peers. Any beyond the inbox limit are dropped; Raft resends them."""
         if self._tracing is not None:
             self._tracing.delivered(messages)
         room = self._options.inbox_max - len(self._inbox)
@@ -320,7 +321,7 @@ class Driver:
             self._observer.inbox_full(len(messages) - room)
 
     async def run(self) -> None:
-        """Until cancelled. Any exception is final: Raft recovers from the disk, not from here."""
+        """Run until cancelled or until a step fails, then fail all pending requests."""
         try:
             await self._scheduler.run(self._step, self._options.tick_s)
         finally:
@@ -329,10 +330,10 @@ class Driver:
             self._periodic.close()
 
     def install(self, snapshot: Snapshot, machine: StateMachine) -> "Future[None]":
-        """A snapshot from the leader is loaded: take it over at the next turn.
+        """Install a snapshot from the leader, already loaded into ``machine``, at the next step.
 
-        Done when that has happened, or the snapshot turned out to be old; whatever is not
-        needed any more is then in ``machine``.
+        The future completes when the snapshot is installed or found to be outdated. ``machine``
+        then holds the state that is no longer needed.
         """
         done: Future[None] = self._loop.create_future()
         self._loaded = (snapshot, machine, done)
@@ -340,21 +341,24 @@ class Driver:
         return done
 
     def offer(self, snapshot: Snapshot, keep_from: Index) -> None:
-        """A snapshot of our own is durable: the log before ``keep_from`` may go (§5.1)."""
+        """Register a durable local snapshot, and let the core drop entries before ``keep_from``.
+
+        See thesis §5.1.
+        """
         self._offered = (snapshot, keep_from)
         self._scheduler.wake()
 
-    # --- one turn ----------------------------------------------------------------------
+    # --- One step ----------------------------------------------------------------------
 
     def _step(self) -> None:
-        self._scheduler.is_batch_in_flight = False  # what is done in here may change that
+        self._scheduler.is_batch_in_flight = False  # Recomputed at the end of the step.
         self._finish_save()
         self._process_snapshots()
         self._step_messages()
         is_alone = self._proposals.pending == 1 and _has_one_unapplied(self._core)
-        self._is_cut_short = is_alone and not self._is_cut_short  # never twice in succession
+        self._is_cut_short = is_alone and not self._is_cut_short  # Never twice in a row.
         if self._is_cut_short:
-            # Somebody waits alone: the answer leaves before the rest, which is the next turn.
+            # Respond to a lone client first, and leave the other work to the next step.
             self._applier.apply_committed()
             self._scheduler.wake()
             return
@@ -389,9 +393,10 @@ class Driver:
         )
 
     def _idle_ticks(self) -> int:
-        """While nobody waits for anything, time passes in longer steps: that costs less.
+        """Return how many ticks may pass before the next step. Longer sleeps save CPU when idle.
 
-        No more than may be made up at once; by so much leases end late at most.
+        The limit of one heartbeat is what the ticker can catch up on, and bounds how late a lease
+        can expire.
         """
         if self._proposals.pending or self._reads.pending:
             return 1
@@ -424,16 +429,16 @@ class Driver:
         self._timing.heard(messages)
 
     def _step_proposal(self, proposal: Propose) -> None:
-        """A follower's batch, under our stamp: time and retention in the log are the leader's.
+        """Validate a batch forwarded by a follower, restamp it and pass it to the core.
 
-        What this release cannot read must not reach the log, where it would stop every
-        node that applies it.
+        The time and retention limits in the log are always the leader's. A batch that this release
+        cannot decode is rejected, because in the log it would stop every node that applies it.
         """
         try:
             decode_batch(proposal.data)
         except ValueError as error:
             _log.error(
-                "refused a batch that this release cannot read",
+                "rejected a forwarded batch that this release cannot decode",
                 extra={"peer": proposal.sender, "why": str(error)},
             )
             self._peers.send((_rejection_of(proposal, self._core.state.term),))
@@ -448,7 +453,7 @@ class Driver:
             self._core.tick()
         state = self._core.state
         if due and state.role is Role.LEADER and state.heartbeat_elapsed < due:
-            self._probe_freshness()  # with a heartbeat, which is answered in any case
+            self._probe_freshness()  # Shares the round trip of the heartbeat that is due.
         if due:
             self._queued_ticks = self._queued_ticks + 1 if self._proposals.has_queued else 0
             self._proposals.expire()
@@ -457,13 +462,13 @@ class Driver:
             self._is_slow = self._periodic.monitor.is_slow()
 
     def _probe_freshness(self) -> None:
-        """Until when this node certainly had everything (:mod:`kvorum.node.leader`)."""
+        """Request a read index to measure how stale this node is (:mod:`kvorum.node.leader`)."""
         ticket = self._leadership.freshness.ask()
         if ticket is not None:
             self._core.read_index(ticket)
 
     def _propose(self) -> None:
-        """Hand over what is waiting, unless the last batch is not through, or more is to come."""
+        """Propose the queued writes unless they must wait, and request a read index if needed."""
         if self._leadership.leader is None:
             return
         if self._leadership.freshness.is_doubtful:
@@ -485,7 +490,7 @@ class Driver:
         batches = self._proposals.take_batches(stamp)
         for ticket, data in batches:
             self._core.propose(ticket, data)
-        if empty_batches.is_due:  # what others append brings the time along
+        if empty_batches.is_due:  # Any batch advances log time, so an empty one is a fallback.
             if not batches:
                 self._core.propose(NOBODY_WAITS, encode_batch((), stamp))
             empty_batches.proposed(self._core.state.log.last_index)
@@ -494,7 +499,7 @@ class Driver:
         if self._tracing is not None:
             self._tracing.ready(ready, self._core.state)
         if ready.messages:
-            self._peers.send(ready.messages)  # overlaps the sync (§10.2.1)
+            self._peers.send(ready.messages)  # Overlaps with the sync (§10.2.1).
             self._timing.sent(ready.messages)
             self._periodic.monitor.sent(ready.messages)
         if ready.save is not None:
@@ -517,10 +522,10 @@ class Driver:
         self._reads.serve(self._applier.applied)
 
     def _defers_apply(self) -> bool:
-        """Whether the disk comes first: the end of a save takes a turn in any case.
+        """Return whether to start the log write first, and apply in the step that follows it.
 
-        So a follower acknowledges a write before it applies the one before it, unless somebody
-        writes or reads here. Watches hear of that one a sync later.
+        A follower then acknowledges an entry before it applies the previous one, unless local
+        requests are waiting. Its watches see that entry one sync later.
         """
         return (
             self._saving is not None
@@ -529,10 +534,10 @@ class Driver:
             and not (self._proposals.pending or self._reads.pending)
         )
 
-    # --- disk --------------------------------------------------------------------------
+    # --- Log and snapshots -------------------------------------------------------------
 
     def _process_snapshots(self) -> None:
-        """The core and the state machine go over to a leader's snapshot in one step."""
+        """Install a received snapshot in the core and the state machine; register a local one."""
         if self._loaded is not None:
             (snapshot, machine, done), self._loaded = self._loaded, None
             if self._core.install(snapshot):
@@ -543,14 +548,14 @@ class Driver:
             self._core.offer(snapshot, keep_from)
 
     def _start_save(self, save: Save) -> None:
-        """At the end of a turn, when what it sends has left.
+        """Start the log write. This comes last in a step, after the messages have been sent.
 
-        The log's thread would contend for the interpreter with the rest of it, and delay the
-        messages: the way to others and back is longer than that to the disk.
+        Otherwise the log's thread would compete for the GIL and delay the messages, whose round
+        trip takes longer than the sync.
         """
         for entry in save.entries:
             if entry.kind is EntryKind.LEVEL:
-                # A failure shows at once: the append fails the same way.
+                # If this fails, the append below fails too and reports it.
                 used = self._log.use_level(decode_level(entry.data))
                 used.add_done_callback(lambda done: done.cancelled() or done.exception())
         self._written = self._log.append(save.hard_state, save.entries, save.base)
@@ -561,14 +566,14 @@ class Driver:
         self._written.add_done_callback(lambda _: self._scheduler.step_now())
 
     def _finish_save(self) -> None:
-        """A failed write raises here and ends the node: it is never retried."""
+        """Report a completed log write to the core. A failed write raises and is never retried."""
         save, written = self._saving, self._written
         if save is None or written is None or not written.done():
             return
         self._saving = self._written = None
         self._periodic.stall.write_ended()
         written.result()
-        self._core.advance(save)  # only now do our promises leave (§3.8)
+        self._core.advance(save)  # Releases votes and acknowledgements (§3.8).
         messages = self._core.state.take_messages()
         if messages:
             if self._tracing is not None:
@@ -576,7 +581,7 @@ class Driver:
             self._peers.send(messages)
             self._periodic.monitor.sent(messages)
 
-    # --- who leads -----------------------------------------------------------------------
+    # --- Leadership --------------------------------------------------------------------
 
     def _note_leadership(self) -> None:
         state = self._core.state
@@ -592,7 +597,7 @@ class Driver:
 
 
 def _has_one_unapplied(core: Core) -> bool:
-    """Whether a single committed entry is to be applied."""
+    """Return whether exactly one committed entry remains to be applied."""
     log = core.state.log
     return log.applied + 1 == log.commit
 

@@ -1,10 +1,19 @@
-"""Linearizable reads on their way: batch, prove leadership, wait, read (thesis §6.4).
+"""Linearizable reads by the ReadIndex protocol (thesis §6.4).
 
-One batch at a time asks for a read index; reads that arrive meanwhile form the
-next, which may wait a moment for more (:mod:`kvorum.node.linearizable`). A batch without
-an answer asks again under a fresh ticket. The answer to any of its attempts will do,
-since all its reads arrived before the first; an answer to an earlier batch, or to a
-former start of this node, can never serve a later read.
+A read must reflect every write that was acknowledged before it began. The leader confirms its
+leadership with a quorum and returns its commit index. Once this node has applied that index, the
+read is served from local state. Nothing is written to disk, and no clock is trusted.
+
+Reads share the round trip in batches, which pass through three stages:
+
+1. The *next* batch collects arriving reads. ``ReadBatchDelay`` may hold it back briefly.
+2. One batch is *in flight*. It accepts no more reads: its index may predate them.
+3. *Confirmed* batches wait, in order, until their index is applied.
+
+Each request to the leader carries a ticket. A batch that gets no response retries with a new
+ticket, and accepts the response to any of its own, because all its reads arrived before the first.
+Tickets only increase, and start at a random number in each process. A response meant for an earlier
+batch or an earlier process therefore never serves a later read.
 """
 
 import asyncio
@@ -18,24 +27,14 @@ from kvorum.node.types import Waiter
 from kvorum.raft.messages import ReadState
 from kvorum.raft.types import Index, Ticket
 
-# --- round_pause:
-# Whether the next round for reads waits a moment for more of them.
-#
-# A round costs the same for one read as for sixty. Clients that ask again when they are answered
-# come back together, within a fraction of a round: the first of them would set out alone, and the
-# others wait for the round after it. So after reads were answered together, the next round waits
-# until most of as many are there, or enough to share its cost, but never longer than ``WAIT_S``.
-# Where not even half of them came, twice as many rounds as the last time do not wait at all. A
-# client that is alone never waits.
-
 WAIT_S: Final = 0.001
-"""About what a round takes, and the least that the event loop's timers can measure."""
+"""The longest delay: about one round trip, and the resolution of the event loop's timers."""
 STRAGGLERS: Final = 8
-"""One in so many is not waited for."""
+"""One in this many expected reads is not waited for."""
 ENOUGH: Final = 256
-"""So many share a round well: more would wait longer than they save."""
+"""A batch of this size starts at once; waiting for more would cost more than it saves."""
 SKIPPED_MAX: Final = 128
-"""Rounds in a row that do not wait, after rounds that waited and got too few reads."""
+"""The most consecutive rounds that skip the delay after it proved useless."""
 
 
 class Timer(Protocol):
@@ -43,22 +42,33 @@ class Timer(Protocol):
 
 
 CallLater = Callable[[float, Callable[[], None]], Timer]
-"""Calls a function so many seconds later, unless the timer is cancelled."""
+"""Schedules a callback after a delay in seconds."""
 
 
 class ReadBatchDelay:
+    """Delays the next read index round briefly while more reads are expected.
+
+    A round costs the same for one read as for sixty. Clients that were served together tend to
+    return together, within a fraction of a round. Without a delay, the first would start a round
+    alone and the others would wait for the following one.
+
+    So the next round waits, for at most ``WAIT_S``, until most of those clients are back. If fewer
+    than half return, the delay is skipped for a number of rounds that doubles each time. A lone
+    client never waits.
+    """
+
     def __init__(self, call_later: CallLater, wake: Callable[[], None]) -> None:
-        """``wake`` lets a round begin; called here when too few came in time."""
+        """Use ``call_later`` for the timeout, which calls ``wake`` to start the round."""
         self.wake = wake
         self._call_later = call_later
         self._needed = 0
-        self._arrived = 0  # so far, while the next round waits
+        self._arrived = 0  # during the current delay
         self._timer: Timer | None = None
-        self._skipped = 1  # rounds, the last time that too few came
+        self._skipped = 1  # rounds skipped after the last useless delay
         self._to_skip = 0
 
     def on_responses(self, count: int, waiting: int) -> None:
-        """``count`` reads were answered together, and ``waiting`` others had come meanwhile."""
+        """Start the delay after ``count`` reads were served, with ``waiting`` others queued."""
         if self._to_skip:
             self._to_skip -= 1
             return
@@ -69,11 +79,11 @@ class ReadBatchDelay:
         self._timer = self._call_later(WAIT_S, self._on_timeout)
 
     def on_read(self, waiting: int) -> bool:
-        """Whether the last of ``waiting`` reads to come is the one to begin a round for."""
+        """Return whether the read that made the queue ``waiting`` long should wake the driver."""
         return self.is_ready(waiting) if self._needed else waiting == 1
 
     def is_ready(self, waiting: int) -> bool:
-        """Whether ``waiting`` reads are enough for a round now."""
+        """Return whether ``waiting`` reads are enough to start a round now."""
         if waiting < self._needed:
             self._arrived = waiting
             return False
@@ -90,25 +100,22 @@ class ReadBatchDelay:
         self.wake()
 
 
-# --- long_counts:
-# Counts of keys at former revisions that take several steps.
-
 LONG_COUNTS_MAX = 256
-"""Together: some seconds with a usual history."""
+"""The limit of waiting counts. With a typical history, this is a few seconds of work."""
 
 
 class LongCounts:
-    """Of one node. Only one of them takes a step a turn."""
+    """Runs key counts at past revisions one at a time, one step per loop iteration."""
 
     def __init__(self) -> None:
         self._lock = asyncio.Lock()
         self._waiting = 0
 
     async def finish(self, steps: Iterator[int | None]) -> int:
-        """The number, which the last step gives. Raises ``Overloaded``."""
+        """Advance ``steps`` until it yields the count, and return that. Raises ``Overloaded``."""
         if self._waiting >= LONG_COUNTS_MAX:
             raise Overloaded(
-                f"{LONG_COUNTS_MAX} counts of keys at former revisions are waiting on this node; "
+                f"{LONG_COUNTS_MAX} key counts at past revisions are waiting on this node; "
                 "try again shortly, or count at a newer revision"
             )
         self._waiting += 1
@@ -123,29 +130,27 @@ class LongCounts:
             self._waiting -= 1
 
 
-# --- linearizable
-
 SERVED_WEIGHT_MAX = 2048
-"""Reads served in one turn: 2048 of one key, or one or two long pages."""
+"""The work served per driver step: 2048 single-key reads, or one or two large pages."""
 PENDING_WEIGHT_FACTOR = 8
-"""What all waiting reads may weigh, as a multiple of how many may wait."""
+"""The limit on the total weight of pending reads, as a multiple of PENDING_READS_MAX."""
 
 
 class Read(Protocol):
-    """Something to be read once this node has applied everything acknowledged so far.
+    """A read that waits until this node has applied its read index.
 
-    ``weight`` is what serving it costs, see :mod:`kvorum.node.access`.
+    ``weight`` is its estimated cost; see :mod:`kvorum.node.access`.
     """
 
     weight: int
 
     @property
     def waiter(self) -> Waiter[Any]:
-        """Who gets it; only whether that is done matters here."""
+        """The receiver of the result, or of the error if no read index is obtained."""
         ...
 
     def serve(self) -> None:
-        """The state machine is recent enough: give the waiter what it wants."""
+        """Execute the read against the state machine, and complete the waiter."""
         ...
 
 
@@ -153,11 +158,13 @@ class _Batch:
     __slots__ = ("deadline_s", "reads")
 
     def __init__(self, deadline_s: float) -> None:
-        self.deadline_s = deadline_s  # of its oldest read
+        self.deadline_s = deadline_s  # that of its oldest read
         self.reads: deque[Read] = deque()
 
 
 class LinearizableReads:
+    """The pending linearizable reads of this node, with their limits and timeouts."""
+
     def __init__(self, context: NodeContext, batch_delay: ReadBatchDelay) -> None:
         self._metrics = context.metrics.raft
         self._options = context.options
@@ -168,25 +175,24 @@ class LinearizableReads:
         self._wake = batch_delay.wake
         self._next: _Batch | None = None
         self._in_flight: _Batch | None = None
-        self._has_round_ended = False  # a round, and whether the next one goes is to be seen
-        self._ticket: Ticket | None = None  # of the present attempt
-        self._sent_s = 0.0  # the present attempt
-        self._first_sent_s = 0.0  # the first one of the batch
+        self._has_round_ended = False  # serve() must check whether the next can start
+        self._ticket: Ticket | None = None  # of the current attempt
+        self._sent_s = 0.0  # when the current attempt began
+        self._first_sent_s = 0.0  # when the batch's first attempt began
         self._was_rejected = False
         self._retry_s = 2 * context.options.heartbeat_ticks * context.options.tick_s
         self._confirmed: deque[tuple[Index, _Batch]] = deque()
-        self._first_ticket = self._last_ticket = (
-            context.options.incarnation
-        )  # of the batch that asks
+        # The tickets of the batch in flight.
+        self._first_ticket = self._last_ticket = context.options.incarnation
         self._is_closed = False
         self.pending = 0
         self._pending_weight = 0
         self.long_counts = LongCounts()
 
     def submit(self, read: Read) -> None:
-        """Raises :class:`Rejected` at once if it is pointless to wait."""
+        """Queue a read. Raises ``Rejected`` if the node is stopping, leaderless or overloaded."""
         if self._is_closed:
-            raise Stopped("this node is stopping; ask another one")
+            raise Stopped("this node is stopping; use another node")
         if self._leadership.is_leaderless():
             self._metrics.reads_failed("no_leader")
             raise NoLeader(self._leadership.no_leader_message())
@@ -210,23 +216,23 @@ class LinearizableReads:
             self._traces.submitted(read.waiter)
 
     def _check_weight(self, weight: int) -> None:
-        """One read alone is never too heavy."""
+        """Reject a read that exceeds the weight limit, unless it is the only pending one."""
         if self.pending:
             self._pending_weight -= weight
             self._metrics.reads_failed("overloaded")
             raise Overloaded(
-                f"{self.pending} reads are waiting on this node, among them long ranges "
-                "(PENDING_READS_MAX); try again shortly, or ask for shorter pages"
+                f"{self.pending} reads are waiting on this node, including large ranges "
+                "(PENDING_READS_MAX); try again shortly, or request shorter pages"
             )
 
     def _is_next_ready(self) -> bool:
-        """Whether the batch that is forming should ask now."""
+        """Return whether the next batch should request its read index now."""
         if self._in_flight is not None or self._next is None:
             return False
         return self._batch_delay.is_ready(len(self._next.reads))
 
     def take_ticket(self) -> Ticket | None:
-        """The ticket to ask the core under now, or None: nothing to ask."""
+        """Return the ticket for a new read index request, or None if none is needed now."""
         if self._leadership.leader is None:
             return None
         if self._in_flight is None:
@@ -248,11 +254,11 @@ class LinearizableReads:
         return self._ticket
 
     def on_read_state(self, state: ReadState) -> None:
-        """An attempt was answered; an answer to an earlier batch means nothing."""
+        """Handle a read index response. Responses to earlier batches are ignored."""
         if self._in_flight is None or not self._first_ticket <= state.ticket <= self._last_ticket:
             return
         if state.index is None:
-            self._was_rejected = True  # it does not lead (any more): the next tick asks again
+            self._was_rejected = True  # The target is not the leader. Retry on the next tick.
             return
         self._confirmed.append((state.index, self._in_flight))
         self._in_flight, self._has_round_ended = None, True
@@ -264,14 +270,15 @@ class LinearizableReads:
             self._leadership.latency.requests.add(took_s)
 
     def serve(self, applied: Index) -> None:
-        """Answer confirmed batches that the state machine has caught up with, in order.
+        """Serve, in order, the confirmed batches whose read index has been applied.
 
-        What costs too much for one turn is left for the next: the state is then even newer.
+        Work beyond the limit of one step is left for the next. That is safe, because the state only
+        gets newer.
         """
         before = self.pending
         if not self._serve(applied):
             self._wake()
-        if self.pending < before and self._in_flight is None:  # else they gather while it asks
+        if self.pending < before and self._in_flight is None:  # A round is its own delay.
             waiting = len(self._next.reads) if self._next else 0
             self._batch_delay.on_responses(before - self.pending, waiting)
         if self._has_round_ended:
@@ -280,7 +287,7 @@ class LinearizableReads:
                 self._wake()
 
     def _serve(self, applied: Index) -> bool:
-        """Whether all that may be answered by now is."""
+        """Serve reads up to the weight limit, and return whether all that were ready are done."""
         confirmed, weight = self._confirmed, 0
         while confirmed and confirmed[0][0] <= applied:
             reads = confirmed[0][1].reads
@@ -297,7 +304,7 @@ class LinearizableReads:
         return True
 
     def expire(self) -> None:
-        """Repeat an attempt without answer, give up on batches that waited too long."""
+        """Retry an overdue request, and fail the batches that timed out. Called on every tick."""
         now_s = self._clock.monotonic_s()
         if self._was_rejected or now_s - self._sent_s >= self._retry_s:
             self._ticket, self._was_rejected = None, False
@@ -328,7 +335,7 @@ class LinearizableReads:
                 read.waiter.set_exception(NoLeader(self._leadership.no_leader_message()))
 
     def close(self) -> None:
-        """The node stops, or stops serving: nobody may be left waiting, or begin to."""
+        """Fail all pending reads and reject new ones, because the node stops or is fenced."""
         self._is_closed = True
         for batch in (self._in_flight, self._next, *(batch for _, batch in self._confirmed)):
             self._fail(batch)
@@ -336,5 +343,5 @@ class LinearizableReads:
         self._confirmed.clear()
 
     def reopen(self) -> None:
-        """The node serves again."""
+        """Accept reads again after :meth:`close`."""
         self._is_closed = False

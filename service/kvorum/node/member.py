@@ -1,6 +1,7 @@
-"""One member, put together from its parts: everything but front ends, network and disk.
+"""Assembles a cluster member from its components, and samples its metrics.
 
-The process and the simulator run exactly this; only the ports differ.
+A member is everything but the front ends, the network and the disk. The process and the simulator
+run the same class with different ``Ports``.
 """
 
 import asyncio
@@ -61,32 +62,30 @@ from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 from kvorum.telemetry.metrics.raft import NodeSample
 from kvorum.telemetry.metrics.store import BackupSample, StoreSample
 
-# --- member
-
 _log = logging.getLogger("kvorum.node")
 
 _HANDOVER_ATTEMPTS = 2
-"""By a leader that stops: the best one may be unfit to lead, which only that one knows."""
+"""The successors that a stopping leader tries. Only a successor knows that it is unfit to lead."""
 
 
 class Ports(Struct, frozen=True):
-    """The world of a member."""
+    """The I/O, time and randomness that a member depends on."""
 
     log: LogStore
     snapshots: SnapshotStore
     peers: Peers
     clock: Clock
     random_ticks: RandomTicks
-    name_of: Callable[[str], str]  # SELF_ID of a member, its id until it is known
+    name_of: Callable[[str], str]  # returns a member's SELF_ID, or its id if that is unknown
     tracing: NodeTracing | None = None
     host: Callable[[], HostSample] = HostSample
     audit: Audit | None = None
-    state_mark: StateMark | None = None  # None: a wrong state is forgotten with the process
-    lasting_clock: Clock | None = None  # goes on while the machine is suspended; else `clock`
+    state_mark: StateMark | None = None  # without it, a restart forgets a divergence
+    lasting_clock: Clock | None = None  # also runs during system suspend; defaults to `clock`
 
 
 class Member:
-    """Create it inside the event loop that runs it, then ``run``."""
+    """One cluster member. Create it inside the event loop, then await :meth:`run`."""
 
     def __init__(
         self, options: NodeOptions, origin: Origin, ports: Ports, metrics: MemberMetrics
@@ -175,42 +174,43 @@ class Member:
         if newest is not None:
             self._offer(newest)
 
-    # --- life --------------------------------------------------------------------------
+    # --- Lifecycle ---------------------------------------------------------------------
 
     async def run(self) -> None:
-        """Until cancelled. Any exception is final: the process ends, the disk remembers."""
+        """Run until cancelled. After any other exception, the process must exit."""
         async with TaskGroup() as tasks:
             tasks.create_task(self.driver.run(), name="driver")
             tasks.create_task(self._taker.run(), name="snapshots")
             tasks.create_task(self._backups.run(), name="backups")
-            tasks.create_task(self._receiver.run(), name="snapshot collector")
+            tasks.create_task(self._receiver.run(), name="snapshot receiver")
             tasks.create_task(self.periodic.sender.run(), name="snapshot sender")
 
     def deliver(self, messages: Sequence[Message]) -> None:
-        """Messages from peers."""
+        """Pass messages from peers to the driver."""
         self.driver.deliver(messages)
 
     def give_up_requests(self) -> None:
-        """Answer everyone who waits, and accept nobody any more."""
+        """Fail all pending requests and watches, and reject new ones."""
         self.proposals.close()
         self.reads.close()
         self.periodic.close()
         self.hub.close()
 
     async def hand_over(self) -> None:
-        """If this node leads, wait until another one does, or until two have failed to."""
+        """Transfer leadership before stopping, if this node leads. Give up after two attempts."""
         for _ in range(_HANDOVER_ATTEMPTS):
             if not self.leadership.is_leader:
                 return
             try:
                 await self.handover.begin(None)
             except (Conflict, Stopped) as reason:
-                _log.info("stopping as the leader: %s", reason)
+                _log.info("stopping without a leadership transfer: %s", reason)
                 return
-            except Rejected as reason:  # the core asks another one next
-                _log.info("nobody took over from this node, which stops: %s", reason)
+            except Rejected as reason:  # The core picks another successor next.
+                _log.info("leadership transfer before stopping failed: %s", reason)
 
     def _owns_log_time(self) -> bool:
+        """Return whether this node leads and has applied all entries of earlier terms."""
         state = self.core.state
         return (
             state.role is Role.LEADER
@@ -218,7 +218,7 @@ class Member:
         )
 
     def _connect_fence(self) -> None:
-        """It may be up from the start."""
+        """Subscribe to the fence, and raise it if a divergence was recorded before a restart."""
         self.fence.when_raised(self._on_fence_raised)
         self.fence.when_lowered(self._on_fence_lowered)
         self.state_check.recall()
@@ -238,14 +238,14 @@ class Member:
         self.reads.reopen()
         self.hub.reopen()
 
-    # --- parts -------------------------------------------------------------------------
+    # --- Assembly ----------------------------------------------------------------------
 
     def _on_snapshot(self, snapshot: Snapshot) -> None:
-        """The core keeps some entries for followers, the disk what the older snapshot lacks."""
+        """Release the log after a snapshot. The disk keeps what follows the older snapshot."""
         self._offer(snapshot)
         oldest = self._ports.snapshots.oldest
         if oldest is not None:
-            # A failure shows at the next append: the log reports the first one for ever.
+            # The log remembers a failure, and the next append reports it.
             released = self._ports.log.release(oldest.last.index)
             released.add_done_callback(lambda done: done.cancelled() or done.exception())
 
@@ -350,6 +350,7 @@ class Member:
 
 
 def core_options(options: NodeOptions, *, has_run: bool = False) -> CoreOptions:
+    """Derive the options of the Raft core from those of the node."""
     return CoreOptions(
         node=options.member,
         heartbeat_ticks=options.heartbeat_ticks,
@@ -359,17 +360,16 @@ def core_options(options: NodeOptions, *, has_run: bool = False) -> CoreOptions:
     )
 
 
-# --- metric_samples:
-# Where a member stands at the moment of a scrape.
+# --- Metrics --------------------------------------------------------------------------
 
 BACKUP_KEY = b"_backups/last"
-"""An ordinary key, where whoever makes backups notes the last one."""
+"""An ordinary key in which the backup command records its latest backup."""
 
 _backup_decoder = msgspec.json.Decoder(BackupSample)
 
 
 def show_member(member: Member, metrics: MemberMetrics, name_of: Callable[[str], str]) -> None:
-    """Let a scrape read what ``member`` knows; ``name_of``: SELF_ID of a member, or its id."""
+    """Make metrics scrapes sample ``member``. ``name_of`` maps a member id to its name."""
     metrics.node.sample_from(lambda: _node_sample(member, name_of))
     metrics.store.sample_from(lambda: _store_sample(member))
     metrics.replication.sample_from(lambda: replication_sample(member.core.state, name_of))
@@ -425,11 +425,11 @@ def _store_sample(member: Member) -> StoreSample:
 
 
 def last_backup(machine: StateMachine) -> BackupSample | None:
-    """None without one, and for what is no such note: any client may write there."""
+    """Return the record of the latest backup, or None if the key is missing or malformed."""
     record = machine.get(BACKUP_KEY)
     if record is None or record.content_type:
         return None
     try:
         return _backup_decoder.decode(record.value)
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):  # the last: nested too deep
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):  # Any client can write it.
         return None

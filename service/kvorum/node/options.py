@@ -1,4 +1,4 @@
-"""A node's limits and timeouts, fixed at start."""
+"""The limits and timeouts of a node, which are fixed at start-up."""
 
 from typing import Final
 
@@ -8,24 +8,24 @@ from kvorum.mvcc.format_level import NEWEST_LEVEL
 from kvorum.raft.types import NodeId
 
 INCARNATION_BITS = 62
-"""Leaves room to count upwards in 63 bits."""
+"""The size of the random incarnation. Tickets count up from it and must fit into 63 bits."""
 
 RANGE_KEYS_MAX: Final = 10_000
-"""Of one page of a range, and of all that one branch of a transaction reads."""
+"""The most keys in one page of a range, or in all reads of one transaction branch."""
 COMMAND_BYTES_MAX: Final = 15 << 20
-"""What is larger would reach no follower: its entry has to fit into a message to a peer."""
+"""The largest command. Its log entry must fit into one message to a follower."""
 TXN_OPS_MAX: Final = 512
-"""Operations of one branch of a transaction, and comparisons."""
+"""The most comparisons in a transaction, and the most operations in each branch."""
 
 
 class NodeOptions(Struct, frozen=True, kw_only=True):
-    """Times in seconds or ticks, sizes in bytes; see the settings of the same names."""
+    """The configuration of a node. Most fields are documented as the settings of the same name."""
 
-    node_id: str  # SELF_ID, for people and answers
+    node_id: str  # SELF_ID, the name shown to operators and clients
     cluster_id: str
-    member: NodeId  # this node's identity inside the log
-    uid: str  # of its data directory
-    incarnation: int  # random for every start; tickets begin here: no answer fits a former start
+    member: NodeId  # this node's id in the Raft membership
+    uid: str  # identifies the data directory
+    incarnation: int  # random per process, so that tickets and request ids are never reused
     internal_key: bytes
     tick_s: float
     heartbeat_ticks: int
@@ -40,28 +40,28 @@ class NodeOptions(Struct, frozen=True, kw_only=True):
     history_revisions_max: int
     history_age_s_max: int
     history_bytes_max: int
-    quota_bytes: int  # keys and values; 0: no bound
-    lease_checkpoint_s: float  # by how much an election can prolong a lease
+    quota_bytes: int  # for keys and values; 0 means unlimited
+    lease_checkpoint_s: float  # the most that an election can extend a lease
     watchers_max: int
-    watch_buffer_events_max: int  # waiting for one watcher
+    watch_buffer_events_max: int  # per watcher
     key_bytes_max: int
     value_bytes_max: int
-    snapshot_entries: int  # applied since the last snapshot: time for the next
-    snapshot_bytes: int  # the same, of log data
-    snapshot_keep_entries: int  # left in the log behind a snapshot, for followers that lag
-    state_check_interval_s: float  # 0: replicas do not compare their states
-    is_read_replica: bool = False  # it was started to serve reads, not to vote
-    level_max: int = NEWEST_LEVEL  # newest format level that this program knows
-    log_memory_bytes: int = 16 << 20  # of the log are kept however little data there are
-    token_ttl_s: int = 3600  # a login ends so long after its last use
-    stale_rights_s_max: int = 60  # how old a state may be to serve users; 0: no bound
-    user_requests_per_s_max: int = 0  # of each user; 0: no bound
-    user_watches_max: int = 0  # the same, open at a time
-    begins_with_users: bool = False  # a new cluster serves nobody until it has some
+    snapshot_entries: int  # take a snapshot after applying this many entries
+    snapshot_bytes: int  # or after applying this many bytes
+    snapshot_keep_entries: int  # entries kept before a snapshot, for lagging followers
+    state_check_interval_s: float  # 0 disables the comparison of state hashes
+    is_read_replica: bool = False  # the node serves reads and does not vote
+    level_max: int = NEWEST_LEVEL  # the newest format version that this release supports
+    log_memory_bytes: int = 16 << 20  # the log's memory budget for a small store
+    token_ttl_s: int = 3600  # a login token expires this long after its last use
+    stale_rights_s_max: int = 60  # the most lag at which users are served; 0 means unlimited
+    user_requests_per_s_max: int = 0  # per user; 0 means unlimited
+    user_watches_max: int = 0  # open watches per user; 0 means unlimited
+    begins_with_users: bool = False  # a new cluster rejects requests until it has users
     has_client_ca: bool = False
     requires_client_certificate: bool = False
-    has_open_peers: bool = False  # whoever reaches the nodes' own port is taken for one
-    begins_at_one: bool = False  # a new store has a revision before anybody writes
+    has_open_peers: bool = False  # the peer port accepts unauthenticated connections
+    begins_at_one: bool = False  # a new store advances to revision 1, as in etcd
     etcd_address: str = ""  # advertised to clients; "" if etcd's API is not served
     inbox_max: int = 8192  # messages from peers waiting for the driver
 
@@ -75,5 +75,5 @@ class NodeOptions(Struct, frozen=True, kw_only=True):
 
     @property
     def leaderless_grace_s(self) -> float:
-        """How long requests wait for a leader to appear before they are refused."""
+        """How long requests wait for a leader to be elected before they are rejected."""
         return 2 * self.election_timeout_s_max

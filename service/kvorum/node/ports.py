@@ -1,4 +1,7 @@
-"""What a node needs from the outside, owned by the node: disk, network, time."""
+"""The interfaces through which a node reaches the disk, the network and the clock.
+
+The process and the simulator each implement them.
+"""
 
 from asyncio import Future
 from collections.abc import AsyncGenerator, Sequence
@@ -11,59 +14,57 @@ from kvorum.raft.membership import EMPTY_MEMBERSHIP, Membership
 from kvorum.raft.messages import Message, Snapshot
 from kvorum.raft.types import ORIGIN, Entry, EntryId, HardState, Index, NodeId
 
-# --- ports
-
 
 class LogStore(Protocol):
-    """All the driver needs from disk; ``storage.Wal`` is one."""
+    """Durable storage for the Raft log and hard state, implemented by ``storage.Wal``."""
 
     def append(
         self, hard_state: HardState | None, entries: Sequence[Entry], base: EntryId | None = None
     ) -> "Future[None]":
-        """Write one batch; the future is done when it is durable.
+        """Write one batch. The future completes when it is durable.
 
-        With ``base`` a snapshot that ends there was installed: all that was stored before
-        is void, and ``entries`` begin right behind it.
+        ``base`` means that a snapshot ending there was installed: everything stored earlier is
+        void, and ``entries`` follow it directly. Entries that start at or below the last stored
+        index replace the stored ones from there on.
 
-        Entries may begin at or below the last one stored: they replace it and all
-        that follow. The caller waits for one append before it starts the next. A
-        failed write is final: the process must end, because the page cache may
-        have dropped what it could not write.
+        The caller must wait for one append before it starts the next. After a failure the process
+        must exit, because the page cache may have dropped the unwritten data.
         """
         ...
 
     def release(self, index: Index) -> "Future[None]":
-        """Entries up to ``index`` are not needed any more: free what holds nothing else."""
+        """Free the storage that holds only entries up to ``index``."""
         ...
 
     def use_level(self, level: int) -> "Future[None]":
-        """What is stored from here on may be of that format level.
+        """Declare that later writes may use format version ``level``.
 
-        Before anything else is written the data directory says so: an older release refuses it.
+        The data directory records this before any further write, so that older releases reject it.
         """
         ...
 
 
 class SnapshotSink(Protocol):
-    """A snapshot being written; nothing of it is seen before ``finish`` is done."""
+    """A snapshot that is being written. It is invisible until ``finish`` completes."""
 
     def write(self, block: bytes) -> "Future[None]":
-        """Append one block; wait for it before the next. Fails with ``OSError``."""
+        """Append one block, and wait for it before writing the next. Fails with ``OSError``."""
         ...
 
     def finish(self) -> "Future[Snapshot]":
-        """Make it durable and the newest one, and drop all but the last two."""
+        """Make the snapshot durable, and delete all but the two newest snapshots."""
         ...
 
     def abort(self) -> "Future[None]":
-        """Remove what was written; nothing once ``finish`` is done."""
+        """Delete what was written. This does nothing after ``finish`` has completed."""
         ...
 
 
 class SnapshotStore(Protocol):
-    """Snapshots on disk. Futures fail with ``OSError`` or ``SnapshotDamaged``.
+    """Storage for snapshots. Its futures fail with ``OSError`` or ``SnapshotDamaged``.
 
-    A snapshot is a sequence of blocks; over the network it travels as the bytes of its file.
+    A snapshot is written and loaded as a sequence of blocks, and sent to peers as the bytes of its
+    file.
     """
 
     @property
@@ -71,129 +72,128 @@ class SnapshotStore(Protocol):
 
     @property
     def oldest(self) -> Snapshot | None:
-        """The older of the two that are kept: the log must reach back to it.
+        """The older of the two retained snapshots, back to which the log must reach.
 
-        None while there are fewer: then nothing of the log may go yet.
+        It is None while there are fewer than two; no log entries may be released then.
         """
         ...
 
     def create(self, last: EntryId, membership: Membership, *, keep: bool = True) -> SnapshotSink:
-        """One at a time. Nothing happens on the disk before the first block.
+        """Start a snapshot; only one may be open. The disk is not touched before the first block.
 
-        Without ``keep`` it is somebody else's: verified by ``finish``, gone by ``done_with``.
+        With ``keep=False`` it is temporary, as for a backup: ``finish`` verifies it, and
+        ``done_with`` deletes it.
         """
         ...
 
     def load(self, snapshot: Snapshot) -> AsyncGenerator[bytes, None]:
-        """Blocks of one that is kept, or complete, in order.
+        """Yield the blocks of a retained or completely received snapshot, in order.
 
-        Only when the last was followed by the end, all is verified. Once it raised
-        ``SnapshotDamaged``, that snapshot is not known any more.
+        The data is verified only once the iteration has ended. A snapshot that raises
+        ``SnapshotDamaged`` is dropped from the store.
         """
         ...
 
     def check(self, snapshot: Snapshot) -> "Future[None]":
-        """Read all of it before it is sent; from then on it can be read until ``done_with``.
+        """Verify a whole snapshot before sending it, and keep it readable until ``done_with``.
 
-        Several may read one snapshot: every check that succeeds wants its own ``done_with``.
-        Fails with ``SnapshotDamaged`` if it is not what it was, and with ``OSError``: with ENOSPC
-        if the log needs room just now, and cannot wait so long.
+        Each successful check needs its own ``done_with``. Fails with ``SnapshotDamaged`` if the
+        file is corrupt, or with ``OSError``, which is ENOSPC if the log urgently needs the space.
         """
         ...
 
     def read(self, snapshot: Snapshot, offset: int, size_bytes: int) -> "Future[bytes]":
-        """Bytes of the file, to send them; works until ``done_with`` even if it is dropped.
+        """Read bytes of a checked snapshot's file, even if a newer one has replaced it.
 
-        Fails then if the log needed the room.
+        Fails if the file had to be removed to make space for the log.
         """
         ...
 
     def done_with(self, snapshot: Snapshot) -> None:
-        """One of those who checked it reads it no more."""
+        """Release the reference that ``check`` took."""
         ...
 
     def received(self, snapshot: Snapshot) -> "Future[int]":
-        """How many of its bytes are here already; after a restart, as many as are sound."""
+        """Return how many bytes of a snapshot are stored; after a restart, how many are valid."""
         ...
 
     def receive(self, snapshot: Snapshot, offset: int, data: bytes) -> "Future[int]":
-        """Store bytes that continue those here, ignore any others; how many are here then.
+        """Store ``data`` if it continues the received bytes, and return how many there are now.
 
-        Only one snapshot is received at a time: the first bytes of another one end it.
+        Only one snapshot is received at a time; the first bytes of another one discard it.
         """
         ...
 
     def complete(self, snapshot: Snapshot) -> "Future[None]":
-        """All bytes are here: make them durable and verify them; from then on it can be loaded.
+        """Sync and verify a fully received snapshot, so that it can be loaded.
 
-        Fails, and forgets the bytes, with ``SnapshotDamaged`` if they are not what they should be,
-        and with ``OSError``.
+        On ``SnapshotDamaged`` or ``OSError``, the received bytes are discarded.
         """
         ...
 
     def adopt(self, snapshot: Snapshot) -> "Future[bool]":
-        """One that is complete was loaded: it gets its name durably, all but the last two go.
+        """Durably retain a received snapshot that was loaded, and delete all but the two newest.
 
-        False if it is gone: this node has taken a later one, or the log needed its room.
+        Return False if it is gone, because this node took a newer one or the log needed the space.
         """
         ...
 
     def discard(self, snapshot: Snapshot) -> "Future[None]":
-        """What was received of it is not needed."""
+        """Delete the received bytes of a snapshot that is no longer needed."""
         ...
 
     def distrust(self, snapshot: Snapshot) -> "Future[None]":
-        """It turned out to be damaged: it is not kept any more."""
+        """Drop a snapshot that turned out to be corrupt."""
         ...
 
 
 class StateMark(Protocol):
-    """Remembers beyond the end of the process that this node's state is wrong."""
+    """A durable record that this node's state has diverged from the majority's."""
 
     @property
     def wrong_at(self) -> Index | None:
-        """As the node started: the entry at which it differed from the majority's, or None."""
+        """The index at which the state diverged, as recorded at start-up, or None."""
         ...
 
     def keep(self, wrong_at: Index | None) -> "Future[None]":
-        """Done when that is durable; None: it is right again. Fails with ``OSError``."""
+        """Durably record the index, or clear the record with None. Fails with ``OSError``."""
         ...
 
 
 class Peers(Protocol):
-    """All the driver needs from the network."""
+    """The network connections to the other members."""
 
     def send(self, messages: Sequence[Message]) -> None:
-        """Queue messages to the members they name.
+        """Queue messages for their recipients.
 
-        Never blocks and never raises: what does not fit is dropped, Raft repeats it.
+        This never blocks or raises. Messages that do not fit are dropped, and Raft resends them.
         """
         ...
 
     def set_members(self, index: Index, members: Sequence[NodeId]) -> None:
-        """Who belongs to the cluster since the log's entry ``index``: keep links to all of them."""
+        """Connect to ``members``, the membership in effect since log index ``index``."""
         ...
 
     def level_max_of(self, member: NodeId) -> int:
-        """Newest format level that its program knows; 0 while it is not connected."""
+        """Return the newest format version that a member supports, or 0 if it is disconnected."""
         ...
 
     def release_of(self, member: NodeId) -> str:
-        """The release that it runs; "" if that is too old to say so, or it was not met yet."""
+        """Return a member's release, or "" if it has never connected or does not report one."""
         ...
 
 
 class Clock(Protocol):
-    """Time from outside the core; it never jumps. Nothing in a node asks for the date."""
+    """A monotonic clock. A node never reads the wall clock."""
 
     def monotonic_s(self) -> float: ...
 
 
 class HostSample(Struct, frozen=True, kw_only=True):
-    """The machine and the program, for those who look after them; None: it is not known.
+    """Facts about the host and the process for status reports. None means unknown.
 
-    ``sync_ms``: what making a batch of the log durable took lately. ``url``: where people reach
-    this node, "" if nobody said so.
+    ``sync_ms`` is the recent duration of a log sync. ``url`` is this node's public URL, or "" if
+    none is configured.
     """
 
     release: str = ""
@@ -203,14 +203,14 @@ class HostSample(Struct, frozen=True, kw_only=True):
     disk_free_bytes: int | None = None
 
 
-# --- start_state:
-# Where a member starts from: the log and the state that its disk holds.
+# --- Initial state --------------------------------------------------------------------
 
 
 class Origin(Struct, frozen=True):
-    """``entries`` follow ``base``, the last one that ``machine`` has applied.
+    """The recovered state from which a member starts.
 
-    ``membership`` is the one in force there.
+    ``machine`` has applied the log up to ``base``, ``membership`` is the one in effect there, and
+    ``entries`` follow it.
     """
 
     membership: Membership
@@ -227,10 +227,10 @@ def origin_of(
     hard_state: HardState,
     entries: Sequence[Entry],
 ) -> Origin:
-    """``machine`` was loaded from ``snapshot``; both are None if there is none.
+    """Combine a recovered snapshot and log into an ``Origin``.
 
-    ``first_members`` formed the cluster: empty for a node that was told to join. They count only
-    while there is no snapshot: from then on it holds the membership.
+    ``machine`` was loaded from ``snapshot``; both are None if there is no snapshot. Only then is
+    ``first_members`` used: the founding members, or none for a node that joins an existing cluster.
     """
     if snapshot is not None and machine is not None:
         return Origin(snapshot.membership, machine, hard_state, entries, snapshot.last)

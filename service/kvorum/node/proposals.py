@@ -1,12 +1,22 @@
-"""Writes on their way from a front end through the log to the state machine.
+"""Pending writes, from submission until their outcome is applied on this node.
 
-A command is *queued* until a batch takes it to the core; when its entry is
-applied here, everyone who waits gets the outcome, found by request id. Two things
-are kept apart with care. A command that was certainly not appended, or whose entry
-lost its place to another leader's, is proposed again and may be refused. A command
-whose leader said nothing may have been appended: it is proposed again too, because
-its request id makes that harmless (§6.3), but from then on its only negative
-answer is :class:`~kvorum.errors.OutcomeUnknown`.
+Any node accepts writes. ``Proposals`` packs them into batches of one log entry each, and the core
+appends a batch or forwards it to the leader. A write moves through these states::
+
+    queued --take_batches--> sent --on_receipt--> placed --on_applied--> resolved
+
+The receipt names the term and index at which the leader appended the batch. Outcomes are matched to
+writes by request id, not by position, so it does not matter which attempt is applied. An attempt
+can fail in two ways, which must never be confused:
+
+- It certainly had no effect: the leader rejected it, or another entry was committed at its index.
+  The write is queued again. If it times out there, the client gets ``Rejected``.
+- It may have had an effect: no receipt came, the leader changed, or a snapshot replaced its entry.
+  The write is queued again too, since the state machine ignores duplicate ids (thesis §6.3). But
+  it is now *in doubt*, and the only error that its client can get is ``OutcomeUnknown``.
+
+The doubt outlives the request: ``PendingWrites`` remembers the id, so that a client's retry is not
+reported as "not applied" either.
 """
 
 from collections import OrderedDict, deque
@@ -24,24 +34,22 @@ from kvorum.node.types import Waiter
 from kvorum.raft.messages import Receipt
 from kvorum.raft.types import Entry, EntryId, Index, Term, Ticket
 
-# --- waiting_clients:
-# Writes whose clients wait: by request id, by age, within bounds.
-
-_EXPIRED = Status.EXPIRED  # looked up once: a member of an enum costs more than a name
+_EXPIRED = Status.EXPIRED  # A global is faster to load than an enum member.
 
 IN_DOUBT_MIN = 10_000
-"""So many request ids are remembered because their writes may yet be applied; the latest ones."""
+"""The least number of request ids in doubt that are remembered. The oldest are dropped first."""
 IN_DOUBT_FACTOR = 4
-"""Or more: a multiple of how many writes may wait, all of which can come to be in doubt at once."""
+"""The limit is at least this multiple of PENDING_WRITES_MAX: all can fall in doubt at once."""
 
 NEVER_S = float("-inf")
 
 
 class Write:
-    """One command and everyone who waits for its outcome.
+    """An encoded command and the clients that wait for its outcome.
 
-    ``queued`` is true while no attempt is under way; ``in_doubt`` once an attempt
-    ended without news, so that it may yet be applied.
+    ``queued`` is true while no attempt is in flight. ``in_doubt`` is true once an attempt has ended
+    without a result, so that the command may still be applied. ``weight`` is its estimated cost
+    (:func:`kvorum.node.access.weight_of`).
     """
 
     __slots__ = (
@@ -66,7 +74,6 @@ class Write:
         *,
         permissions: Permissions,
     ) -> None:
-        """``weight``: see :mod:`kvorum.node.access`."""
         self.request_id = request_id
         self.command = command
         self.deadline_s = deadline_s
@@ -78,14 +85,15 @@ class Write:
         self._others: tuple[Waiter[Outcome], ...] = ()
 
     def join(self, waiter: Waiter[Outcome]) -> None:
-        """One more waits for the same outcome."""
+        """Add a client that sent the same request id."""
         self._others += (waiter,)
 
     def is_done(self) -> bool:
-        """Answered, or everyone has gone away."""
+        """Return whether every client has a result or has gone away."""
         return self._waiter.done() and all(waiter.done() for waiter in self._others)
 
     def resolve(self, outcome: Outcome) -> None:
+        """Deliver the outcome to the clients that still wait."""
         if outcome.status is _EXPIRED:
             self.fail(self.unknown_outcome())
             return
@@ -98,7 +106,7 @@ class Write:
                 waiter.set_result(outcome)
 
     def recheck(self) -> None:
-        """A right was taken away since it was allowed: it is answered if it is not any more."""
+        """Authorize the command again after a revocation, and fail it if that is denied."""
         try:
             self.permissions.check_command(decode_command(self.command))
         except KvorumError as error:
@@ -120,20 +128,22 @@ class Write:
 
 
 class PendingWrites:
+    """The unresolved writes of this node, with their limits and timeouts."""
+
     def __init__(self, context: NodeContext) -> None:
         self._options = context.options
         self._clock = context.clock
         self._leadership = context.leadership
         self._metrics = context.metrics.raft
         self._by_id: dict[str, Write] = {}
-        self._by_age: deque[Write] = deque()  # all have the same timeout: oldest first
-        # Since when nobody waits for them, oldest first. In a plain dict that is emptied from its
-        # front, finding the first one takes longer with every one removed.
+        self._by_age: deque[Write] = deque()  # oldest first, so also in deadline order
+        # When each id fell in doubt, oldest first. A plain dict gets slower at finding its first
+        # item with every removal from the front.
         self._in_doubt: OrderedDict[str, float] = OrderedDict()
         self._in_doubt_max = max(IN_DOUBT_MIN, IN_DOUBT_FACTOR * context.options.pending_writes_max)
         self.is_closed = False
         self.size_bytes = 0  # of the commands in _by_id
-        self.rejected_s = NEVER_S  # when the present leader last took no more
+        self.rejected_s = NEVER_S  # when the current leader last rejected a batch
 
     def __len__(self) -> int:
         return len(self._by_id)
@@ -149,9 +159,9 @@ class PendingWrites:
         weight: int = 1,
         permissions: Permissions = UNRESTRICTED,
     ) -> Write:
-        """Raises :class:`Rejected`: certainly not applied.
+        """Register a new write, or raise ``Rejected`` if this node cannot accept it.
 
-        :class:`OutcomeUnknown` instead, if an earlier write under the same id may yet be.
+        Raises ``OutcomeUnknown`` instead if an earlier write with the same id is in doubt.
         """
         deadline_s = self._clock.monotonic_s() + self._options.request_timeout_s
         write = Write(request_id, command, waiter, deadline_s, weight, permissions=permissions)
@@ -170,7 +180,7 @@ class PendingWrites:
     def _check_capacity(self, size_bytes: int) -> None:
         options = self._options
         if self.is_closed:
-            raise Stopped("this node is stopping; nothing was applied, ask another one")
+            raise Stopped("this node is stopping; nothing was applied, use another node")
         if self._leadership.is_leaderless():
             self._metrics.proposals_failed("no_leader")
             raise NoLeader(self._leadership.no_leader_message())
@@ -184,7 +194,7 @@ class PendingWrites:
             raise Overloaded(f"{full}; nothing was applied, try again shortly")
 
     def resolve(self, outcomes: Iterable[Outcome]) -> int:
-        """Hand outcomes to those who wait for them; how many writes got one."""
+        """Deliver outcomes to the matching writes, and return how many got one."""
         by_id, in_doubt, resolved = self._by_id, self._in_doubt, 0
         if not by_id and not in_doubt:
             return 0
@@ -204,14 +214,14 @@ class PendingWrites:
         return resolved
 
     def resolve_known(self, outcome_of: Callable[[str], Outcome | None]) -> None:
-        """Answer everyone whose outcome is known without having been applied here."""
+        """Resolve every write for which ``outcome_of`` finds a stored outcome."""
         for request_id in list(self._by_id):
             outcome = outcome_of(request_id)
             if outcome is not None:
                 self.resolve((outcome,))
 
     def forget(self, write: Write) -> None:
-        """Nobody waits any more: free what it holds, and remember if it may yet be applied."""
+        """Drop a write that no client waits for, and remember its id if it may still be applied."""
         if self._by_id.get(write.request_id) is write:
             del self._by_id[write.request_id]
             self.size_bytes -= len(write.command)
@@ -226,7 +236,7 @@ class PendingWrites:
             del self._in_doubt[next(iter(self._in_doubt))]
 
     def _expire_doubts(self, now_s: float) -> None:
-        """Forget what is in doubt for as long as outcomes are kept."""
+        """Forget the ids that have been in doubt for longer than outcomes are retained."""
         last_s = now_s - self._options.outcomes_age_s_max
         while self._in_doubt:
             request_id, since_s = next(iter(self._in_doubt.items()))
@@ -235,7 +245,7 @@ class PendingWrites:
             del self._in_doubt[request_id]
 
     def expire(self) -> None:
-        """Give up on those who waited too long, or on all while no leader is in sight."""
+        """Fail the writes that timed out, or all of them if the leaderless grace period is over."""
         now_s = self._clock.monotonic_s()
         self._expire_doubts(now_s)
         is_leaderless = self._leadership.is_leaderless()
@@ -260,8 +270,8 @@ class PendingWrites:
             self._metrics.proposals_failed("overloaded")
             write.fail(
                 Overloaded(
-                    f"the leader ({self._leadership.leader}) took no more writes: too many wait "
-                    "there for its disk or for a majority; nothing was applied, try again shortly"
+                    f"the leader ({self._leadership.leader}) is overloaded: too many writes are "
+                    "waiting for its disk or for a quorum; nothing was applied, try again shortly"
                 )
             )
         else:
@@ -269,12 +279,12 @@ class PendingWrites:
             write.fail(NoLeader(self._leadership.no_leader_message()))
 
     def _was_rejected_by_leader(self, write: Write) -> bool:
-        """The leader refused it, or what was ahead of it."""
+        """Return whether the leader rejected a batch while this write was pending."""
         waits_since_s = write.deadline_s - self._options.request_timeout_s
         return self._leadership.leader is not None and self.rejected_s >= waits_since_s
 
     def close(self) -> None:
-        """The node stops: nobody may be left waiting, or begin to."""
+        """Fail all pending writes and reject new ones."""
         self.is_closed = True
         for write in self._by_age:
             if not write.is_done():
@@ -282,25 +292,29 @@ class PendingWrites:
         self._by_age.clear()
 
 
-# --- proposals
+# --- Batching and retries -------------------------------------------------------------
 
 BATCH_WEIGHT_MAX = 1024
 BATCH_BYTES_MAX = 1 << 20
-"""A batch closes when it reaches either; one command may be larger. Most commands weigh 1.
+"""A batch is closed at either limit, though a single command may exceed them.
 
-Its entry is applied in one go: a few that cost much must not hold up everybody.
+Most commands weigh 1. An entry is applied without yielding, so the weight limit keeps expensive
+commands from blocking the event loop.
 """
 HANDED_OVER_BYTES_MAX = 8 << 20
-"""No further batch after so many bytes: they must fit into the queue to a leader."""
+"""The most that is proposed at once. It must fit into the send queue to the leader."""
 
 SMALL_BATCH_BYTES = 64 << 10
-"""After a refusal: a leader takes it for longer (:func:`kvorum.raft.replication.propose`)."""
+"""The batch size after a rejection. A congested leader still accepts small batches.
+
+See :func:`kvorum.raft.replication.propose`.
+"""
 SMALL_COMMAND_BYTES = 1 << 10
-"""Such as renewals of leases and locks."""
+"""After a rejection, commands up to this size, such as lease renewals, are sent first."""
 
 
 class _Batch:
-    """Commands that share a log entry; ``entry`` is where, once the receipt says so."""
+    """Writes that share one log entry. ``entry`` is its position, once the receipt is in."""
 
     __slots__ = ("entry", "sent_s", "writes")
 
@@ -311,43 +325,46 @@ class _Batch:
 
 
 class _FlowControl:
-    """How much is handed over at once, and after which time without a receipt it is repeated.
+    """Adapts the bytes proposed at once, and the retry timeout, to the latency of receipts.
 
-    On a slow link receipts take long. Each copy of a batch would delay the next ones, and what
-    leaves together delays this node's acknowledgements.
+    On a slow link, each resent batch delays the following ones, and a large burst delays this
+    node's acknowledgements.
     """
 
     def __init__(self, options: NodeOptions) -> None:
         self._timeout_s_min = options.election_timeout_s_max
-        # What was lost has to leave once more before its clients give up. Until then nothing
-        # else leaves, also if the way to the leader has worked again for long.
+        # A lost batch must be resent before its clients time out. It also blocks all later
+        # batches until then, even if the link has long recovered.
         self._timeout_s_max = min(
             max(options.request_timeout_s / 2, self._timeout_s_min), 4 * self._timeout_s_min
         )
         self.reset()
 
     def reset(self) -> None:
-        """Nothing is known of the way to a new leader."""
+        """Return to the initial limits, as for a new leader."""
         self.timeout_s = self._timeout_s_min
         self.bytes_max = BATCH_BYTES_MAX
 
     def observe(self, seconds: float) -> None:
-        """So long for the last receipt for what left together, or in vain."""
+        """Record how long the last receipt of a burst took, or was awaited in vain."""
         self.timeout_s = min(max(2 * seconds, self._timeout_s_min), self._timeout_s_max)
         if 2 * seconds > self._timeout_s_min:
-            # After a refusal it is less already.
+            # After a rejection, the limit is already lower.
             self.bytes_max = min(self.bytes_max, max(self.bytes_max // 2, BATCH_BYTES_MAX))
         else:
             self.bytes_max = min(2 * self.bytes_max, HANDED_OVER_BYTES_MAX)
 
 
 class Proposals:
+    """Batches pending writes for the Raft core, and retries them until they are resolved."""
+
     def __init__(
         self,
         context: NodeContext,
         on_queued: Callable[[], None],
         on_resolved: Callable[[int], None],
     ) -> None:
+        """Call ``on_queued`` for each queued write, and ``on_resolved`` with outcome counts."""
         self._on_resolved = on_resolved
         self._machine = context.machine
         self._traces = None if context.tracing is None else context.tracing.writes
@@ -357,12 +374,12 @@ class Proposals:
         self._on_queued = on_queued
         self.writes = PendingWrites(context)
         self._queue: deque[Write] = deque()
-        self._batches: dict[Ticket, _Batch] = {}  # sent, no receipt yet
-        self._placed: dict[Index, list[_Batch]] = {}  # the receipt says: appended there
+        self._batches: dict[Ticket, _Batch] = {}  # sent, awaiting a receipt
+        self._placed: dict[Index, list[_Batch]] = {}  # appended, by log index
         self._applied_term = Term(0)
-        self._restored = Index(0)  # up to here a snapshot told, and not entries
+        self._restored = Index(0)  # the last index of the last installed snapshot
         self._last_ticket = context.options.incarnation
-        self._is_backing_off = False  # by the core or the leader, just now
+        self._is_backing_off = False  # after a rejected batch
         self._backoff_s = context.options.heartbeat_ticks * context.options.tick_s / 2
 
     @property
@@ -377,7 +394,7 @@ class Proposals:
     def awaits_receipt(self) -> bool:
         return bool(self._batches)
 
-    # --- from front ends ---------------------------------------------------------------
+    # --- From clients ------------------------------------------------------------------
 
     def submit(
         self,
@@ -387,7 +404,11 @@ class Proposals:
         weight: int = 1,
         permissions: Permissions = UNRESTRICTED,
     ) -> None:
-        """Queue one command."""
+        """Queue an encoded command, or join the pending write with the same request id.
+
+        Raises ``Rejected`` if the command is certainly not applied, and ``OutcomeUnknown`` if it is
+        not accepted while an earlier attempt is in doubt.
+        """
         known = self.writes.find(request_id)
         if known is not None and not known.is_done():
             known.join(waiter)
@@ -399,10 +420,10 @@ class Proposals:
         if self._traces is not None:
             self._traces.submitted(request_id, waiter)
 
-    # --- to the core -------------------------------------------------------------------
+    # --- To the core -------------------------------------------------------------------
 
     def take_batches(self, stamp: Stamp) -> list[tuple[Ticket, bytes]]:
-        """What is waiting, as few log entries as the limits allow, at most some."""
+        """Pack queued writes into as few entries as possible, up to the flow control limit."""
         batches: list[tuple[Ticket, bytes]] = []
         size_bytes = 0
         # With authentication on, the batch records the state against which it was authorized.
@@ -439,18 +460,18 @@ class Proposals:
                 taken.append(write)
         return taken
 
-    # --- from the core -----------------------------------------------------------------
+    # --- From the core -----------------------------------------------------------------
 
     def on_receipt(self, receipt: Receipt, applied: Index) -> None:
-        """A batch was appended somewhere, or certainly nowhere."""
+        """Handle the leader's report that a batch was appended, or certainly was not."""
         batch = self._batches.pop(receipt.ticket, None)
         if batch is None:
             return
         now_s = self._clock.monotonic_s()
-        if not self._batches:  # the last of those that left together waited longest
+        if not self._batches:  # The last receipt of a burst took longest.
             self._flow.observe(now_s - batch.sent_s)
         if receipt.entry is None:
-            # Not again at once, nor much: whoever refused would refuse again.
+            # Back off and send less, or the retry would be rejected too.
             self._is_backing_off, self.writes.rejected_s = True, now_s
             self._flow.bytes_max = SMALL_BATCH_BYTES
             self._requeue(batch)
@@ -458,20 +479,20 @@ class Proposals:
         elif receipt.entry.index <= self._restored:
             self._requeue_in_doubt(batch)
         elif receipt.entry.index <= applied:
-            # Whoever is still unanswered lost the place to another entry.
+            # That index is applied, so any unresolved write was displaced.
             self._requeue(batch)
         else:
             batch.entry = receipt.entry
             self._placed.setdefault(receipt.entry.index, []).append(batch)
 
     def on_applied(self, entry: Entry, outcomes: Sequence[Outcome]) -> None:
-        """Answer everyone who waits for what this entry did."""
+        """Deliver the outcomes of an applied entry, and requeue the batches that it displaced."""
         resolved = self.writes.resolve(outcomes)
         if resolved:
             self._metrics.proposals_committed(resolved)
             self._on_resolved(resolved)
         for batch in self._placed.pop(entry.index, ()):
-            # Without outcomes nothing of it was done: a right was taken away just before.
+            # No outcomes: the batch was skipped because a permission had just been revoked.
             if batch.entry != entry.id or not outcomes:
                 self._supersede(batch)
         if entry.term > self._applied_term:
@@ -479,7 +500,10 @@ class Proposals:
             self._supersede_later(entry)
 
     def _supersede_later(self, entry: Entry) -> None:
-        """Terms never fall along a log: later places of earlier terms are lost for good."""
+        """Requeue the batches placed after ``entry`` in an earlier term.
+
+        Terms never decrease along a log, so those entries can never be committed.
+        """
         for index in sorted(self._placed, reverse=True):
             lost = [b for b in self._placed[index] if b.entry and b.entry.term < entry.term]
             self._placed[index] = [b for b in self._placed[index] if b not in lost]
@@ -493,20 +517,20 @@ class Proposals:
         self._requeue(batch)
 
     def on_new_leader(self) -> None:
-        """Whatever the former leader did not acknowledge is proposed to the new one."""
+        """Requeue, as in doubt, the batches for which the previous leader sent no receipt."""
         self._is_backing_off, self.writes.rejected_s = False, NEVER_S
         self._flow.reset()
         for ticket in reversed(list(self._batches)):
             self._requeue_in_doubt(self._batches.pop(ticket))
 
     def _requeue_in_doubt(self, batch: _Batch) -> None:
-        """Propose again what may have been applied; even its outcome may be forgotten."""
+        """Requeue a batch that may have been applied, and whose outcomes may even have expired."""
         for write in batch.writes:
             write.in_doubt = True
         self._requeue(batch)
 
     def _requeue(self, batch: _Batch) -> None:
-        """Propose again, ahead of younger commands."""
+        """Put a batch's unresolved writes back at the front of the queue."""
         if self._machine.users.counters.mode:
             _recheck(batch.writes)
         for write in reversed(batch.writes):
@@ -518,24 +542,24 @@ class Proposals:
         self._on_queued()
 
     def on_permissions_revoked(self, only_tokens: bool) -> None:
-        """What waits here was allowed before; what is under way is looked at if it comes back.
+        """Authorize the queued writes again. Those in flight are checked if they are requeued.
 
-        ``only_tokens``: if one write of a caller is still allowed, so are the others.
+        ``only_tokens`` means that only credentials were revoked, so one check per caller is enough.
         """
         _recheck(self._queue, only_tokens)
 
     def on_restored(self, outcome_of: Callable[[str], Outcome | None], applied: Index) -> None:
-        """A snapshot took the place of all entries up to ``applied``: who was in them?"""
+        """Resolve or requeue the writes whose entries a snapshot up to ``applied`` replaced."""
         self.writes.resolve_known(outcome_of)
         self._restored = applied
         for index in sorted((i for i in self._placed if i <= applied), reverse=True):
             for batch in reversed(self._placed.pop(index)):
                 self._requeue_in_doubt(batch)
 
-    # --- timeouts ----------------------------------------------------------------------
+    # --- Timeouts ----------------------------------------------------------------------
 
     def expire(self) -> None:
-        """Answer those who waited too long; called at every tick."""
+        """Time out writes, and retry batches that got no receipt. Called on every tick."""
         now_s = self._clock.monotonic_s()
         if self._is_backing_off and now_s - self.writes.rejected_s >= self._backoff_s:
             self._is_backing_off = False
@@ -549,16 +573,16 @@ class Proposals:
             self._requeue_in_doubt(self._batches.pop(ticket))
 
     def _drop_done(self) -> None:
-        """Oldest first. While the disk hangs no batch is taken, and they would pile up."""
+        """Drop finished writes from the queue's front, where they pile up while the disk stalls."""
         while self._queue and self._queue[0].is_done():
             self.writes.forget(self._queue.popleft())
 
     def close(self) -> None:
-        """The node stops, or stops serving: nobody may be left waiting."""
+        """Fail all pending writes and reject new ones, because the node stops or is fenced."""
         self.writes.close()
 
     def reopen(self) -> None:
-        """It serves again."""
+        """Accept writes again after :meth:`close`."""
         self.writes.is_closed = False
 
 
@@ -567,7 +591,7 @@ def _is_large(write: Write) -> bool:
 
 
 def _recheck(writes: Iterable[Write], only_tokens: bool = False) -> None:
-    """Whoever may not write any more is told so."""
+    """Fail the writes that their callers are no longer permitted to make."""
     still_valid = set[Permissions]()
     for write in writes:
         if write.is_done() or write.permissions in still_valid:

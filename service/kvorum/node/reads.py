@@ -1,4 +1,4 @@
-"""What front ends may read: linearizable through the read index, or as this node has it."""
+"""The read path of a caller: linearizable reads by read index, or stale reads from local state."""
 
 from asyncio import Future
 from collections import deque

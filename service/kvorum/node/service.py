@@ -1,4 +1,4 @@
-"""Everything that a front end may ask of a node."""
+"""``KvService``, the interface of a node to its REST and gRPC front ends."""
 
 from collections.abc import Callable, Iterable
 from contextlib import AbstractContextManager, nullcontext
@@ -68,12 +68,12 @@ class Components:
 
 @mypyc_attr(allow_interpreted_subclasses=True)
 class KvService:
-    """The node as REST and gRPC front ends see it; nothing here starts a task.
+    """All operations of a node, on behalf of one caller.
 
-    Front ends get one from ``Authenticator`` for each caller. Whatever that one
-    may not do raises ``PermissionDenied``, or ``Unauthenticated`` once the credentials have ended.
-    Writes and reads are those of :class:`~kvorum.node.writes.WriteService` and
-    :class:`~kvorum.node.reads.ReadService`.
+    Front ends get a service for each caller from the authenticator. An operation raises
+    ``PermissionDenied`` if the caller may not perform it, and ``Unauthenticated`` once the
+    credential has expired or been revoked. The write and read methods are those of
+    :class:`~kvorum.node.writes.WriteService` and :class:`~kvorum.node.reads.ReadService`.
     """
 
     def __init__(
@@ -118,7 +118,7 @@ class KvService:
         self._offer(writes, reads, components.lock_queues)
 
     def _offer(self, writes: WriteService, reads: ReadService, queues: WaitQueues) -> None:
-        """Their methods are the service's own: a call of one costs no second call."""
+        """Bind the write and read methods as attributes, which avoids a forwarding call."""
         self.submit = writes.submit
         self.put = writes.put
         self.compare_and_set = writes.compare_and_set
@@ -153,27 +153,27 @@ class KvService:
         self.check_age = reads.check_age
 
         self.check_role = self._permissions.check_role
-        """For what a front end does by itself; raises ``PermissionDenied``."""
+        """Require a role for an operation that the front end implements itself."""
 
         self.locks = LockService(b"_locks/", self, queues)
         self.elections = LockService(b"_elections/", self, queues)
 
     def new_request_id(self) -> str:
-        """An id that no other request of any node has."""
+        """Return a request id that is unique across all nodes and restarts."""
         return self._new_request_id()
 
     @property
     def is_bounded(self) -> bool:
-        """Whether :meth:`checked` makes a difference: it takes time to collect needs."""
+        """Whether :meth:`checked` has any effect. If not, a front end can skip collecting needs."""
         return (
             self._auditor is not None and self._auditor.has_reads
         ) or self._permissions.is_bounded
 
     def checked(self, *needs: Need, leases: Iterable[str] = ()) -> "KvService":
-        """For one request whose front end says at once what all of it needs.
+        """Authorize all needs of one request at once, and return a service to run it with.
 
-        It then may look at whatever it takes to answer. ``leases`` are those to which it may bind
-        keys. Raises ``PermissionDenied``.
+        That service may read whatever it takes to build the response. ``leases`` are those to which
+        the request attaches keys. Raises ``PermissionDenied``.
         """
         for lease in leases:
             self._permissions.check_command(LeaseKeepAlive("", lease))
@@ -194,9 +194,9 @@ class KvService:
         puts: bool = True,
         deletes: bool = True,
     ) -> Watch:
-        """Changes of revisions from ``from_revision`` on; None: of those still to come.
+        """Watch a range from ``from_revision`` on, or from the next revision if that is None.
 
-        Raises ``Compacted``, ``Overloaded``.
+        Raises ``Compacted`` or ``Overloaded``.
         """
         self._fence.check()
         self.check_age()
@@ -213,9 +213,10 @@ class KvService:
         return watch
 
     async def open_backup(self, *, stale: bool = False) -> Backup:
-        """Everything acknowledged so far, as a file. Raises ``Rejected``, ``OSError``.
+        """Create a backup that contains every acknowledged write.
 
-        ``stale``: what this node has. Without a leader that may be all that can be saved.
+        With ``stale`` it contains this node's current state instead, which works without a leader.
+        Raises ``Rejected`` or ``OSError``.
         """
         action = Action("backup")
         with self._audited(action):
@@ -223,22 +224,22 @@ class KvService:
             if stale:
                 self.check_age()
                 if not self._machine.applied_index:
-                    raise NoLeader("this node has no data yet; ask another one")
+                    raise NoLeader("this node has no data yet; use another node")
             else:
                 await self.catch_up()
             backup = await self._backups.open()
             try:
-                self._permissions.check_role(BACKUP, action)  # by what it has caught up with
+                self._permissions.check_role(BACKUP, action)  # Again, with the newer state.
                 self._fence.check()
             except KvorumError:
                 backup.close()
                 raise
             return backup
 
-    # --- members -----------------------------------------------------------------------
+    # --- Membership --------------------------------------------------------------------
 
     def members(self) -> MembersView:
-        """The membership in force on this node."""
+        """Return the membership that is in effect on this node."""
         return members_view(
             self._core,
             cluster_id=self._options.cluster_id,
@@ -247,9 +248,9 @@ class KvService:
         )
 
     async def change_members(self, change: Change) -> MembersView:
-        """Done once the change is complete.
+        """Change the membership, and return it when the change is complete.
 
-        Raises ``Conflict`` (it makes no sense now), ``Rejected``, ``OutcomeUnknown``.
+        Raises ``Conflict`` if the change is not possible now, ``Rejected`` or ``OutcomeUnknown``.
         """
         action = member_change(change)
         with self._audited(action):
@@ -258,19 +259,22 @@ class KvService:
             return self.members()
 
     def drain_member(self, member: NodeId, seconds: float) -> None:
-        """Not ready for so long, and serving. Raises ``Conflict`` for another member."""
+        """Report this node as not ready for ``seconds``, while it keeps serving.
+
+        Raises ``Conflict`` if ``member`` is another node.
+        """
         action = Action("drain", member)
         with self._audited(action):
             self._permissions.check_role(OPERATOR, action)
             if member != self._options.member:
                 own = self._options.member
-                raise Conflict(f"this node is {own}, and only {member} itself can be told that")
+                raise Conflict(f"this node is {own}; send the drain request to {member} itself")
             self.drain.begin(seconds)
 
     async def transfer_leadership(self, target: NodeId | None) -> Leadership:
-        """Hand over to ``target``, or to whoever is best; done once another node leads.
+        """Transfer leadership to ``target``, or to the best candidate, and wait until it leads.
 
-        Raises ``Conflict``, ``NoLeader``; ``Rejected`` if nobody took over in time.
+        Raises ``Conflict``, ``NoLeader``, or ``Rejected`` if no node takes over in time.
         """
         action = Action("transfer", target or "")
         with self._audited(action):
@@ -278,49 +282,50 @@ class KvService:
             await self._handover.begin(target)
             return self.leadership()
 
-    # --- the node ----------------------------------------------------------------------
+    # --- Status ------------------------------------------------------------------------
 
     @property
     def node_id(self) -> str:
-        """SELF_ID of this node."""
+        """This node's SELF_ID."""
         return self._options.node_id
 
     @property
     def term(self) -> int:
-        """As this node knows it."""
+        """This node's current Raft term."""
         return self._core.state.term
 
     @property
     def revision(self) -> int:
-        """Of the store, as this node has it."""
+        """The revision of this node's store."""
         return self._machine.revision
 
     def leadership(self) -> Leadership:
+        """Return whether this node leads, and the name of the leader that it knows."""
         watch = self._leadership
         if watch.is_leader:
             return self._is_leader
         return Leadership(False, self._name_of(watch.leader)) if watch.leader else self._no_leader
 
     def is_leaderless(self) -> bool:
-        """No leader for so long that requests are refused at once."""
+        """Return whether no leader has been known for so long that requests fail at once."""
         return self._leadership.is_leaderless()
 
     def is_ready(self) -> tuple[bool, str]:
-        """Whether clients should be sent here; if not, why not."""
+        """Return whether clients should be routed to this node, and the reason if not."""
         return self.readiness.look()
 
     def cluster_info(self) -> ClusterInfo:
-        """Where this node stands."""
+        """Return this node's Raft status."""
         return cluster_info(self._options, self._core, self._machine, self._name_of)
 
     def store_info(self) -> StoreInfo:
-        """How much the store holds."""
+        """Return the size and the limits of the store."""
         return store_info(self._options, self._machine, watchers=self._hub.watchers)
 
     def cluster_log(self, first_index: int, limit: int) -> LogPage:
-        """At most ``limit`` entries of the replicated log from ``first_index`` on.
+        """Return at most ``limit`` log entries from ``first_index`` on.
 
-        It ends at what is applied: behind that somebody may have lost the right to see it.
+        Unapplied entries are left out, because one of them may revoke the caller's permission.
         """
         self._permissions.check_role(ROOT, Action("clusterLog"))
         self.check_age()

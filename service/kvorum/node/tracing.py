@@ -1,4 +1,22 @@
-"""Everything that a node keeps about traces, and what its parts tell it."""
+"""Trace spans for sampled requests on their way through Raft.
+
+Requests are batched, so their spans cannot follow the call stack. The driver, the proposals, the
+reads and the applier report events here, and bounded tables match them to open spans::
+
+    kvorum.propose           a write, until its outcome
+      kvorum.append          on the leader, until the entry is committed and durable
+        kvorum.commit        the wait for a quorum
+        kvorum.fsync, kvorum.apply
+        kvorum.replicate     one per follower, until it acknowledges
+          kvorum.follow      on the follower, with its own fsync and apply
+    kvorum.read_index        a read, until its index is confirmed
+      kvorum.confirm         on the leader, for a follower's request
+      kvorum.read            until the index is applied and the read is served
+
+The spans of a batch are children of its first sampled request, and linked to the others. Span
+contexts travel between nodes as ``TraceNote`` objects beside the Raft messages. Only requests that
+wait on a future are traced; other waiters do not run in their request's context.
+"""
 
 from asyncio import Future
 from collections import deque
@@ -33,26 +51,23 @@ from kvorum.telemetry.spans import (
     TraceNote,
 )
 
-# --- span_limits:
-# Bounds of what is kept about traces.
-
 OPEN_MAX = 2048
-"""Spans, entries or tickets in one table; what comes beyond is not traced."""
+"""The most spans, entries or tickets in one table. Further ones are not traced."""
 
 AGE_NS_MAX = 10_000_000_000
-"""After so long nobody expects an answer: the span ends with an error."""
+"""A span that is open for longer than this ends with a timeout error."""
 
 NOTES_MAX = 256
-"""In one frame between nodes."""
+"""The most trace notes in one frame between nodes."""
 
 ABANDONED = "abandoned"
 LEADERSHIP_LOST = "leadership_lost"
 TIMEOUT = "timeout"
-"""Values of ``error.type``."""
+"""Values of the ``error.type`` attribute."""
 
 
 def overdue(items: Iterable[tuple[Any, Any]], at_ns: int) -> list[Any]:
-    """Keys of what is too old; ``items`` come oldest first, and values have ``at_ns``."""
+    """Return the keys whose values have an expired ``at_ns``. ``items`` must be oldest first."""
     found = []
     for key, value in items:
         if at_ns - value.at_ns <= AGE_NS_MAX:
@@ -62,15 +77,14 @@ def overdue(items: Iterable[tuple[Any, Any]], at_ns: int) -> list[Any]:
 
 
 def failure_of(future: "Future[Any]") -> str:
-    """What kind of failure it ended with; empty: none."""
+    """Return the ``error.type`` of a completed future, or "" if it succeeded."""
     if future.cancelled():
         return "cancelled"
     error = future.exception()
     return "" if error is None else type(error).__qualname__
 
 
-# --- replication_spans:
-# Spans of entries on their way to each peer: ``kvorum.replicate``, on the leader.
+# --- Replication ----------------------------------------------------------------------
 
 
 class _Sent(Struct, eq=False):
@@ -80,7 +94,7 @@ class _Sent(Struct, eq=False):
 
 
 class ReplicationTraces:
-    """From the first sending of an entry until its acknowledgement."""
+    """The ``kvorum.replicate`` spans, from first sending an entry until it is acknowledged."""
 
     def __init__(self, spans: Spans, name_of: Callable[[str], str]) -> None:
         self._spans = spans
@@ -106,11 +120,11 @@ class ReplicationTraces:
         self._waiting.setdefault(peer, deque()).append(_Sent(entry, span, at_ns))
 
     def context(self, peer: NodeId, entry: EntryId) -> SpanContext | None:
-        """What travels with the entry to ``peer``."""
+        """Return the span context to send to ``peer`` with an entry, if that is traced."""
         return self._contexts.get((peer, entry))
 
     def acknowledged(self, response: AppendResponse, at_ns: int) -> None:
-        """By a follower of this term: what it stores agrees up to ``match``."""
+        """End the spans of the entries that a follower's response acknowledges."""
         peer = response.sender
         waiting = self._waiting.get(peer)
         while waiting and waiting[0].id <= EntryId(response.term, response.match):
@@ -123,7 +137,7 @@ class ReplicationTraces:
                 self._end_first(peer, at_ns, error)
 
     def expire(self, at_ns: int) -> None:
-        """Peers that are away do not answer, and those removed never will."""
+        """Time out the spans of followers that are unreachable or were removed."""
         for peer in list(self._waiting):
             while peer in self._waiting and at_ns - self._waiting[peer][0].at_ns > AGE_NS_MAX:
                 self._end_first(peer, at_ns, TIMEOUT)
@@ -137,17 +151,11 @@ class ReplicationTraces:
             del self._waiting[peer]
 
 
-# --- entry_spans:
-# Spans of log entries: ``kvorum.append`` or ``kvorum.follow``, and all that hangs below them.
-#
-# On the leader ``kvorum.append`` lasts until the entry is committed and durable here, on a
-# follower ``kvorum.follow`` until its acknowledgement leaves. Both have ``kvorum.fsync`` and
-# ``kvorum.apply`` as children, the former ``kvorum.commit`` (the wait for a majority) and one
-# ``kvorum.replicate`` per peer as well.
+# --- Log entries ----------------------------------------------------------------------
 
 
 class TracedEntry(Struct, eq=False):
-    """An entry of sampled writes on its way; ``commit`` only on the leader."""
+    """The open spans of a log entry. ``commit`` is set only on the leader."""
 
     id: EntryId
     span: Span
@@ -162,7 +170,7 @@ class TracedEntry(Struct, eq=False):
         return self.commit is not None
 
     def settle(self, at_ns: int) -> None:
-        """The leader's part is done once a majority and its own disk have it."""
+        """End the leader's span if the entry is both committed and durable locally."""
         if self.is_led and self.is_durable and self.is_committed:
             self.span.end(at_ns)
 
@@ -178,14 +186,16 @@ class TracedEntry(Struct, eq=False):
 
 
 class EntryTraces:
+    """The ``kvorum.append`` and ``kvorum.follow`` spans of log entries, and their children."""
+
     def __init__(self, spans: Spans, replication: ReplicationTraces) -> None:
         self._spans = spans
         self._replication = replication
         self._entries: dict[Index, TracedEntry] = {}  # oldest first
-        # Those of which no sync has begun: the others may be faster, so some are applied before.
+        # Entries whose local sync has not begun. A faster quorum can get them applied first.
         self._unsaved: dict[Index, TracedEntry] = {}
-        self._uncommitted: deque[TracedEntry] = deque()  # led, by index
-        self._unacknowledged: deque[TracedEntry] = deque()  # followed
+        self._uncommitted: deque[TracedEntry] = deque()  # as leader, by index
+        self._unacknowledged: deque[TracedEntry] = deque()  # as follower
         self._led_term = Term(0)
         self._applied = Index(0)
 
@@ -197,12 +207,12 @@ class EntryTraces:
         entry = self._entries.get(index)
         return entry if entry is not None and entry.id.term == term else None
 
-    # --- beginnings --------------------------------------------------------------------
+    # --- Starting spans ----------------------------------------------------------------
 
     def lead(
         self, entry: EntryId, parents: Sequence[SpanContext], at_ns: int, attributes: Attributes
     ) -> SpanContext | None:
-        """This leader appended a batch; below the first of ``parents``, linked to the others."""
+        """Start the spans of an entry that this leader appended, below the first of ``parents``."""
         if max(len(self._entries), len(self._unsaved)) >= OPEN_MAX:
             return None
         span = self._spans.start(
@@ -220,7 +230,7 @@ class EntryTraces:
         return span.context
 
     def follow(self, entry: EntryId, context: SpanContext, at_ns: int) -> None:
-        """A leader sends an entry, perhaps not for the first time."""
+        """Start the span of an entry received from the leader, unless it is a duplicate."""
         if entry.index <= self._applied or self.find(entry.index, entry.term) is not None:
             return
         waiting = self._unacknowledged
@@ -237,14 +247,14 @@ class EntryTraces:
 
     def _replace(self, traced: TracedEntry) -> None:
         former = self._entries.pop(traced.id.index, None)
-        if former is not None:  # its place was lost to this one
+        if former is not None:  # It was overwritten.
             former.fail(traced.at_ns, ABANDONED)
         self._entries[traced.id.index] = self._unsaved[traced.id.index] = traced
 
-    # --- the disk ----------------------------------------------------------------------
+    # --- Log writes --------------------------------------------------------------------
 
     def saving(self, entries: Sequence[Entry], at_ns: int) -> list[TracedEntry]:
-        """Each traced entry that the sync begun now makes durable, with a span for it."""
+        """Start a ``kvorum.fsync`` span for each traced entry of a log write, and return those."""
         found = []
         for entry in entries:
             traced = self._unsaved.get(entry.index)
@@ -260,34 +270,34 @@ class EntryTraces:
             traced.is_durable = not error
             traced.settle(at_ns)
 
-    # --- the core ----------------------------------------------------------------------
+    # --- Replication and commit --------------------------------------------------------
 
     def sent(self, append: AppendEntries, at_ns: int) -> None:
-        """It leaves for a follower."""
+        """Start replication spans for the traced entries of an outgoing message."""
         for entry in append.entries:
             traced = self.find(entry.index, entry.term)
             if traced is not None and traced.is_led:
                 self._replication.sent(append.to, traced.id, traced.span.context, at_ns)
 
     def acknowledged(self, response: AppendResponse, at_ns: int) -> None:
-        """This follower's acknowledgement leaves: what it is about is durable."""
+        """End the spans of the entries that this follower is acknowledging."""
         waiting = self._unacknowledged
         while waiting and waiting[0].id.index <= response.match:
             traced = waiting.popleft()
-            traced.end_sync(at_ns)  # the loop may tell of the sync's end only after this turn
+            traced.end_sync(at_ns)  # The sync's own callback may run only after this step.
             traced.span.end(at_ns)
 
     def committed(self, commit: Index, at_ns: int) -> None:
         waiting = self._uncommitted
         while waiting and waiting[0].id.index <= commit:
             traced = waiting.popleft()
-            assert traced.commit is not None, "a led entry has it"
+            assert traced.commit is not None, "the leader sets it"
             traced.commit.end(at_ns)
             traced.is_committed = True
             traced.settle(at_ns)
 
     def leads(self, term: Term, *, is_leader: bool, at_ns: int) -> None:
-        """What this node led is lost, perhaps, with its leadership."""
+        """Fail the spans that this node started as leader, if it has lost that leadership."""
         if not self._led_term or (is_leader and term == self._led_term):
             return
         self._led_term = Term(0)
@@ -297,9 +307,9 @@ class EntryTraces:
             self._unsaved.pop(index, None)
         self._replication.end_all(at_ns, LEADERSHIP_LOST)
 
-    # --- the state machine -------------------------------------------------------------
+    # --- Applying ----------------------------------------------------------------------
 
-    def applied(self, entry: Entry, began_ns: int, at_ns: int) -> None:
+    def applied(self, entry: Entry, start_ns: int, at_ns: int) -> None:
         traced = self._entries.pop(entry.index, None)
         if traced is None:
             return
@@ -310,16 +320,16 @@ class EntryTraces:
             **_place(entry.id),
             "kvorum.batch.bytes": len(entry.data),
         }
-        self._spans.start("kvorum.apply", traced.span.context, began_ns, attributes=attributes).end(
+        self._spans.start("kvorum.apply", traced.span.context, start_ns, attributes=attributes).end(
             at_ns
         )
 
     def reached(self, index: Index) -> None:
-        """Everything up to there is applied."""
+        """Record the applied index."""
         self._applied = index
 
     def restored(self, index: Index, at_ns: int) -> None:
-        """A snapshot took the place of all entries up to there."""
+        """Abandon the spans of the entries that a snapshot up to ``index`` replaced."""
         self._applied = index
         for each in [each for each in self._entries if each <= index]:
             self._entries.pop(each).fail(at_ns, ABANDONED)
@@ -340,15 +350,11 @@ def _place(entry: EntryId) -> dict[str, int]:
     return {"kvorum.index": entry.index, "kvorum.term": entry.term}
 
 
-# --- read_spans:
-# Spans of linearizable reads: ``kvorum.read_index``, and ``kvorum.read`` below it.
-#
-# Each sampled read has its own. One batch asks for the index, so the first one's span is the
-# parent of what the leader does for it, and links join it with the others.
+# --- Reads ----------------------------------------------------------------------------
 
 
 class TracedRead:
-    """One sampled read, until it is served or fails."""
+    """The open spans of one sampled read."""
 
     def __init__(self, spans: Spans, request: SpanContext) -> None:
         self._spans = spans
@@ -363,7 +369,7 @@ class TracedRead:
         self._index.link(other)
 
     def confirmed(self, index: Index, at_ns: int) -> None:
-        """Leadership is proved: what is left is to apply up to ``index``, and to read."""
+        """End the wait for the read index, and start the span for applying it and reading."""
         self._index.set("kvorum.index", index)
         self._index.end(at_ns)
         self._read = self._spans.start("kvorum.read", self._index.context, at_ns)
@@ -376,7 +382,7 @@ class TracedRead:
 
 
 class ReadTraces:
-    """Sampled reads of the batch that forms and of the one that asks."""
+    """The sampled reads of the next batch and of the batch in flight."""
 
     def __init__(self, spans: Spans) -> None:
         self._spans = spans
@@ -385,6 +391,7 @@ class ReadTraces:
         self._ticket: Ticket | None = None
 
     def submitted(self, waiter: Waiter[Any]) -> None:
+        """Trace a read until ``waiter`` completes, if the current request is sampled."""
         if not isinstance(waiter, Future):
             return
         request = self._spans.current()
@@ -395,7 +402,7 @@ class ReadTraces:
         waiter.add_done_callback(read.on_done)
 
     def asked(self, ticket: Ticket, *, is_new: bool) -> None:
-        """An attempt of a batch that is ``is_new``, or of the one that asks already."""
+        """Record a read index request. ``is_new`` means a batch's first attempt, not a retry."""
         if is_new:
             self._in_flight, self._next = self._next, []
             for other in self._in_flight[1 : LINKS_MAX + 1]:
@@ -404,7 +411,7 @@ class ReadTraces:
         self._ticket = ticket
 
     def context(self, ticket: Ticket) -> SpanContext | None:
-        """What travels with the question to the leader."""
+        """Return the span context to send to the leader with the request for ``ticket``."""
         return self._in_flight[0].context if self._in_flight and ticket == self._ticket else None
 
     def confirmed(self, index: Index) -> None:
@@ -421,7 +428,7 @@ class _Confirm(Struct, eq=False):
 
 
 class ConfirmTraces:
-    """``kvorum.confirm``: what a leader does to answer a follower's question."""
+    """The ``kvorum.confirm`` spans of a leader that handles read index requests of followers."""
 
     def __init__(self, spans: Spans) -> None:
         self._spans = spans
@@ -445,17 +452,16 @@ class ConfirmTraces:
         confirm.span.end(at_ns, "not_leader" if index is None else "")
 
     def expire(self, at_ns: int) -> None:
-        """Questions that never reached the core."""
+        """Time out the spans of requests that never reached the core."""
         for key in overdue(self._open.items(), at_ns):
             self._open.pop(key).span.end(at_ns, TIMEOUT)
 
 
-# --- write_spans:
-# Spans of writes until they stand in the log: ``kvorum.propose``, by request and by ticket.
+# --- Writes ---------------------------------------------------------------------------
 
 
 class TakenBatch(Struct, eq=False):
-    """Sampled writes that share a log entry."""
+    """The spans of the sampled writes that share one log entry."""
 
     spans: list[Span]
     commands: int
@@ -467,18 +473,20 @@ class TakenBatch(Struct, eq=False):
         return [span.context for span in self.spans[: LINKS_MAX + 1]]
 
     def placed(self, entry: EntryId) -> None:
-        """A receipt says where it stands."""
+        """Add the entry's index and term to the spans."""
         for span in self.spans:
             span.set("kvorum.index", entry.index)
             span.set("kvorum.term", entry.term)
 
     def link_others(self, context: SpanContext) -> None:
-        """The batch's spans hang below the first one; the others point at them."""
+        """Link all spans but the first to the batch's span, which is a child of the first."""
         for span in self.spans[1:]:
             span.link(context)
 
 
 class WriteTraces:
+    """The ``kvorum.propose`` spans, by request id and by the ticket of their batch."""
+
     def __init__(self, spans: Spans) -> None:
         self._spans = spans
         self._open: dict[str, list[Span]] = {}  # by request id
@@ -490,11 +498,11 @@ class WriteTraces:
 
     @property
     def has_open(self) -> bool:
-        """Some sampled write has no outcome yet."""
+        """Whether any sampled write is waiting for its outcome."""
         return bool(self._open)
 
     def submitted(self, request_id: str, waiter: Waiter[Any]) -> None:
-        """If the caller's request is sampled, a span until ``future`` is done."""
+        """Trace a write until ``waiter`` completes, if the current request is sampled."""
         if not isinstance(waiter, Future):
             return
         request = self._spans.current()
@@ -513,7 +521,7 @@ class WriteTraces:
             self._open.pop(request_id, None)
 
     def taken(self, ticket: Ticket, request_ids: Sequence[str], size_bytes: int) -> None:
-        """A batch is on its way to the core."""
+        """Record that these writes are being proposed as one batch under ``ticket``."""
         if len(self._taken) >= OPEN_MAX:
             return
         spans = [span for each in request_ids for span in self._open.get(each, ())]
@@ -529,20 +537,20 @@ class WriteTraces:
         return self._taken.get(ticket)
 
     def settle(self, ticket: Ticket) -> TakenBatch | None:
-        """Its receipt is there: the ticket is of no more use."""
+        """Remove and return the batch whose receipt has arrived, if it is traced."""
         return self._taken.pop(ticket, None)
 
     def expire(self, at_ns: int) -> None:
-        """Tickets without a receipt: those writes are proposed again under others."""
+        """Drop the tickets that got no receipt. Their writes are retried under new tickets."""
         for ticket in overdue(self._taken.items(), at_ns):
             del self._taken[ticket]
 
 
-# --- node_tracing
+# --- The interface to the node --------------------------------------------------------
 
 
 class _Proposed(Struct, eq=False):
-    """A follower's batch: its spans there, and then the one that appended it here."""
+    """A forwarded batch: first the follower's span contexts, then that of the leader's append."""
 
     at_ns: int
     contexts: list[SpanContext] = []
@@ -552,7 +560,10 @@ _Proposals = dict[tuple[NodeId, Ticket], _Proposed]
 
 
 class NodeTracing:
-    """Implements :class:`~kvorum.telemetry.spans.FrameTraces`. On the event loop only."""
+    """All trace state of one node. Use it only on the event loop.
+
+    It implements :class:`~kvorum.telemetry.spans.FrameTraces` for the transport.
+    """
 
     def __init__(self, spans: Spans, name_of: Callable[[str], str]) -> None:
         self.spans = spans
@@ -561,12 +572,12 @@ class NodeTracing:
         self._replication = ReplicationTraces(spans, name_of)
         self.entries = EntryTraces(spans, self._replication)
         self._confirms = ConfirmTraces(spans)
-        self._proposed: _Proposals = {}  # by followers, not yet stepped; oldest first
-        self._responding: _Proposals = {}  # the answer did not leave yet; oldest first
+        self._proposed: _Proposals = {}  # forwarded, not yet appended; oldest first
+        self._responding: _Proposals = {}  # appended, receipt not yet sent; oldest first
 
     @property
     def is_idle(self) -> bool:
-        """Nothing sampled is in the hands of the core, the disk or a peer."""
+        """Whether no sampled request is waiting for the core, the disk or a peer."""
         return (
             self.entries.is_idle
             and self._replication.is_idle
@@ -576,10 +587,10 @@ class NodeTracing:
             and not self._responding
         )
 
-    # --- from the driver ---------------------------------------------------------------
+    # --- From the driver ---------------------------------------------------------------
 
     def ready(self, ready: Ready, state: State) -> None:
-        """What the core decided, right before it is done."""
+        """Update the spans from the core's output, just before the driver processes it."""
         if self.is_idle:
             return
         at_ns = self.spans.now_ns()
@@ -591,7 +602,7 @@ class NodeTracing:
         self._expire(at_ns)
 
     def sending(self, messages: Sequence[Message]) -> None:
-        """They leave for peers now."""
+        """Update the spans for messages that are being sent to peers."""
         if self.is_idle:
             return
         at_ns = self.spans.now_ns()
@@ -643,10 +654,10 @@ class NodeTracing:
             for key in overdue(table.items(), at_ns):
                 del table[key]
 
-    # --- from the disk, the state machine and peers ------------------------------------
+    # --- From the log, the applier and peers -------------------------------------------
 
     def saving(self, entries: Sequence[Entry], written: "Future[None]") -> None:
-        """One batch is being written; ``written`` is done when it is durable."""
+        """Trace a log write. ``written`` completes when it is durable."""
         if self.entries.is_idle:
             return
         saving = self.entries.saving(entries, self.spans.now_ns())
@@ -659,21 +670,21 @@ class NodeTracing:
         """Return the start time of the entry's apply span, or None if nothing is being traced."""
         if self.entries.is_idle:
             return None
-        began_ns = self.spans.now_ns()
-        self.entries.committed(entry.index, began_ns)
-        return began_ns
+        start_ns = self.spans.now_ns()
+        self.entries.committed(entry.index, start_ns)
+        return start_ns
 
-    def after_apply(self, entry: Entry, began_ns: int | None) -> None:
-        """Record that an entry was applied. ``began_ns`` comes from :meth:`before_apply`."""
-        if began_ns is not None:
-            self.entries.applied(entry, began_ns, self.spans.now_ns())
+    def after_apply(self, entry: Entry, start_ns: int | None) -> None:
+        """Record that an entry was applied. ``start_ns`` comes from :meth:`before_apply`."""
+        if start_ns is not None:
+            self.entries.applied(entry, start_ns, self.spans.now_ns())
         self.entries.reached(entry.index)
 
     def restored(self, index: Index) -> None:
         self.entries.restored(index, self.spans.now_ns())
 
     def delivered(self, messages: Sequence[Message]) -> None:
-        """From a peer, just now."""
+        """Update the spans for messages that have just arrived from a peer."""
         if self._replication.is_idle:
             return
         at_ns = self.spans.now_ns()
@@ -681,10 +692,10 @@ class NodeTracing:
             if isinstance(message, AppendResponse) and message.success:
                 self._replication.acknowledged(message, at_ns)
 
-    # --- beside the messages -----------------------------------------------------------
+    # --- From the transport ------------------------------------------------------------
 
     def outgoing(self, peer: NodeId, messages: Sequence[Message]) -> Sequence[TraceNote]:
-        """Notes about ``messages``, which leave for ``peer`` now."""
+        """Return the trace notes to send to ``peer`` along with ``messages``."""
         notes: list[TraceNote] = []
         for message in messages:
             match message:
@@ -717,7 +728,7 @@ class NodeTracing:
         ]
 
     def incoming(self, peer: NodeId, notes: Sequence[TraceNote]) -> None:
-        """Notes of a frame; its messages are delivered right after."""
+        """Handle the trace notes of a received frame, before its messages are delivered."""
         at_ns = self.spans.now_ns()
         for note in notes[:NOTES_MAX]:
             if self.spans.accepts(note.context):

@@ -1,7 +1,7 @@
-"""What the operations of a transaction met: found in history, for its answer.
+"""Transactions with reads, and the results of their operations.
 
-A transaction's reads are no part of the log. They see the store as its comparisons saw it, at the
-revision before its own, whatever came after it.
+The reads of a transaction are not in the log. After it is applied, they run against the history at
+the revision that its comparisons saw, so neither its own writes nor later ones affect them.
 """
 
 import asyncio
@@ -18,14 +18,14 @@ from kvorum.mvcc.types import KeyRange, Outcome, RangePage, Status
 
 
 class Get(Struct, frozen=True, gc=False):
-    """A read inside a transaction; at most ``limit`` keys."""
+    """A read of at most ``limit`` keys inside a transaction."""
 
     range: KeyRange
     limit: int
 
     @property
     def is_single(self) -> bool:
-        """It can find one key at most."""
+        """Whether the range contains exactly one possible key."""
         return self.range.end == self.range.start + b"\0"
 
 
@@ -42,21 +42,21 @@ class Transaction(Struct, frozen=True):
 
 
 class Deleted(Struct, frozen=True, gc=False):
-    """How many keys a deletion inside a transaction met."""
+    """The number of keys that a delete operation removed."""
 
     count: int
 
 
 TxnOpResult = RangePage | Deleted | None
-"""Of a read, of a deletion, of a put."""
+"""The result of a read, a delete or a put, respectively."""
 
 
 class TxnResult(Struct, frozen=True, gc=False):
-    """What a transaction did: ``outcome`` is SUCCESS (then) or OTHERWISE (else).
+    """The outcome of a transaction: SUCCESS if ``then`` ran, and OTHERWISE if ``orelse`` ran.
 
-    ``results`` has one item for each operation of the branch that was taken, in its order.
-    Reads show the state before the writes of the transaction. None: that is forgotten by now, takes
-    too long to be looked for, or is too much for an answer.
+    ``results`` has one item per operation of that branch. Reads show the state before the
+    transaction's writes. It is None if that state has been compacted, would take too long to
+    reconstruct, or is too large for a response.
     """
 
     outcome: Outcome
@@ -64,23 +64,22 @@ class TxnResult(Struct, frozen=True, gc=False):
 
 
 READ_BYTES_MAX: Final = 8 << 20
-"""Keys and values that the ranges of a transaction return, roughly, but one key each at least."""
+"""The approximate size that a transaction's ranges return in total, with at least one key each."""
 RESULTS_BYTES_MAX: Final = 64 << 20
-"""What all of its reads may return. An answer is encoded in one go: a larger one takes too long."""
+"""The hard limit for all its reads. A response is encoded without yielding to the event loop."""
 PASSED_OVER_MAX: Final = 1 << 21
-"""Revisions that the ranges of a transaction pass over, each all that came after it: more take too
-long."""
+"""The limit on ranges times later revisions, since each range scans all later revisions."""
 ITEMS_PER_SLICE: Final = 512
-"""After so many items or operations others have a turn."""
+"""The work after which collecting results yields to the event loop."""
 LIGHT_MAX: Final = 16
-"""Keys that are looked up in one go: each passes over the changes that the key has had since."""
+"""The most keys that are looked up without yielding. Each scans the key's later changes."""
 
 _SUCCESS: Final = Status.SUCCESS
 _OTHERWISE: Final = Status.OTHERWISE
 
 
 def is_light(ops: Iterable[TxnOp]) -> bool:
-    """Whether few operations read or delete, and none of them more than one key."""
+    """Return whether the results are cheap: few reads and deletes, each of a single key."""
     looked_up = 0
     for op in ops:
         if isinstance(op, Get):
@@ -95,12 +94,12 @@ def is_light(ops: Iterable[TxnOp]) -> bool:
 
 
 def revision_before(outcome: Outcome) -> int:
-    """That of the store which the command met."""
+    """Return the store's revision just before the command was applied."""
     return outcome.revision - 1 if outcome.changed else outcome.revision
 
 
 class TxnReads:
-    """Reads of one state machine."""
+    """Reconstructs the results of applied transactions from the history."""
 
     __slots__ = ("_machine",)
 
@@ -108,7 +107,7 @@ class TxnReads:
         self._machine = machine
 
     def light(self, outcome: Outcome, then: Sequence[TxnOp], orelse: Sequence[TxnOp]) -> TxnResult:
-        """All in one go: for branches that are :func:`is_light`."""
+        """Return the results synchronously. The branches must satisfy :func:`is_light`."""
         ops, revision = branch_taken(outcome, then, orelse), revision_before(outcome)
         if not revision:
             return TxnResult(outcome, tuple(map(_empty_result, ops)))
@@ -120,9 +119,9 @@ class TxnReads:
     async def any(
         self, outcome: Outcome, then: Sequence[TxnOp], orelse: Sequence[TxnOp]
     ) -> TxnResult:
-        """Others have their turns in between: the revision stays, whatever comes after it."""
+        """Return the results of any transaction, yielding to the event loop between slices."""
         ops, revision = branch_taken(outcome, then, orelse), revision_before(outcome)
-        if not revision:  # asked for revision 0, the machine would show what is there now
+        if not revision:  # To the state machine, revision 0 would mean the current one.
             return TxnResult(outcome, tuple(map(_empty_result, ops)))
         ranges = sum(not is_light((op,)) for op in ops)
         if ranges * (self._machine.revision - revision) > PASSED_OVER_MAX:
@@ -135,7 +134,7 @@ class TxnReads:
     async def _results_of(
         self, ops: Sequence[TxnOp], revision: int
     ) -> tuple[TxnOpResult, ...] | None:
-        """None if that is more than RESULTS_BYTES_MAX."""
+        """Return the result of each operation, or None if they exceed RESULTS_BYTES_MAX."""
         size_bytes = work = 0
         results: list[TxnOpResult] = []
         for op in ops:
@@ -158,9 +157,9 @@ class TxnReads:
         return tuple(results)
 
     async def _complete_page(self, op: Get, page: RangePage, bytes_max: int) -> RangePage:
-        """Also behind many keys that did not exist then, where a page of the past ends early."""
+        """Continue a page that ended early after skipping many keys that were created later."""
         while page.more and len(page.items) < op.limit and _size_of(page) < bytes_max:
-            assert page.last is not None, "it passed over something"
+            assert page.last is not None, "a page that has more has scanned a key"
             await asyncio.sleep(0)
             rest = self._machine.range(
                 KeyRange(page.last + b"\0", op.range.end),
@@ -180,13 +179,10 @@ class TxnReads:
         return Deleted(min(count, limit) if limit else count)
 
     def _result_of(self, op: TxnOp, revision: int, bytes_max: int = READ_BYTES_MAX) -> TxnOpResult:
-        """What ``op`` found at ``revision``; a single key is looked up, that is much quicker.
-
-        Not for deletions of ranges.
-        """
+        """Return what ``op`` found at ``revision``. It must not be a range delete."""
         machine = self._machine
         if isinstance(op, Get):
-            if op.is_single:
+            if op.is_single:  # A lookup is much faster than a range.
                 key = op.range.start
                 record = machine.get_at(key, revision)
                 return RangePage(revision, () if record is None else ((key, record),), more=False)
@@ -199,7 +195,7 @@ class TxnReads:
 def branch_taken(
     outcome: Outcome, then: Sequence[TxnOp], orelse: Sequence[TxnOp]
 ) -> Sequence[TxnOp]:
-    """The branch that was carried out; none if the transaction was refused."""
+    """Return the operations that ran, which is none if the transaction was rejected."""
     if outcome.status is _SUCCESS:
         return then
     return orelse if outcome.status is _OTHERWISE else ()
@@ -210,7 +206,7 @@ def _size_of(page: RangePage) -> int:
 
 
 def _work_of(result: TxnOpResult, revisions_since: int) -> int:
-    """In items: a read of the past also looks at what came since."""
+    """Estimate the cost of a result in items. A read of the past also scans later revisions."""
     if result is None:
         return 1
     items = len(result.items) if isinstance(result, RangePage) else 1
@@ -218,7 +214,7 @@ def _work_of(result: TxnOpResult, revisions_since: int) -> int:
 
 
 def _empty_result(op: TxnOp) -> TxnOpResult:
-    """What an operation meets in the first transaction of a store."""
+    """Return the result of an operation on a store at revision 0."""
     match op:
         case Get():
             return RangePage(0, (), more=False)

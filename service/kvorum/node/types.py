@@ -1,4 +1,7 @@
-"""What somebody asks of a node, and from where, as the audit log names it."""
+"""The types that front ends exchange with a node: callers, queries, results and waiters.
+
+They are separate from the modules that use them because mypyc cannot compile msgspec Structs.
+"""
 
 from asyncio import Future
 from collections.abc import Iterator, Sequence
@@ -13,17 +16,34 @@ from kvorum.mvcc.types import Change, KeyRange, Level, RangePage, Record
 from kvorum.raft import membership
 from kvorum.tls.peer_certificate import PeerCertificate
 
-# --- asked
+# --- Callers and actions --------------------------------------------------------------
 
 ADDRESS: Final[ContextVar[str | None]] = ContextVar("kvorum.address", default=None)
-"""Where the request comes from that is being served: the authenticator sets it.
+"""The client address of the current request, which the authenticator sets if auditing is on.
 
-None: the node does something by itself, such as looking again at requests that wait.
+It is None for the node's own work, such as rechecking pending requests.
 """
 
 
+class Identity(Struct, frozen=True):
+    """An authenticated user and the credential that was used."""
+
+    user: int  # the user's number
+    generation: int = 0  # the password's generation, or 0 for other credentials
+    token: str = ""  # the token's id
+    digest: bytes = b""  # the hash of the token's secret
+    certificate: PeerCertificate | None = None
+
+    @property
+    def via(self) -> str:
+        """The credential as the audit log names it."""
+        if self.token:
+            return f"token {self.token}"
+        return "password" if self.generation else "certificate"
+
+
 class Action(Struct, frozen=True):
-    """An ``operation`` on a ``subject`` or on ``keys``; or a ``change`` of users that says it."""
+    """An operation on a ``subject`` or on ``keys``, or a ``change`` of users, for the audit log."""
 
     operation: str = ""
     subject: str = ""
@@ -32,20 +52,20 @@ class Action(Struct, frozen=True):
 
 
 def member_change(change: membership.Change) -> Action:
+    """Describe a membership change for the audit log."""
     subject = str(getattr(change, "address", "") or getattr(change, "node", ""))
     return Action(f"member{type(change).__name__}", subject)
 
 
-# --- read_results:
-# What a read gives back: plain values, no references into a node's insides.
+# --- Results --------------------------------------------------------------------------
 
 
 class Staleness(Struct, frozen=True, gc=False):
-    """How far behind a local read may be.
+    """How far a stale read may lag behind the cluster.
 
-    ``last_contact_ms`` is the time since this node last heard from a leader (0 on
-    the leader); None if it never did since it started. Everything that was committed
-    ``behind_ms`` ago is in what was read; None if that is not known yet.
+    ``last_contact_ms`` is the time since this node heard from a leader: 0 on the leader, and None
+    if it has not since it started. The read includes everything that was committed ``behind_ms``
+    ago; None means that this is not known yet.
     """
 
     last_contact_ms: int | None
@@ -55,18 +75,19 @@ class Staleness(Struct, frozen=True, gc=False):
 
 
 class ReadResult(Struct, frozen=True, gc=False):
-    """One read: ``record`` is None if the key does not exist at ``revision``."""
+    """The result of reading one key. ``record`` is None if it does not exist at ``revision``."""
 
     request_id: str
     record: Record | None
-    revision: int  # of the store when it was read
+    revision: int  # the store's revision at the read
     staleness: Staleness | None = None  # for stale reads only
 
 
 class KeyRead(Struct, frozen=True, gc=False):
-    """Keys of a range at ``page.revision``; ``staleness`` for stale reads only.
+    """One page of a range, at ``page.revision``.
 
-    ``count``: how many the whole range has, if the page was found by an offset.
+    ``staleness`` is set for stale reads. ``count`` is the size of the whole range, and is set if
+    the query had an offset.
     """
 
     request_id: str
@@ -76,17 +97,17 @@ class KeyRead(Struct, frozen=True, gc=False):
 
 
 class KeyHistory(Struct, frozen=True, gc=False):
-    """What happened to a key, the newest first; ``now_ms`` is the log's time of the read."""
+    """The changes of a key, newest first. ``now_ms`` is the log time of the read."""
 
     request_id: str
     changes: Sequence[Change]
-    revision: int  # of the store
+    revision: int  # the store's current revision
     now_ms: int
     staleness: Staleness | None = None
 
 
 class LevelRead(Struct, frozen=True, gc=False):
-    """One level of keys as they are now, or a part of it."""
+    """One page of a directory listing, at the current revision."""
 
     request_id: str
     level: Level
@@ -94,7 +115,7 @@ class LevelRead(Struct, frozen=True, gc=False):
 
 
 class KeyCount(Struct, frozen=True, gc=False):
-    """How many keys a range has at ``revision``."""
+    """The number of keys in a range at ``revision``."""
 
     request_id: str
     count: int
@@ -103,7 +124,7 @@ class KeyCount(Struct, frozen=True, gc=False):
 
 
 class LeaseView(Struct, frozen=True, gc=False):
-    """A lease, by the log's time as this node knows it; ``keys`` in order."""
+    """A lease, with its remaining TTL by this node's log time and its keys in order."""
 
     id: str
     ttl_ms: int
@@ -116,13 +137,14 @@ T_contra = TypeVar("T_contra", contravariant=True)
 
 
 class Waiter(Protocol[T_contra]):
-    """Gets one result or one error, on the event loop and in the middle of other work.
+    """Receives the result or the error of one request. An ``asyncio.Future`` is a waiter.
 
-    So neither may raise nor take long. A :class:`~asyncio.Future` is one.
+    The fast paths implement it directly, which saves a scheduled callback per request. The methods
+    are called in the middle of a driver step, so they must be quick and must not raise.
     """
 
     def done(self) -> bool:
-        """It has got one, or wants none any more."""
+        """Return whether it has a result, or its client has gone away."""
         ...
 
     def set_result(self, result: T_contra, /) -> None: ...
@@ -201,21 +223,20 @@ class CountQuery(Query[tuple[Iterator[int | None], KeyCount]], frozen=True):
     keys: KeyRange
 
 
-# --- beginning:
-# When what a node has may be told to clients, and new watches may begin behind it.
+# --- Starting a watch -----------------------------------------------------------------
 
 
 class Leadership(Protocol):
-    """As the store's node sees it."""
+    """A node's view of the leader."""
 
     @property
     def leader_id(self) -> str:
-        """Empty while none is known."""
+        """The leader's name, or "" if none is known."""
         ...
 
 
 class Store(Protocol):
-    """What is to be read or watched."""
+    """The part of a service that is needed to decide where a watch may start."""
 
     def catch_up(self) -> "Future[None]": ...
 
@@ -225,43 +246,21 @@ class Store(Protocol):
 
 
 def is_present(store: Store) -> bool:
-    """Whether its state is no older than a follower's may be.
+    """Return whether the node has caught up with a leader at least once since it started.
 
-    A node starts with its last snapshot and its log, and others may have gone on long since, also
-    if it hears no leader. So it has to be level with one once.
+    Until then, the state that it recovered from disk can be arbitrarily old.
     """
     return store.staleness().behind_ms is not None
 
 
 async def reach_present(store: Store) -> None:
-    """A watch that is opened then tells nothing that was acknowledged before the call.
+    """Catch up, so that a watch opened next delivers no write acknowledged before this call.
 
-    Without a leader nobody can say what was: the watch begins behind what this node has. Raises
-    ``NoLeader`` if that is or may be old, and any other ``Rejected``.
+    If there is no leader, the watch starts from this node's state instead, provided that
+    :func:`is_present` holds. Otherwise this raises ``NoLeader`` or another ``Rejected``.
     """
     try:
         await store.catch_up()
     except NoLeader:
         if store.leadership().leader_id or not is_present(store):
             raise
-
-
-# --- identity:
-# Who asks.
-
-
-class Identity(Struct, frozen=True):
-    """Who it is, and by what; it ends with that."""
-
-    user: int  # its number
-    generation: int = 0  # of the password; 0: it was not by password
-    token: str = ""  # its id
-    digest: bytes = b""  # of the token's secret
-    certificate: PeerCertificate | None = None
-
-    @property
-    def via(self) -> str:
-        """For people."""
-        if self.token:
-            return f"token {self.token}"
-        return "password" if self.generation else "certificate"

@@ -1,4 +1,15 @@
-"""What front ends may write: commands with a request id, checked and handed to the proposals."""
+"""The write path of a caller: validate, authorize, encode and hand over to the proposals.
+
+Every command carries an ``after_index``: a promise that no earlier attempt with its request id is
+at or below that log index. Outcomes are retained for a limited time. If some from after that index
+have been dropped, the state machine cannot rule out a duplicate and does not execute the command.
+There are two rules for choosing it:
+
+- A client's id may have been used before. This node looks for its outcome in its own state, so it
+  can vouch only for what it has applied.
+- A generated id is new, so it can use the highest index known to be committed. The applied index
+  would be correct too, but would make the writes of a lagging node fail needlessly.
+"""
 
 import re
 from asyncio import Future
@@ -44,9 +55,6 @@ from kvorum.node.proposals import Proposals
 from kvorum.node.txn_results import Get, Transaction, TxnOp, TxnReads, TxnResult, revision_before
 from kvorum.node.types import Waiter
 
-# --- write_checks:
-# What is wrong with a write is found before it is in the log.
-
 WriteRequest = (
     Put
     | CompareAndSet
@@ -68,7 +76,10 @@ _LEASE_ID = re.compile(r"[A-Za-z0-9._-]{1,64}")
 
 
 class WriteChecks:
-    """Limits of one node; all raise ``Forbidden``, ``TooLarge`` and ``InvalidRequest``."""
+    """Validates writes against this node's limits before they reach the log.
+
+    The methods raise ``Forbidden``, ``TooLarge`` or ``InvalidRequest``.
+    """
 
     __slots__ = ("_internal_key", "_key_bytes_max", "_pending_bytes_max", "_value_bytes_max")
 
@@ -79,28 +90,26 @@ class WriteChecks:
         self._pending_bytes_max = options.pending_bytes_max
 
     def check_key(self, key: bytes, *values: bytes) -> None:
-        """The key, and values for it."""
+        """Validate a key, and the values to be written to it or compared with it."""
         if key == self._internal_key:
-            raise Forbidden("cannot write the internal key: it is the store's own")
+            raise Forbidden("cannot write the internal key: it is reserved for the store")
         if len(key) > self._key_bytes_max:
-            raise TooLarge(f"the key has {len(key)} bytes, over the limit of KEY_BYTES_MAX")
+            raise TooLarge(f"the key has {len(key)} bytes, which exceeds KEY_BYTES_MAX")
         for value in values:
             if len(value) > self._value_bytes_max:
-                raise TooLarge(
-                    f"the value has {len(value)} bytes, over the limit of VALUE_BYTES_MAX"
-                )
+                raise TooLarge(f"the value has {len(value)} bytes, which exceeds VALUE_BYTES_MAX")
 
     def check_command_size(self, encoded: bytes) -> None:
-        """It has to fit in among all that may wait, and into a message to the others."""
-        size_bytes = len(encoded)  # with values that it copies from the store
+        """Require that a command fits into a peer message and into the pending write limit."""
+        size_bytes = len(encoded)  # This includes values copied from the store.
         if size_bytes > COMMAND_BYTES_MAX:
             raise TooLarge(
-                f"the transaction has {size_bytes} bytes, and at most {COMMAND_BYTES_MAX} can be "
-                "written at once; do it in several"
+                f"the transaction has {size_bytes} bytes, but the limit is {COMMAND_BYTES_MAX}; "
+                "split it into smaller transactions"
             )
         if size_bytes > self._pending_bytes_max:
             raise TooLarge(
-                f"the transaction has {size_bytes} bytes, over the limit of PENDING_BYTES_MAX"
+                f"the transaction has {size_bytes} bytes, which exceeds PENDING_BYTES_MAX"
             )
 
     def check(self, command: WriteRequest) -> None:
@@ -129,8 +138,8 @@ class WriteChecks:
         for branch in (compares, then, orelse):
             if len(branch) > TXN_OPS_MAX:
                 raise InvalidRequest(
-                    f"{len(branch)} operations or comparisons are too many for one transaction; "
-                    f"at most {TXN_OPS_MAX}"
+                    f"too many operations or comparisons in one transaction: {len(branch)}, but "
+                    f"the limit is {TXN_OPS_MAX}"
                 )
         for compare in compares:
             operand = compare.operand
@@ -162,8 +171,8 @@ class WriteChecks:
 
 
 def overlap(ops: Sequence[TxnOp]) -> tuple[int, int] | None:
-    """Positions of two operations that write the same key, by where their keys begin."""
-    if len({op.key for op in ops if isinstance(op, PutOp)}) == len(ops):  # as in most batches
+    """Return the positions of two operations that write the same key, or None if none do."""
+    if len({op.key for op in ops if isinstance(op, PutOp)}) == len(ops):  # The common case.
         return None
     keys = set[bytes]()
     for op in ops:
@@ -186,16 +195,16 @@ def _overlap_of_ranges(ops: Sequence[TxnOp]) -> tuple[int, int] | None:
 
 
 def _end_of(op: WriteOp) -> bytes:
-    """Of the keys it writes; empty: no upper bound."""
+    """Return the exclusive end of the keys that ``op`` writes; empty means unbounded."""
     if isinstance(op, DeleteOp) and op.end is not None:
         return op.end
     return op.key + b"\0"
 
 
 def check_lease_of(lease: str, ttl_ms: int) -> None:
-    """What a key is to be bound to; raises ``InvalidRequest``."""
+    """Validate the lease or the TTL of a put. Raises ``InvalidRequest``."""
     if lease and ttl_ms:
-        raise InvalidRequest("a key gets a lease or a time to live, not both")
+        raise InvalidRequest("a key can have a lease or a TTL, but not both")
     if lease:
         check_lease_id(lease)
     if ttl_ms:
@@ -203,24 +212,24 @@ def check_lease_of(lease: str, ttl_ms: int) -> None:
 
 
 def check_lease_id(lease: str) -> None:
-    """Raises ``InvalidRequest``."""
+    """Raise ``InvalidRequest`` if ``lease`` is not a valid lease id."""
     if not _LEASE_ID.fullmatch(lease):
         raise InvalidRequest(
-            f"{lease[:80]!r} is no id of a lease: 1 to 64 letters, digits, dots, underscores or "
-            "dashes"
+            f"{lease[:80]!r} is not a valid lease id: use 1 to 64 letters, digits, dots, "
+            "underscores or dashes"
         )
 
 
 def check_ttl(ttl_ms: int) -> None:
-    """Raises ``InvalidRequest``."""
+    """Raise ``InvalidRequest`` if the TTL is out of range."""
     if not TTL_MS_MIN <= ttl_ms <= TTL_MS_MAX:
         raise InvalidRequest(
-            f"a time to live of {ttl_ms / 1000:g} s: it must be {TTL_MS_MIN // 1000} s to "
+            f"a TTL of {ttl_ms / 1000:g} s is out of range: it must be {TTL_MS_MIN // 1000} s to "
             f"{TTL_MS_MAX // 1000} s"
         )
 
 
-# --- write_service
+# --- The write entry point ------------------------------------------------------------
 
 _UNIT_WEIGHT: Final = frozenset((Put, Delete, LeaseGrant, LeaseKeepAlive))
 """Commands whose cost does not depend on the contents of the store."""

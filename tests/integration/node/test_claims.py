@@ -126,7 +126,7 @@ async def test_leases_that_do_not_exist_claim_nothing() -> None:
         leader = await cluster.leader()
         with pytest.raises(LeaseNotFound):
             await locks(cluster, leader).acquire(NAME, "nobody", wait_s=0)
-        with pytest.raises(InvalidRequest, match="no id of a lease"):
+        with pytest.raises(InvalidRequest, match="lease id"):
             await locks(cluster, leader).acquire(NAME, "a/b", wait_s=0)
 
 

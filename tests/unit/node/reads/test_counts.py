@@ -76,7 +76,7 @@ async def test_only_so_many_long_counts_wait(
 
     first, leaving = ask(), ask()
     await asyncio.sleep(0)
-    with pytest.raises(Overloaded, match="2 counts"):
+    with pytest.raises(Overloaded, match="2 key counts"):
         await long_count(bench)
     leaving.cancel()
     await asyncio.wait([leaving])

@@ -415,7 +415,7 @@ async def test_when_a_token_ends_its_writes_are_refused_and_others_are_asked_onc
         (permissions, bench.submit(f"r{number}", put_command(f"r{number}"), 1, permissions))
         for number, permissions in enumerate((lasting, ended) * 5)
     ]
-    bench.proposals.on_permissions_revoked(is_of_tokens=True)
+    bench.proposals.on_permissions_revoked(only_tokens=True)
     assert lasting.times == 1
     for permissions, future in futures:
         assert future.done() is permissions.has_ended
@@ -430,5 +430,5 @@ async def test_when_a_role_loses_something_each_write_is_looked_at() -> None:
     bench, permissions = Bench(), Asked()
     for number in range(5):
         _ = bench.submit(f"r{number}", put_command(f"r{number}"), 1, permissions)
-    bench.proposals.on_permissions_revoked(is_of_tokens=False)
+    bench.proposals.on_permissions_revoked(only_tokens=False)
     assert permissions.times == 5

@@ -17,7 +17,7 @@ CHECKS = WriteChecks(options(pending_bytes_max=1 << 30))
 
 def test_a_command_that_no_message_could_carry_is_refused() -> None:
     """A transaction grows by the values that it copies, and its entry would block all others."""
-    with pytest.raises(TooLarge, match="do it in several"):
+    with pytest.raises(TooLarge, match=str(COMMAND_BYTES_MAX)):
         CHECKS.check_command_size(bytes(COMMAND_BYTES_MAX + 1))
 
 
