@@ -462,7 +462,7 @@ async def test_many_doubts_are_forgotten_without_holding_up_anybody() -> None:
     start_s = time.thread_time()
     bench.proposals.expire()
     assert time.thread_time() - start_s < 0.5
-    assert not writes.admit("0", b"", waiter).unsure
+    assert not writes.admit("0", b"", waiter).in_doubt
 
 
 # --- the end -----------------------------------------------------------------------------
