@@ -1,18 +1,24 @@
-"""What front ends may ask: limits, repeated requests, reads, and the node's view of itself."""
+"""The service: validation, repeated requests, reads and node status."""
 
 import asyncio
 
 import pytest
 
 from kvorum.errors import Forbidden, Rejected, TooLarge
-from kvorum.mvcc.commands import CompareAndSet, Delete, LeaseKeepAlive, Put
+from kvorum.mvcc.commands import UNSTAMPED, CompareAndSet, Delete, LeaseKeepAlive, Put, encode_batch
 from kvorum.mvcc.types import Outcome, Record, Status
+from kvorum.node.options import COMMAND_BYTES_MAX
 from kvorum.node.status import Leadership
 from kvorum.node.types import ReadResult, Staleness
-from kvorum.raft.messages import ReadState
+from kvorum.node.writes import WriteChecks
+from kvorum.raft.messages import AppendEntries, ReadState
 from kvorum.raft.types import Index, Term
-from tests.unit.node.fakes import SELF, STAMP, THIRD, batch, entry
+from kvorum.transport.codec import message_bytes
+from kvorum.transport.options import TransportOptions
+from tests.unit.node.fakes import OTHER, SELF, STAMP, THIRD, batch, eid, entry, options
 from tests.unit.node.service_bench import ServiceBench
+
+# --- Service --------------------------------------------------------------------------
 
 # --- what may not be asked -------------------------------------------------------------
 
@@ -42,7 +48,7 @@ async def test_what_costs_much_to_compare_weighs_as_much_whoever_waits() -> None
     assert weights[0] == weights[1] > 1
 
 
-async def test_keys_and_values_over_their_limits_are_refused() -> None:
+async def test_keys_and_values_over_their_limits_are_rejected() -> None:
     bench = ServiceBench()
     service = bench.service
     key_max = b"k" * bench.options.key_bytes_max
@@ -96,7 +102,7 @@ async def test_a_write_with_a_generated_id_has_no_attempt_below_the_commit_index
     assert bench.proposed() == [Put("a", b"k", b"1", after_index=7)]
 
 
-async def test_a_request_id_that_was_applied_is_answered_without_the_log() -> None:
+async def test_a_request_id_that_was_applied_completes_without_the_log() -> None:
     bench = ServiceBench([entry(1, 1, batch("a"))], commit=1, applied=1)
     again = bench.service.delete("a", b"other")
     assert again.result() == Outcome("a", Status.SUCCESS, "success", 1, STAMP.time_ms, 1)
@@ -208,3 +214,31 @@ async def test_a_lease_is_kept_alive_though_another_command_had_the_id() -> None
     future = bench.service.keep_alive("a", "lease")
     assert not future.done()
     assert [type(command) for command in bench.proposed()] == [LeaseKeepAlive]
+
+
+# --- Size limits ----------------------------------------------------------------------
+
+CHECKS = WriteChecks(options(pending_bytes_max=1 << 30))
+
+
+def test_a_command_that_no_message_could_carry_is_rejected() -> None:
+    """A transaction grows by the values that it copies, and its entry would block all others."""
+    with pytest.raises(TooLarge, match=str(COMMAND_BYTES_MAX)):
+        CHECKS.check_command_size(bytes(COMMAND_BYTES_MAX + 1))
+
+
+def test_the_largest_one_fits_into_a_message() -> None:
+    largest = bytes(COMMAND_BYTES_MAX)
+    CHECKS.check_command_size(largest)
+    message = AppendEntries(
+        to=OTHER,
+        sender=SELF,
+        term=Term(1),
+        prev=eid(1, 1),
+        entries=(entry(1, 2, encode_batch([largest], UNSTAMPED)),),
+        commit=Index(1),
+        round=1,
+    )
+    limit = TransportOptions.__struct_defaults__
+    assert message_bytes(message) <= COMMAND_BYTES_MAX + (1 << 20)
+    assert COMMAND_BYTES_MAX + (1 << 20) in limit

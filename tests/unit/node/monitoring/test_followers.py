@@ -10,8 +10,8 @@ from kvorum.raft.membership import Membership, quorums_of
 from kvorum.raft.progress import Progress
 from kvorum.raft.state import State
 from kvorum.raft.types import Index, NodeId, Role
+from tests.unit.node.driver_bench import DriverBench
 from tests.unit.node.fakes import OTHER, SELF, THIRD
-from tests.unit.node.loop.driver_bench import DriverBench
 
 FOURTH = NodeId("d:1")
 

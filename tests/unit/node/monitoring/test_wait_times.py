@@ -9,8 +9,8 @@ from kvorum.raft.messages import AppendEntries, AppendResponse
 from kvorum.raft.types import EntryId, Index, NodeId, Role, Term
 from kvorum.telemetry.metrics.distribution import Distribution
 from kvorum.telemetry.metrics.raft import ReplicationMetrics
+from tests.unit.node.driver_bench import DriverBench, append_from
 from tests.unit.node.fakes import OTHER, SELF, THIRD, FakeClock, entry
-from tests.unit.node.loop.driver_bench import DriverBench, append_from
 
 
 def count(distribution: Distribution) -> float:

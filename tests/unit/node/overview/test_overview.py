@@ -19,8 +19,8 @@ from kvorum.node.overview import (
 )
 from kvorum.raft.messages import StatusNote
 from kvorum.raft.types import NodeId, Term
+from tests.unit.node.driver_bench import DriverBench
 from tests.unit.node.fakes import OTHER, SELF, THIRD, settle
-from tests.unit.node.loop.driver_bench import DriverBench
 
 REPORT = MemberReport(
     state="follower",

@@ -8,8 +8,8 @@ import pytest
 
 from kvorum.errors import Rejected
 from kvorum.node.snapshots import Backups
+from tests.unit.node.driver_bench import DriverBench
 from tests.unit.node.fakes import settle
-from tests.unit.node.loop.driver_bench import DriverBench
 
 
 @asynccontextmanager

@@ -1,4 +1,4 @@
-"""A whole driver on a bench: real core and state machine, everything outside by hand."""
+"""A member with a real core and state machine, whose disk, peers and clock the test controls."""
 
 import asyncio
 from asyncio import Future, Task

@@ -1,6 +1,11 @@
-"""The order of effects: what may leave before the disk has it, and what may not."""
+"""The driver with a real core, and its scheduler, batch delay and ticker."""
 
 import asyncio
+from asyncio import Future
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, suppress
+from contextvars import ContextVar
+from typing import Any
 
 import pytest
 
@@ -9,6 +14,7 @@ from kvorum.mvcc.commands import UNSTAMPED, Stamp, decode_batch, encode_batch
 from kvorum.mvcc.format_level import NEWEST_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.applier import APPLY_SLICE_S
+from kvorum.node.driver import QUIET_ITERATIONS, WAIT_S_MAX, BatchDelay, Callback, Scheduler, Ticker
 from kvorum.node.options import NodeOptions
 from kvorum.raft.core import COMMITTED_MAX
 from kvorum.raft.messages import (
@@ -22,10 +28,13 @@ from kvorum.raft.messages import (
     VoteResponse,
 )
 from kvorum.raft.types import ORIGIN, HardState, Index, Role, Term, Ticket
+from tests.support.virtual_time import in_virtual_time
+from tests.unit.node.driver_bench import DriverBench, append_from
 from tests.unit.node.fakes import (
     OTHER,
     SELF,
     THIRD,
+    FakeClock,
     batch,
     eid,
     entry,
@@ -33,7 +42,8 @@ from tests.unit.node.fakes import (
     put_command,
     settle,
 )
-from tests.unit.node.loop.driver_bench import DriverBench, append_from
+
+# --- Driver ---------------------------------------------------------------------------
 
 
 def propose(data: bytes, ticket: int = 7) -> Propose:
@@ -150,7 +160,7 @@ async def test_a_committed_entry_is_applied_although_the_disk_hangs() -> None:
         assert bench.machine.applied_index == 1
 
 
-async def test_a_heartbeat_is_answered_while_the_disk_is_busy() -> None:
+async def test_a_heartbeat_is_acknowledged_while_the_disk_is_busy() -> None:
     async with DriverBench() as bench:
         await bench.follow()
         await bench.deliver(append_from(OTHER, entry(1, 1), term=1))
@@ -194,7 +204,7 @@ async def test_an_entry_that_cannot_be_applied_ends_the_node() -> None:
             await bench.task
 
 
-async def test_stopping_leaves_nobody_waiting() -> None:
+async def test_stopping_fails_all_pending_requests() -> None:
     async with DriverBench() as bench:
         await bench.lead()
         sent = await bench.put("a")
@@ -437,7 +447,7 @@ async def test_replay_yields_to_other_work() -> None:
     assert any(0 < applied < count for applied in seen)
 
 
-async def test_slow_entries_are_applied_over_several_turns(
+async def test_slow_entries_are_applied_over_several_steps(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """Heartbeats and messages come in between, however many entries are decided at once."""
@@ -460,7 +470,7 @@ async def test_slow_entries_are_applied_over_several_turns(
     assert sorted(set(scheduler) - {0}) == [2, 4, 6, 8, 9]
 
 
-async def test_who_was_just_deposed_raises_no_level() -> None:
+async def test_a_deposed_leader_proposes_no_format_upgrade() -> None:
     """Nobody takes such a proposal: it would break the connection to the new leader."""
     async with DriverBench() as bench:
         await bench.lead()
@@ -474,7 +484,7 @@ async def test_who_was_just_deposed_raises_no_level() -> None:
 # --- rest ------------------------------------------------------------------------------
 
 
-async def test_time_passes_in_longer_steps_while_nobody_waits() -> None:
+async def test_an_idle_driver_sleeps_longer() -> None:
     """A leader wakes up for its heartbeats, and at once if a follower has to hear of a commit."""
     async with DriverBench() as bench:
         await bench.lead()
@@ -495,3 +505,361 @@ async def test_a_follower_wakes_up_for_its_election_timeout() -> None:
         assert bench.scheduler.idle_ticks == bench.options.heartbeat_ticks
         await bench.tick(bench.options.election_ticks_max - 2)
         assert bench.scheduler.idle_ticks == 2
+
+
+# --- Scheduler ------------------------------------------------------------------------
+
+WHERE: ContextVar[str] = ContextVar("WHERE", default="outside")
+LONG_S = 3600.0
+
+
+@asynccontextmanager
+async def running(
+    scheduler: Scheduler, turn: Callback, tick_s: float = LONG_S
+) -> AsyncIterator[None]:
+    task = asyncio.create_task(scheduler.run(turn, tick_s))
+    await settle()
+    yield
+    task.cancel()
+    with suppress(asyncio.CancelledError):
+        await task
+
+
+class Counted:
+    """Counts the turns by the context that they run in."""
+
+    def __init__(self) -> None:
+        self.scheduler = Scheduler()
+        self.taken: list[str] = []
+
+    def __call__(self) -> None:
+        self.taken.append(WHERE.get())
+
+
+async def test_several_wake_ups_cause_one_step() -> None:
+    kit = Counted()
+    async with running(kit.scheduler, kit):
+        kit.scheduler.wake()
+        kit.scheduler.wake()
+        assert kit.taken == []
+        await settle()
+        assert len(kit.taken) == 1
+        kit.scheduler.wake()
+        await settle()
+        assert len(kit.taken) == 2
+
+
+async def test_an_immediate_step_replaces_the_scheduled_one() -> None:
+    kit = Counted()
+    async with running(kit.scheduler, kit):
+        kit.scheduler.wake()
+        kit.scheduler.step_now()
+        await settle()
+        assert len(kit.taken) == 1
+
+
+async def test_a_wake_up_during_a_step_causes_another() -> None:
+    scheduler, taken = Scheduler(), list[int]()
+
+    def turn() -> None:
+        taken.append(len(taken))
+        if len(taken) < 3:
+            scheduler.wake()
+
+    async with running(scheduler, turn):
+        scheduler.step_now()
+        assert taken == [0]
+        await settle()
+        assert taken == [0, 1, 2]
+
+
+async def test_the_timer_causes_steps() -> None:
+    scheduler, third = Scheduler(), asyncio.Event()
+    taken: list[int] = []
+
+    def turn() -> None:
+        taken.append(len(taken))
+        if len(taken) == 3:
+            third.set()
+
+    async with asyncio.timeout(5), running(scheduler, turn, tick_s=0.001):
+        await third.wait()
+
+
+@in_virtual_time
+async def test_an_idle_scheduler_sleeps_until_woken() -> None:
+    scheduler, taken = Scheduler(), list[int]()
+    events = [asyncio.Event() for _ in range(4)]
+
+    def turn() -> None:
+        taken.append(len(taken))
+        scheduler.idle_ticks = 1 if len(taken) in {2, 3} else 1_000_000
+        events[taken[-1]].set()
+
+    async with asyncio.timeout(5), running(scheduler, turn, tick_s=0.001):
+        await events[0].wait()
+        await asyncio.sleep(0.02)
+        assert taken == [0], "it rests, and nobody asked"
+        scheduler.wake()
+        await events[3].wait()
+        await asyncio.sleep(0.02)
+        assert taken == [0, 1, 2, 3]
+
+
+async def test_a_wake_up_before_the_start_is_not_lost() -> None:
+    kit = Counted()
+    kit.scheduler.wake()
+    async with running(kit.scheduler, kit):
+        assert len(kit.taken) == 1
+
+
+async def test_no_step_runs_after_cancellation() -> None:
+    kit = Counted()
+    async with running(kit.scheduler, kit, tick_s=0.001):
+        before = len(kit.taken)
+        kit.scheduler.wake()
+    kit.scheduler.step_now()
+    kit.scheduler.wake()
+    await settle()
+    assert len(kit.taken) == before
+
+
+async def test_an_exception_in_a_step_ends_the_scheduler() -> None:
+    scheduler, taken = Scheduler(), list[int]()
+
+    def fail() -> None:
+        taken.append(1)
+        raise OSError("no space left on device")
+
+    task = asyncio.create_task(scheduler.run(fail, LONG_S))
+    await settle()
+    scheduler.wake()
+    with pytest.raises(OSError, match="no space left"):
+        await task
+    scheduler.step_now()
+    assert taken == [1]
+
+
+async def test_steps_run_in_the_drivers_context() -> None:
+    """Traces and simulated processes are found by context."""
+    kit = Counted()
+    WHERE.set("driver")
+    async with running(kit.scheduler, kit):
+        WHERE.set("request")
+        kit.scheduler.wake()
+        await settle()
+    assert kit.taken == ["driver"]
+
+
+async def test_writes_cause_no_step_while_a_batch_is_in_flight() -> None:
+    kit = Counted()
+    async with running(kit.scheduler, kit):
+        kit.scheduler.is_batch_in_flight = True
+        kit.scheduler.wake_for_writes()
+        await settle()
+        assert kit.taken == []
+        kit.scheduler.wake()
+        await settle()
+        assert len(kit.taken) == 1
+
+
+async def test_a_leaders_writes_wait_for_the_end_of_a_save() -> None:
+    async with DriverBench() as bench:
+        await bench.lead()
+        _ = await bench.put("a")
+        assert bench.scheduler.is_batch_in_flight
+        waiting = await bench.put("b", b"2")
+        assert len(bench.log.writes) == 1
+        await bench.saved()
+        assert len(bench.log.writes) == 2
+        await bench.saved()
+        await bench.acknowledge(OTHER, 3)
+        assert waiting.done()
+
+
+async def test_a_followers_writes_wait_for_the_leaders_receipt() -> None:
+    async with DriverBench() as bench:
+        await bench.follow()
+        _ = await bench.put("a")
+        assert bench.scheduler.is_batch_in_flight
+
+
+async def test_messages_are_sent_before_the_save_starts() -> None:
+    async with DriverBench() as bench:
+        await bench.lead()
+        assert not bench.scheduler.is_batch_in_flight
+        sent_before, append = list[int](), bench.log.append
+
+        def recorded(*batch: Any) -> "Future[None]":
+            sent_before.append(len(bench.sent(AppendEntries)))
+            return append(*batch)
+
+        bench.log.append = recorded  # type: ignore[method-assign, assignment]
+        waiting = bench.service.put("a", b"k", b"1")
+        await asyncio.sleep(0)
+        assert sent_before == [1]
+        await bench.saved()
+        await bench.acknowledge(OTHER, 2)
+        assert waiting.done()
+
+
+async def test_a_save_is_reported_to_the_core_when_it_completes() -> None:
+    async with DriverBench() as bench:
+        await bench.lead()
+        waiting = bench.service.put("a", b"k", b"1")
+        await asyncio.sleep(0)
+        bench.scheduler.step_now()
+        assert bench.core.state.log.stable == 1
+        await bench.saved()
+        assert bench.core.state.log.stable == 2
+        await bench.acknowledge(OTHER, 2)
+        assert waiting.done()
+
+
+# --- Batch delay ----------------------------------------------------------------------
+
+
+async def test_a_lone_client_is_not_delayed() -> None:
+    kit = Counted()
+    batch_delay = BatchDelay(kit.scheduler)
+    async with running(kit.scheduler, kit):
+        for _ in range(3):
+            batch_delay.on_responses(1)
+            batch_delay.on_write()
+            assert not batch_delay.is_active
+            await asyncio.sleep(0)
+        assert len(kit.taken) == 3
+
+
+@in_virtual_time
+async def test_returning_clients_share_a_step() -> None:
+    kit = Counted()
+    batch_delay = BatchDelay(kit.scheduler)
+    async with running(kit.scheduler, kit):
+        batch_delay.on_responses(3)
+        for left in (2, 1, 0):
+            await settle(QUIET_ITERATIONS - 2)
+            assert kit.taken == []
+            batch_delay.on_write()
+            assert batch_delay.is_active == bool(left)
+        await settle(2)
+        assert len(kit.taken) == 1
+        await settle(2 * QUIET_ITERATIONS)
+        assert len(kit.taken) == 1
+
+
+@in_virtual_time
+async def test_missing_clients_delay_one_batch_briefly() -> None:
+    kit = Counted()
+    batch_delay = BatchDelay(kit.scheduler)
+    async with running(kit.scheduler, kit):
+        batch_delay.on_responses(1000)
+        batch_delay.on_write()
+        await settle(QUIET_ITERATIONS + 2)
+        assert len(kit.taken) == 1
+        assert not batch_delay.is_active
+        batch_delay.on_write()
+        await settle(2)
+        assert len(kit.taken) == 2
+
+
+async def test_a_trickle_of_writes_cannot_extend_the_delay() -> None:
+    kit = Counted()
+    batch_delay = BatchDelay(kit.scheduler)
+    async with running(kit.scheduler, kit):
+        batch_delay.on_responses(1_000_000)
+        before_s = kit.scheduler.now_s()
+        while not kit.taken:
+            batch_delay.on_write()
+            await asyncio.sleep(0)
+        assert kit.scheduler.now_s() - before_s >= WAIT_S_MAX
+
+
+async def test_no_delay_while_a_batch_is_in_flight() -> None:
+    kit = Counted()
+    batch_delay = BatchDelay(kit.scheduler)
+    async with running(kit.scheduler, kit):
+        kit.scheduler.is_batch_in_flight = True
+        batch_delay.on_responses(5)
+        batch_delay.on_write()
+        assert not batch_delay.is_active
+        await settle(2 * QUIET_ITERATIONS)
+        assert kit.taken == []
+
+
+@in_virtual_time
+async def test_two_returning_clients_share_an_entry() -> None:
+    async with DriverBench() as bench:
+        await bench.lead()
+        first, second = await bench.put("a"), await bench.put("b")
+        for index in (2, 3):
+            await bench.saved()
+            await bench.acknowledge(OTHER, index)
+        assert first.done()
+        assert second.done()
+        written = len(bench.log.writes)
+        third = bench.service.put("c", b"k", b"1")
+        await asyncio.sleep(0)
+        await bench.turn()  # of others: it takes nothing along that waits for company
+        assert len(bench.log.writes) == written
+        fourth = bench.service.put("d", b"k", b"1")
+        await settle()
+        assert len(bench.log.writes) == written + 1
+        await bench.saved()
+        await bench.acknowledge(OTHER, 4)
+        assert third.done()
+        assert fourth.done()
+
+
+# --- Ticker ---------------------------------------------------------------------------
+
+TICK_S = 0.125  # exact in binary, so that sums of it are
+
+
+def test_no_tick_is_due_early() -> None:
+    clock = FakeClock()
+    ticker = Ticker(clock, TICK_S, 10)
+    assert ticker.take_due() == 0
+    clock.advance(TICK_S * 0.9)
+    assert ticker.take_due() == 0
+    clock.advance(TICK_S * 0.1)
+    assert ticker.take_due() == 1
+    assert ticker.take_due() == 0
+
+
+def test_lateness_does_not_add_up() -> None:
+    clock = FakeClock()
+    ticker = Ticker(clock, TICK_S, 10)
+    total = 0
+    for _ in range(100):
+        clock.advance(TICK_S * 1.5)
+        total += ticker.take_due()
+    assert total == 150
+
+
+def test_ticks_missed_in_a_short_pause_are_made_up() -> None:
+    clock = FakeClock()
+    ticker = Ticker(clock, TICK_S, 10)
+    clock.advance(TICK_S * 7)
+    assert ticker.take_due() == 7
+
+
+def test_a_long_pause_is_worth_no_more_than_the_cap_and_is_then_forgotten() -> None:
+    clock = FakeClock()
+    ticker = Ticker(clock, TICK_S, 10)
+    clock.advance(TICK_S * 1000)
+    assert ticker.take_due() == 10
+    assert ticker.take_due() == 0
+    clock.advance(TICK_S)
+    assert ticker.take_due() == 1
+
+
+def test_a_planned_sleep_does_not_count_as_lateness() -> None:
+    clock = FakeClock()
+    ticker = Ticker(clock, TICK_S, 10)
+    clock.advance(TICK_S * 3)
+    assert ticker.take_due(idle_ticks=3) == 3
+    assert ticker.late_s == 0
+    clock.advance(TICK_S * 5)
+    assert ticker.take_due(idle_ticks=3) == 5
+    assert ticker.late_s == TICK_S * 2

@@ -1,10 +1,13 @@
-"""Tables of what is traced: bounded in number and age, and right about what replaced what."""
+"""Trace spans of requests, log entries and replication."""
 
 import asyncio
 from asyncio import Future
 
 import pytest
 
+from kvorum.mvcc.state_machine import StateMachine
+from kvorum.node.applier import Applier
+from kvorum.node.log_time import LogTime
 from kvorum.node.tracing import (
     AGE_NS_MAX,
     NOTES_MAX,
@@ -19,15 +22,19 @@ from kvorum.raft.messages import AppendEntries, AppendResponse, Propose
 from kvorum.raft.types import Entry, EntryId, EntryKind, Index, NodeId, Term, Ticket
 from kvorum.telemetry.spans import LINKS_MAX, Subject, TraceNote
 from tests.support.recorded_spans import Recorded, RecordedSpans
+from tests.unit.node.driver_bench import DriverBench, append_from
+from tests.unit.node.fakes import OTHER, Bench, batch, entry, node_context
 
-SELF, PEER, OTHER = NodeId("a:1"), NodeId("b:1"), NodeId("c:1")
+# --- Span tables ----------------------------------------------------------------------
+
+SELF, PEER, OTHER_PEER = NodeId("a:1"), NodeId("b:1"), NodeId("c:1")
 
 
 def eid(term: int, index: int) -> EntryId:
     return EntryId(Term(term), Index(index))
 
 
-def entry(term: int, index: int) -> Entry:
+def traced_entry(term: int, index: int) -> Entry:
     return Entry(Term(term), Index(index), EntryKind.COMMANDS, b"data")
 
 
@@ -77,14 +84,14 @@ def test_an_append_ends_once_it_is_committed_and_durable(first: str) -> None:
         if step == "commit":
             bench.entries.committed(Index(3), bench.now_ns)
         else:
-            bench.sync(entry(1, 3))
+            bench.sync(traced_entry(1, 3))
     assert (span.end_ns, span.error) == (2, "")
 
 
 def test_a_failed_sync_is_told() -> None:
     bench = EntryBench()
     span = bench.lead(1, 3)
-    bench.sync(entry(1, 3), error="OSError")
+    bench.sync(traced_entry(1, 3), error="OSError")
     bench.entries.committed(Index(3), 1)
     assert bench.spans.one("kvorum.fsync").error == "OSError"
     assert span.end_ns is None
@@ -93,11 +100,11 @@ def test_a_failed_sync_is_told() -> None:
 def test_an_entry_of_another_term_is_not_the_one() -> None:
     bench = EntryBench()
     bench.lead(2, 3)
-    bench.sync(entry(1, 3))
-    bench.entries.sent(append(entry(1, 3)), 0)
+    bench.sync(traced_entry(1, 3))
+    bench.entries.sent(append(traced_entry(1, 3)), 0)
     assert not bench.spans.named("kvorum.fsync")
     assert not bench.spans.named("kvorum.replicate")
-    bench.entries.applied(entry(3, 3), 0, 0)
+    bench.entries.applied(traced_entry(3, 3), 0, 0)
     assert not bench.spans.named("kvorum.apply")
     assert bench.spans.one("kvorum.append").error == "abandoned"
 
@@ -119,10 +126,10 @@ def test_an_entry_is_sent_once_however_often_it_is_repeated() -> None:
     bench = EntryBench()
     bench.lead(1, 3)
     for _ in range(3):
-        bench.entries.sent(append(entry(1, 3)), 0)
-    bench.entries.sent(append(entry(1, 3), to=OTHER), 0)
+        bench.entries.sent(append(traced_entry(1, 3)), 0)
+    bench.entries.sent(append(traced_entry(1, 3), to=OTHER_PEER), 0)
     found = bench.spans.named("kvorum.replicate")
-    assert [span.attributes["kvorum.peer"] for span in found] == [PEER, OTHER]
+    assert [span.attributes["kvorum.peer"] for span in found] == [PEER, OTHER_PEER]
     assert bench.replication.context(PEER, eid(1, 3)) == found[0].context
 
 
@@ -130,7 +137,7 @@ def test_an_acknowledgement_ends_all_that_it_covers() -> None:
     bench = EntryBench()
     for index in (3, 4, 5):
         bench.lead(1, index)
-    bench.entries.sent(append(entry(1, 3), entry(1, 4), entry(1, 5)), 0)
+    bench.entries.sent(append(traced_entry(1, 3), traced_entry(1, 4), traced_entry(1, 5)), 0)
     bench.replication.acknowledged(accepted(1, 4), 7)
     assert [span.end_ns for span in bench.spans.named("kvorum.replicate")] == [7, 7, None]
     assert bench.replication.context(PEER, eid(1, 3)) is None
@@ -139,9 +146,9 @@ def test_an_acknowledgement_ends_all_that_it_covers() -> None:
 def test_what_a_peer_acknowledged_to_an_earlier_leader_says_nothing() -> None:
     bench = EntryBench()
     bench.lead(2, 3)
-    bench.entries.sent(append(entry(2, 3)), 0)
+    bench.entries.sent(append(traced_entry(2, 3)), 0)
     bench.replication.acknowledged(accepted(1, 9), 7)
-    bench.replication.acknowledged(accepted(2, 9, OTHER), 7)
+    bench.replication.acknowledged(accepted(2, 9, OTHER_PEER), 7)
     assert bench.spans.one("kvorum.replicate").end_ns is None
 
 
@@ -172,8 +179,8 @@ def test_an_entry_applied_before_it_is_durable_still_ends() -> None:
     """A majority of others may decide it first."""
     bench = EntryBench()
     bench.follow(1, 3)
-    syncs = bench.entries.saving([entry(1, 3)], 1)
-    bench.entries.applied(entry(1, 3), 2, 3)
+    syncs = bench.entries.saving([traced_entry(1, 3)], 1)
+    bench.entries.applied(traced_entry(1, 3), 2, 3)
     bench.entries.saved(syncs, 4)
     bench.entries.acknowledged(accepted(1, 3), 5)
     assert bench.spans.one("kvorum.fsync").end_ns == 4
@@ -188,7 +195,7 @@ def test_a_sync_ends_before_the_acknowledgement_that_it_allows() -> None:
     """Although the event loop tells of its end only later."""
     bench = EntryBench()
     bench.follow(1, 3)
-    saving = bench.entries.saving([entry(1, 3)], 1)
+    saving = bench.entries.saving([traced_entry(1, 3)], 1)
     bench.entries.acknowledged(accepted(1, 3), 4)
     bench.entries.saved(saving, 6)
     assert bench.spans.one("kvorum.fsync").end_ns == 4
@@ -201,10 +208,10 @@ def test_an_entry_applied_before_its_sync_begins_has_one(is_led: bool) -> None:
     bench = EntryBench()
     (bench.lead if is_led else bench.follow)(1, 3)
     bench.entries.committed(Index(3), 1)
-    bench.entries.applied(entry(1, 3), 2, 3)
+    bench.entries.applied(traced_entry(1, 3), 2, 3)
     assert not bench.entries.is_idle
     bench.now_ns = 4
-    bench.sync(entry(1, 3))
+    bench.sync(traced_entry(1, 3))
     bench.entries.acknowledged(accepted(1, 3), 5)
     assert bench.spans.one("kvorum.fsync").end_ns == 4
     assert not bench.spans.open
@@ -228,10 +235,10 @@ def test_no_more_than_so_many_entries() -> None:
     bench = EntryBench()
     for index in range(OPEN_MAX):
         bench.lead(1, index + 1)
-    bench.entries.sent(append(*(entry(1, index + 1) for index in range(OPEN_MAX))), 0)
+    bench.entries.sent(append(*(traced_entry(1, index + 1) for index in range(OPEN_MAX))), 0)
     made = len(bench.spans.made)
     assert bench.entries.lead(eid(1, OPEN_MAX + 1), [bench.spans.context(1)], 0, {}) is None
-    bench.entries.sent(append(entry(1, 1), to=OTHER), 0)
+    bench.entries.sent(append(traced_entry(1, 1), to=OTHER_PEER), 0)
     bench.follow(1, OPEN_MAX + 2)
     assert len(bench.spans.made) == made
 
@@ -239,7 +246,7 @@ def test_no_more_than_so_many_entries() -> None:
 def test_nothing_is_kept_for_ever() -> None:
     bench = EntryBench()
     bench.lead(1, 3)
-    bench.entries.sent(append(entry(1, 3)), 0)
+    bench.entries.sent(append(traced_entry(1, 3)), 0)
     bench.follow(1, 4)
     bench.now_ns = AGE_NS_MAX
     bench.follow(1, 5)
@@ -305,7 +312,7 @@ def test_questions_of_followers_are_bounded_and_forgotten() -> None:
     assert len(spans.made) == OPEN_MAX
     confirms.answered(PEER, Ticket(0), Index(3), 5)
     confirms.answered(PEER, Ticket(1), None, 5)
-    confirms.answered(OTHER, Ticket(2), Index(3), 5)
+    confirms.answered(OTHER_PEER, Ticket(2), Index(3), 5)
     assert [span.error for span in spans.made[:3]] == ["", "not_leader", ""]
     assert [span.end_ns for span in spans.made[:3]] == [5, 5, None]
     confirms.expire(AGE_NS_MAX + 1)
@@ -362,3 +369,61 @@ async def test_a_frame_has_a_limited_number_of_notes() -> None:
         )
     assert len(tracing.outgoing(PEER, proposals)) == NOTES_MAX
     assert len(tracing.outgoing(PEER, proposals[:1])) == LINKS_MAX
+
+
+# --- The applier and the driver -------------------------------------------------------
+
+
+class ApplierBench(Bench):
+    def __init__(self) -> None:
+        super().__init__()
+        self.spans = RecordedSpans()
+        self.tracing = NodeTracing(self.spans, str)
+        self.machine = StateMachine()
+        log_time = LogTime(self.clock, lambda: False)
+        context = node_context(machine=self.machine, tracing=self.tracing)
+        self.applier = Applier(context, self.proposals, log_time)
+
+    def follow(self, index: int) -> None:
+        place = EntryId(Term(1), Index(index))
+        self.tracing.entries.follow(place, self.spans.context(index), 0)
+
+
+def test_entries_are_applied_whether_they_are_traced_or_not() -> None:
+    bench = ApplierBench()
+    bench.applier.apply([entry(1, 1, batch("a"))])
+    bench.follow(3)
+    bench.applier.apply([entry(1, 2, batch("b")), entry(1, 3, batch("c"))])
+    assert bench.machine.applied_index == 3
+    assert bench.machine.outcome("c") is not None
+    apply = bench.spans.one("kvorum.apply")
+    assert (apply.attributes["kvorum.index"], apply.end_ns) == (3, 0)
+    bench.follow(2)
+    assert len(bench.spans.named("kvorum.follow")) == 1, "applied long ago"
+
+
+def test_a_snapshot_ends_what_it_took_the_place_of() -> None:
+    bench, source = ApplierBench(), StateMachine()
+    for index in (1, 2):
+        source.apply(index, batch(f"r{index}"))
+    bench.follow(1)
+    bench.follow(3)
+    bench.applier.replace_state(source)
+    assert bench.applier.applied == 2
+    first, second = bench.spans.named("kvorum.follow")
+    assert (first.error, second.end_ns) == ("abandoned", None)
+
+
+async def test_a_failed_sync_ends_its_span_with_the_error() -> None:
+    spans = RecordedSpans()
+    tracing = NodeTracing(spans, str)
+    async with DriverBench(tracing=tracing) as bench:
+        await bench.follow()
+        tracing.entries.follow(EntryId(Term(1), Index(1)), spans.context(1), 0)
+        await bench.deliver(append_from(OTHER, entry(1, 1, batch("a")), term=1))
+        spans.time_ns = 5
+        bench.log.fail(OSError("disk"))
+        with pytest.raises(OSError, match="disk"):
+            await bench.task
+    sync = spans.one("kvorum.fsync")
+    assert (sync.start_ns, sync.end_ns, sync.error) == (0, 5, "OSError")

@@ -1,14 +1,23 @@
-"""Linearizable reads: whose answer counts for whom, and for how long anyone waits."""
+"""Linearizable reads: batching, tickets, limits and timeouts."""
 
 from asyncio import Future, get_running_loop
 
 import pytest
 
 from kvorum.errors import NoLeader, Overloaded, Rejected
-from kvorum.node.linearizable import PENDING_WEIGHT_FACTOR, SERVED_WEIGHT_MAX
+from kvorum.node.linearizable import (
+    ENOUGH,
+    PENDING_WEIGHT_FACTOR,
+    SERVED_WEIGHT_MAX,
+    SKIPPED_MAX,
+    WAIT_S,
+    ReadBatchDelay,
+)
 from kvorum.raft.messages import ReadState
 from kvorum.raft.types import Index, Ticket
-from tests.unit.node.fakes import OTHER, Bench, options
+from tests.unit.node.fakes import OTHER, Bench, FakeTimers, options
+
+# --- Reads ----------------------------------------------------------------------------
 
 
 class Read:
@@ -57,7 +66,7 @@ async def answered_readers(bench: Bench, count: int) -> None:
     bench.wakes = 0
 
 
-async def test_the_next_batch_waits_until_those_who_were_answered_are_back() -> None:
+async def test_the_next_batch_waits_for_returning_clients() -> None:
     """Instead of setting out with the first of them."""
     bench = Bench()
     await answered_readers(bench, 3)
@@ -70,7 +79,7 @@ async def test_the_next_batch_waits_until_those_who_were_answered_are_back() -> 
     assert ask(bench)
 
 
-async def test_but_not_for_long() -> None:
+async def test_the_wait_for_returning_clients_times_out() -> None:
     bench = Bench()
     await answered_readers(bench, 3)
     submit(bench)
@@ -79,7 +88,7 @@ async def test_but_not_for_long() -> None:
     assert ask(bench)
 
 
-async def test_reads_that_came_during_a_round_wait_for_those_that_it_answered() -> None:
+async def test_reads_queued_during_a_round_wait_for_its_clients() -> None:
     bench = Bench()
     first = [submit(bench) for _ in range(2)]
     ticket = ask(bench)
@@ -95,7 +104,7 @@ async def test_reads_that_came_during_a_round_wait_for_those_that_it_answered() 
     assert ask(bench)
 
 
-async def test_a_round_that_ends_before_its_index_is_applied_keeps_nobody_waiting() -> None:
+async def test_an_unapplied_round_does_not_delay_the_next() -> None:
     bench = Bench()
     submit(bench)
     ticket = ask(bench)
@@ -152,7 +161,7 @@ async def test_a_read_that_arrives_while_a_batch_asks_waits_for_the_next_round()
     assert second.served == 1
 
 
-async def test_reads_that_come_while_a_batch_asks_take_no_turn_of_the_driver() -> None:
+async def test_reads_do_not_wake_the_driver_during_a_round() -> None:
     bench = Bench()
     submit(bench)
     ask(bench)
@@ -194,7 +203,7 @@ async def test_the_next_batch_asks_while_a_confirmed_one_waits_to_be_applied() -
     assert (first.served, second.served) == (1, 1)
 
 
-async def test_costly_reads_are_served_over_several_turns_in_order() -> None:
+async def test_costly_reads_are_served_over_several_steps_in_order() -> None:
     bench = Bench(options(pending_reads_max=2000))
     reads = [submit(bench, SERVED_WEIGHT_MAX // 2) for _ in range(5)]
     answer(bench, ask(bench), 1)
@@ -209,7 +218,7 @@ async def test_costly_reads_are_served_over_several_turns_in_order() -> None:
     assert turns == [([1, 1, 0, 0, 0], 0), ([1, 1, 1, 1, 0], 0), ([1, 1, 1, 1, 1], 1)]
 
 
-async def test_whoever_is_not_served_yet_is_told_when_the_node_stops() -> None:
+async def test_confirmed_but_unserved_reads_fail_on_close() -> None:
     bench = Bench(options(pending_reads_max=2000))
     reads = [submit(bench, SERVED_WEIGHT_MAX) for _ in range(2)]
     answer(bench, ask(bench), 1)
@@ -235,7 +244,7 @@ async def test_what_waits_is_bounded_by_what_it_costs_too() -> None:
         submit(bench)
 
 
-async def test_nothing_is_asked_for_nobody_or_of_nobody() -> None:
+async def test_no_request_without_reads_or_without_a_leader() -> None:
     bench = Bench()
     assert bench.reads.take_ticket() is None
     submit(bench)
@@ -248,7 +257,7 @@ async def test_nothing_is_asked_for_nobody_or_of_nobody() -> None:
 # --- attempts ----------------------------------------------------------------------------
 
 
-async def test_an_attempt_without_answer_is_repeated_under_a_fresh_ticket() -> None:
+async def test_an_attempt_without_response_is_repeated_under_a_fresh_ticket() -> None:
     bench = Bench()
     read = submit(bench)
     lost = ask(bench)
@@ -262,7 +271,7 @@ async def test_an_attempt_without_answer_is_repeated_under_a_fresh_ticket() -> N
     assert read.served == 1
 
 
-async def test_a_refused_attempt_is_repeated_under_a_fresh_ticket() -> None:
+async def test_a_rejected_attempt_is_repeated_under_a_fresh_ticket() -> None:
     bench = Bench()
     read = submit(bench)
     refused = ask(bench)
@@ -273,7 +282,7 @@ async def test_a_refused_attempt_is_repeated_under_a_fresh_ticket() -> None:
     assert ask(bench) != refused
 
 
-async def test_the_answer_to_one_batch_never_serves_a_later_one() -> None:
+async def test_the_response_to_one_batch_never_serves_a_later_one() -> None:
     bench = Bench()
     submit(bench)
     ticket = ask(bench)
@@ -289,7 +298,7 @@ async def test_the_answer_to_one_batch_never_serves_a_later_one() -> None:
 # --- bounds and patience -----------------------------------------------------------------
 
 
-async def test_without_a_leader_a_read_is_refused_at_once() -> None:
+async def test_without_a_leader_a_read_is_rejected_at_once() -> None:
     bench = Bench()
     bench.pass_grace()
     with pytest.raises(NoLeader):
@@ -297,7 +306,7 @@ async def test_without_a_leader_a_read_is_refused_at_once() -> None:
     assert bench.reads.pending == 0
 
 
-async def test_too_many_reads_are_refused_until_one_is_answered() -> None:
+async def test_too_many_reads_are_rejected_until_one_completes() -> None:
     bench = Bench(options(pending_reads_max=2))
     submit(bench)
     ticket = ask(bench)
@@ -310,7 +319,7 @@ async def test_too_many_reads_are_refused_until_one_is_answered() -> None:
     assert bench.reads.pending == 2
 
 
-async def test_a_read_that_waited_too_long_is_refused_wherever_it_stands() -> None:
+async def test_a_read_that_waited_too_long_is_rejected_wherever_it_stands() -> None:
     bench = Bench()
     confirmed = submit(bench)
     answer(bench, ask(bench), 99)  # never applied
@@ -353,7 +362,7 @@ async def test_a_younger_batch_outlives_an_older_one() -> None:
     assert young.served == 1
 
 
-async def test_an_answer_after_the_end_of_patience_serves_nobody() -> None:
+async def test_a_response_after_the_timeout_is_ignored() -> None:
     bench = Bench()
     read = submit(bench)
     ticket = ask(bench)
@@ -378,7 +387,7 @@ async def test_a_client_that_went_away_is_not_served_and_frees_its_place() -> No
     assert bench.reads.pending == 0
 
 
-async def test_close_leaves_nobody_waiting() -> None:
+async def test_close_fails_all_pending_requests() -> None:
     bench = Bench()
     confirmed = submit(bench)
     answer(bench, ask(bench), 99)
@@ -392,7 +401,7 @@ async def test_close_leaves_nobody_waiting() -> None:
     assert bench.reads.pending == 0
 
 
-async def test_after_close_nobody_begins_to_wait() -> None:
+async def test_new_requests_are_rejected_after_close() -> None:
     """The front end may outlive the driver; there is nobody left to answer."""
     bench = Bench()
     bench.reads.close()
@@ -425,7 +434,7 @@ async def test_the_time_until_leadership_is_proved_is_counted_from_the_first_att
     assert counted(bench, f"{duration}_sum") == pytest.approx(retried_s + 0.5), "anew"
 
 
-async def test_refused_reads_are_counted_by_reason() -> None:
+async def test_rejected_reads_are_counted_by_reason() -> None:
     bench = Bench(options(pending_reads_max=2))
     reads = [submit(bench) for _ in range(2)]
     with pytest.raises(Overloaded):
@@ -446,3 +455,110 @@ async def test_refused_reads_are_counted_by_reason() -> None:
         submit(bench, heavy)
     assert counted(bench, failed, reason="overloaded") == 2
     assert all(isinstance(read.waiter.exception(), NoLeader) for read in reads)
+
+
+# --- Batch delay ----------------------------------------------------------------------
+
+
+class Kit:
+    def __init__(self) -> None:
+        self.timers = FakeTimers()
+        self.wakes = 0
+        self.batch_delay = ReadBatchDelay(self.timers.later, self._wake)
+
+    def _wake(self) -> None:
+        self.wakes += 1
+
+    def wait_in_vain(self) -> None:
+        self.batch_delay.on_responses(16, 0)
+        self.timers.run_out()
+
+
+def test_a_lone_client_never_waits() -> None:
+    kit = Kit()
+    kit.batch_delay.on_responses(1, 0)
+    assert kit.batch_delay.on_read(1)
+    assert kit.timers.running == []
+
+
+def test_a_round_waits_for_most_returning_clients() -> None:
+    kit = Kit()
+    kit.batch_delay.on_responses(16, 0)
+    assert [timer.delay_s for timer in kit.timers.running] == [WAIT_S]
+    assert [n for n in range(1, 15) if kit.batch_delay.on_read(n)] == [14]
+    assert kit.timers.running == []
+    assert kit.wakes == 0
+
+
+def test_already_queued_reads_add_to_the_expected_count() -> None:
+    """Else two groups of clients would take turns, each with rounds of its own."""
+    kit = Kit()
+    kit.batch_delay.on_responses(8, 8)
+    assert not kit.batch_delay.is_ready(14)
+    assert kit.batch_delay.is_ready(15)
+
+
+def test_the_expected_count_is_capped() -> None:
+    kit = Kit()
+    kit.batch_delay.on_responses(1000, 0)
+    assert not kit.batch_delay.is_ready(ENOUGH - 1)
+    assert kit.batch_delay.is_ready(ENOUGH)
+
+
+def test_no_wait_if_enough_are_there() -> None:
+    kit = Kit()
+    kit.batch_delay.on_responses(10, ENOUGH)
+    assert kit.batch_delay.is_ready(ENOUGH)
+    assert kit.timers.running == []
+
+
+def test_more_responses_do_not_extend_the_delay() -> None:
+    kit = Kit()
+    kit.batch_delay.on_responses(16, 0)
+    kit.batch_delay.on_responses(16, 3)
+    assert len(kit.timers.running) == 1
+    assert kit.batch_delay.is_ready(14)
+
+
+def test_the_wait_ends_after_a_while() -> None:
+    kit = Kit()
+    kit.wait_in_vain()
+    assert kit.wakes == 1
+    assert kit.batch_delay.is_ready(1)
+
+
+def rounds_until_one_waits(kit: Kit) -> int:
+    for rounds in range(2 * SKIPPED_MAX):
+        kit.batch_delay.on_responses(16, 0)
+        if kit.timers.running:
+            return rounds
+        assert kit.batch_delay.is_ready(1)
+    raise AssertionError("none waits any more")
+
+
+def test_after_a_wait_in_vain_rounds_do_not_wait() -> None:
+    """Ever more of them, as long as it is in vain each time."""
+    kit, skipped = Kit(), []
+    for _ in range(9):
+        kit.timers.run_out()
+        skipped.append(rounds_until_one_waits(kit))
+    assert skipped == [0, 2, 4, 8, 16, 32, 64, 128, SKIPPED_MAX]
+
+
+def test_the_delay_stays_on_if_half_of_the_clients_return() -> None:
+    kit = Kit()
+    kit.batch_delay.on_responses(16, 0)
+    assert not kit.batch_delay.is_ready(7)
+    kit.timers.run_out()
+    assert rounds_until_one_waits(kit) == 0
+
+
+def test_success_makes_up_for_earlier_waits() -> None:
+    kit = Kit()
+    for _ in range(3):
+        rounds_until_one_waits(kit)
+        kit.timers.run_out()
+    rounds_until_one_waits(kit)
+    assert kit.batch_delay.is_ready(14)
+    kit.wait_in_vain()
+    assert rounds_until_one_waits(kit) == 2

@@ -1,4 +1,4 @@
-"""What a transaction read, found again for its answer: within bounds, others in between."""
+"""The results of transactions, reconstructed from the history."""
 
 import asyncio
 from collections.abc import Sequence
@@ -50,7 +50,7 @@ def fill(bench: ServiceBench, prefix: str, count: int) -> None:
     apply(bench, [Put(each, each.encode(), b"1") for each in ids])
 
 
-async def test_what_too_many_revisions_came_after_is_not_looked_for(
+async def test_results_too_far_in_the_past_are_omitted(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """Each of 512 reads would pass over all of them."""
@@ -66,7 +66,7 @@ async def test_what_too_many_revisions_came_after_is_not_looked_for(
 
 
 @pytest.mark.parametrize("keys", [single_key(b"large"), prefix_range(b"l")])
-async def test_more_than_fits_into_an_answer_is_not_told(keys: KeyRange) -> None:
+async def test_oversized_results_are_omitted(keys: KeyRange) -> None:
     """A range has one key at least, however much others have read."""
     bench = ServiceBench()
     value = b'"%s"' % (b"x" * (1 << 20))
@@ -79,7 +79,7 @@ async def test_more_than_fits_into_an_answer_is_not_told(keys: KeyRange) -> None
     assert (untold.outcome, untold.results) == (told.outcome, None)
 
 
-async def test_an_answer_asked_for_again_after_many_revisions_is_the_first_one() -> None:
+async def test_a_late_retry_gets_the_original_results() -> None:
     bench = ServiceBench()
     fill(bench, "k", 10)
     ops = (Get(prefix_range(b"k"), 100), DeleteOp(b"k", b"l"), PutOp(b"a", b"1"))
@@ -124,7 +124,7 @@ async def test_a_range_is_read_behind_many_keys_that_did_not_exist_then() -> Non
     assert ([key for key, _ in first.items], first.more) == ([b"z00000"], True)
 
 
-async def test_an_answer_asked_for_again_soon_is_the_first_one() -> None:
+async def test_an_early_retry_gets_the_original_results() -> None:
     bench = ServiceBench()
     fill(bench, "k", 10)
     apply(bench, [Txn("txn", (), (PutOp(b"a", b"1"), DeleteOp(b"k", b"l")))])
@@ -137,7 +137,7 @@ async def test_an_answer_asked_for_again_soon_is_the_first_one() -> None:
     assert len(page.items) == 10
 
 
-async def test_many_reads_leave_turns_to_others_and_stay_at_their_revision() -> None:
+async def test_many_reads_yield_and_stay_at_their_revision() -> None:
     bench = ServiceBench()
     fill(bench, "k", ITEMS_PER_SLICE)
     apply(bench, [Txn("txn", (), (PutOp(b"a", b"1"),))])
@@ -155,7 +155,7 @@ async def test_many_reads_leave_turns_to_others_and_stay_at_their_revision() -> 
 
 
 @pytest.mark.parametrize("status", [Status.SUCCESS, Status.OTHERWISE])
-async def test_light_operations_meet_what_any_do(status: Status) -> None:
+async def test_light_and_general_results_agree(status: Status) -> None:
     bench = ServiceBench()
     fill(bench, "k", 4)
     apply(bench, [Txn("txn", (), (PutOp(b"a", b"1"), DeleteOp(b"k00001")))])
@@ -178,7 +178,7 @@ async def test_light_operations_meet_what_any_do(status: Status) -> None:
     assert result == await TxnReads(bench.machine).any(outcome, then, orelse)
 
 
-async def test_what_a_first_transaction_meets_is_nothing() -> None:
+async def test_the_first_transaction_sees_an_empty_store() -> None:
     bench = ServiceBench()
     ops = (PutOp(b"a", b"1"), DeleteOp(b"b"), Get(single_key(b"a"), 1))
     apply(bench, [Txn("txn", (), ops[:2])])
@@ -186,7 +186,7 @@ async def test_what_a_first_transaction_meets_is_nothing() -> None:
     assert result.results == (None, Deleted(0), RangePage(0, (), more=False))
 
 
-async def test_light_operations_are_not_looked_for_in_a_past_that_is_gone() -> None:
+async def test_light_results_are_omitted_after_compaction() -> None:
     bench = ServiceBench()
     fill(bench, "z", 10_000)
     ops = (Get(single_key(b"z00000"), 1),)

@@ -1,4 +1,4 @@
-"""Committed entries: applied in order, answered at once, never skipped."""
+"""Committed entries are applied in order, resolve their writes, and are never skipped."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Counts of keys at a past revision: right, and in steps that leave turns to others."""
+"""Key counts at past revisions, and the cache of recent read results."""
 
 import asyncio
 from collections.abc import Coroutine
@@ -9,11 +9,14 @@ import pytest
 from kvorum.errors import Compacted, FutureRevision, Overloaded
 from kvorum.mvcc import store
 from kvorum.mvcc.commands import Command, Compact, Delete, Put, Stamp, encode_batch, encode_command
-from kvorum.mvcc.types import EVERYTHING
+from kvorum.mvcc.types import EVERYTHING, Record
 from kvorum.node import linearizable
-from kvorum.node.types import KeyCount
+from kvorum.node.reads import RecentReads
+from kvorum.node.types import KeyCount, ReadResult
 from tests.unit.node.fakes import entry
 from tests.unit.node.service_bench import ServiceBench
+
+# --- Counts ---------------------------------------------------------------------------
 
 ROOMY = Stamp(1_000, 100_000, 3600, 100_000, 3600, 1 << 30, 1 << 30)
 STEPS = 20
@@ -36,7 +39,7 @@ def apply(bench: ServiceBench, *commands: Command) -> None:
 
 
 @pytest.mark.parametrize("stale", [False, True])
-async def test_a_long_count_leaves_turns_to_others(bench: ServiceBench, *, stale: bool) -> None:
+async def test_a_long_count_yields_to_the_event_loop(bench: ServiceBench, *, stale: bool) -> None:
     """What they change or compact meanwhile does not matter."""
     asked = asyncio.ensure_future(bench.service.count("r", EVERYTHING, revision=3, stale=stale))
     if not stale:
@@ -97,7 +100,7 @@ async def test_a_count_of_the_present_waits_for_no_long_one(bench: ServiceBench)
     assert (await long).count == 3
 
 
-async def test_what_cannot_be_counted_is_told(bench: ServiceBench) -> None:
+async def test_counting_an_unavailable_revision_fails(bench: ServiceBench) -> None:
     apply(bench, Compact("compact", 5))
     with pytest.raises(Compacted):
         await bench.service.count("r", EVERYTHING, revision=4, stale=True)
@@ -106,3 +109,63 @@ async def test_what_cannot_be_counted_is_told(bench: ServiceBench) -> None:
     bench.confirm_reads(bench.machine.applied_index)
     with pytest.raises(FutureRevision):
         await asked
+
+
+# --- Recent reads ---------------------------------------------------------------------
+
+
+def result(request_id: str, size_bytes: int = 1) -> ReadResult:
+    return ReadResult(request_id, Record(b"x" * size_bytes, 1, 1, 1), 1)
+
+
+def test_the_oldest_go_first_when_there_are_too_many() -> None:
+    reads = RecentReads(count_max=2)
+    for request_id in ("a", "b", "c"):
+        reads.add(result(request_id))
+    assert reads.find("a") is None
+    assert reads.find("b") == result("b")
+    assert reads.find("c") == result("c")
+
+
+def test_the_oldest_go_first_when_they_are_too_large() -> None:
+    reads = RecentReads(bytes_max=100)
+    reads.add(result("a", 60))
+    reads.add(result("b", 40))
+    assert reads.find("a") is not None
+    reads.add(result("c", 1))
+    assert reads.find("a") is None
+    assert reads.find("b") is not None
+
+
+def test_bytes_that_were_forgotten_make_room_again() -> None:
+    reads = RecentReads(bytes_max=100)
+    for number in range(50):
+        reads.add(result(str(number), 50))
+        assert reads.find(str(number)) is not None
+    assert reads.find("48") is not None
+    assert reads.find("47") is None
+
+
+def test_a_result_over_the_limit_is_not_kept_and_harms_no_later_one() -> None:
+    reads = RecentReads(bytes_max=100)
+    reads.add(result("huge", 101))
+    assert reads.find("huge") is None
+    reads.add(result("a", 100))
+    assert reads.find("a") is not None
+
+
+def test_a_repeated_request_id_keeps_its_latest_result() -> None:
+    reads = RecentReads(count_max=2)
+    first, second = result("a", 1), result("a", 2)
+    reads.add(first)
+    reads.add(second)
+    reads.add(result("b"))  # pushes the first "a" out, not the second
+    assert reads.find("a") is second
+
+
+def test_reads_of_missing_keys_count_too() -> None:
+    reads = RecentReads(count_max=10)
+    for number in range(11):
+        reads.add(ReadResult(str(number), None, 1))
+    assert reads.find("0") is None
+    assert reads.find("10") is not None
