@@ -10,12 +10,13 @@ from msgspec import Struct, to_builtins
 from msgspec.structs import asdict
 from prometheus_client.parser import text_string_to_metric_families
 
-from kvorum.cli.members import ClusterStatus, MemberStatus, status_call
+from kvorum.cli.members import ClusterStatus, status_call
 from kvorum.client import Client, calls
 from kvorum.client.errors import ClientError, NotSignedIn, PermissionDenied
 from kvorum.client.model import Member, Members, NodeStatus
 from kvorum.client.request import Call, Response
 from kvorum.client.retry import Router, single_endpoint_router
+from kvorum.member_status import MemberStatusItem
 
 # --- Metrics ---------------------------------------------------------------------------------
 
@@ -271,7 +272,7 @@ def _outsider(status: ClusterStatus, endpoint: str) -> NodeSample:
     )
 
 
-def _member(reported: MemberStatus, leader_id: str) -> Member:
+def _member(reported: MemberStatusItem, leader_id: str) -> Member:
     return Member(
         id=reported.id,
         name=reported.name,
@@ -283,7 +284,7 @@ def _member(reported: MemberStatus, leader_id: str) -> Member:
     )
 
 
-def _info(reported: MemberStatus, cluster_id: str) -> Mapping[str, Any]:
+def _info(reported: MemberStatusItem, cluster_id: str) -> Mapping[str, Any]:
     """Convert a member's status to the fields of `GET /cluster/info`."""
     return {
         "nodeId": reported.name,
@@ -296,7 +297,7 @@ def _info(reported: MemberStatus, cluster_id: str) -> Mapping[str, Any]:
     }
 
 
-def _process(reported: MemberStatus) -> Process:
+def _process(reported: MemberStatusItem) -> Process:
     return Process(
         release=reported.release or "",
         uptime_s=None if reported.up_ms is None else reported.up_ms / 1000,

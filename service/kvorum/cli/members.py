@@ -21,6 +21,7 @@ from kvorum.client.model import Member, Members
 from kvorum.client.request import Call, Response, decoded
 from kvorum.client.retry import single_endpoint_router
 from kvorum.health_issues import Kind
+from kvorum.member_status import MemberStatusItem
 
 # --- Requests --------------------------------------------------------------------------------
 #
@@ -270,35 +271,6 @@ def run_transfer(cluster: Cluster, arguments: Namespace, _console: Console) -> t
 # --- The fields of `GET /cluster/status` that the commands use -------------------------------
 
 
-class MemberStore(Struct, rename="camel"):
-    keys: int
-    size_bytes: int
-    quota_bytes: int
-    is_full: bool
-
-
-class MemberStatus(Struct, rename="camel"):
-    """The status of one member. A field is None if the member did not report it."""
-
-    id: str
-    name: str
-    address: str
-    role: str
-    state: str
-    answers: bool
-    lag: int | None
-    term: int | None
-    commit_index: int | None
-    last_applied: int | None
-    last_index: int | None
-    up_ms: int | None
-    release: str | None
-    refusal: str | None
-    mismatches: int | None
-    store: MemberStore | None
-    is_disk_stalled: bool | None = None
-
-
 class ReportedIssue(Struct):
     kind: str
     text: str
@@ -311,7 +283,7 @@ class ClusterStatus(Struct, rename="camel"):
     cluster_id: str
     is_joint: bool
     store: dict[str, object]
-    members: tuple[MemberStatus, ...]
+    members: tuple[MemberStatusItem, ...]
     findings: tuple[ReportedIssue, ...] = ()
 
     @property

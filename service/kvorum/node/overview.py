@@ -4,7 +4,7 @@ import asyncio
 import logging
 from asyncio import Future
 from collections import deque
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 
 import msgspec
 from msgspec import Struct
@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from kvorum import health_issues
 from kvorum.health_issues import LAG_MAX, Health, HealthIssue, MemberHealth, StoreUsage, worst_first
+from kvorum.member_status import MemberStatusItem, MemberStoreItem, RoleChangeItem
 from kvorum.mvcc.commands import Mode
 from kvorum.node.context import NodeContext
 from kvorum.node.health import StateComparison
@@ -26,14 +27,6 @@ from kvorum.raft.types import NodeId, Role, Term
 # Which roles a node had, and since when: who led, and how elections went.
 
 CHANGES_KEPT = 32
-
-
-class RoleChange(Struct, frozen=True, gc=False, rename="camel"):
-    """From then on it was ``state``, in ``term``. An age needs no clocks that agree."""
-
-    state: str
-    term: int
-    age_ms: int
 
 
 class RoleHistory:
@@ -54,11 +47,11 @@ class RoleHistory:
     def _note(self) -> None:
         self._changes.append((self._role, self._state.term, self._clock.monotonic_s()))
 
-    def recent(self) -> tuple[RoleChange, ...]:
+    def recent(self) -> tuple[RoleChangeItem, ...]:
         """The newest first."""
         now_s = self._clock.monotonic_s()
         return tuple(
-            RoleChange(role, term, round((now_s - since_s) * 1000))
+            RoleChangeItem(role, term, round((now_s - since_s) * 1000))
             for role, term, since_s in reversed(self._changes)
         )
 
@@ -74,15 +67,6 @@ class FollowerReport(Struct, frozen=True, gc=False, rename="camel"):
     silent_ms: int
     answers: bool
     lag: int
-
-
-class StoreReport(Struct, frozen=True, gc=False, rename="camel"):
-    """How much a member's store holds; ``quota_bytes`` 0: there is no bound."""
-
-    keys: int
-    size_bytes: int
-    quota_bytes: int
-    is_full: bool
 
 
 class MemberReport(Struct, frozen=True, kw_only=True, rename="camel"):
@@ -104,9 +88,9 @@ class MemberReport(Struct, frozen=True, kw_only=True, rename="camel"):
     last_index: int
     lag: int
     up_ms: int
-    recent: tuple[RoleChange, ...] = ()
+    recent: tuple[RoleChangeItem, ...] = ()
     followers: tuple[FollowerReport, ...] = ()
-    store: StoreReport | None = None
+    store: MemberStoreItem | None = None
     refusal: str = ""
     mismatches: int = 0
     release: str = ""
@@ -180,9 +164,9 @@ class OwnReport:
             for follower, progress in state.progress.items()
         )
 
-    def _store(self) -> StoreReport:
+    def _store(self) -> MemberStoreItem:
         machine, quota_bytes = self._context.machine, self._context.options.quota_bytes
-        return StoreReport(machine.key_count, machine.size_bytes, quota_bytes, machine.is_full)
+        return MemberStoreItem(machine.key_count, machine.size_bytes, quota_bytes, machine.is_full)
 
 
 # --- reports:
@@ -302,30 +286,11 @@ OLD_RELEASE = "0.2.0 or older"
 """Of a member that cannot say it itself."""
 
 
-class MemberStatus(Struct, frozen=True, kw_only=True):
-    """One member. ``report`` is what it says now; None if it does not, or cannot.
-
-    ``age_ms``: since this node or its leader heard it; None: not known. ``recent``,
-    ``release`` and ``url`` are as it said last, "" if it never did; ``is_old``: its release is
-    too old to do so. ``lag``: entries that it lacks.
-    """
-
-    view: MemberView
-    answers: bool
-    age_ms: int | None = None
-    report: MemberReport | None = None
-    recent: tuple[RoleChange, ...] = ()
-    release: str = ""
-    url: str = ""
-    is_old: bool = False
-    lag: int | None = None
-
-
 class Overview(Struct, frozen=True):
     """The cluster at one look; the findings begin with the worst."""
 
     membership: MembersView
-    members: tuple[MemberStatus, ...]
+    members: tuple[MemberStatusItem, ...]
     findings: tuple[HealthIssue, ...]
 
 
@@ -341,13 +306,11 @@ class Overviews:
         await self._reports.refresh()
         membership, own = self._membership(), self._reports.own.make()
         followers = self._followers(own)
-        members = tuple(
-            _status_of_self(view, own)
-            if view.member == self._reports.node
-            else self._status(view, followers.get(view.member))
-            for view in membership.members
-        )
-        return Overview(membership, members, tuple(worst_first(_findings(members))))
+        found = [self._status(view, own, followers.get(view.member)) for view in membership.members]
+        members = tuple(status for status, _ in found)
+        reports = [(status, report) for status, report in found if report is not None]
+        issues = self._issues(membership, members, reports)
+        return Overview(membership, members, tuple(worst_first(issues)))
 
     def _followers(self, own: MemberReport) -> Mapping[str, FollowerReport]:
         """What the leader knows of the others, by their ids."""
@@ -358,77 +321,107 @@ class Overviews:
                 newest = report
         return {each.member: each for each in newest.followers}
 
-    def _status(self, view: MemberView, follower: FollowerReport | None) -> MemberStatus:
-        is_old = self._reports.is_of_old_release(NodeId(view.member))
-        status = MemberStatus(view=view, answers=is_old, is_old=is_old)
-        if follower is not None:
+    def _status(
+        self, view: MemberView, own: MemberReport, follower: FollowerReport | None
+    ) -> tuple[MemberStatusItem, MemberReport | None]:
+        """Return a member's status, and its report if that is current."""
+        member = NodeId(view.member)
+        status = MemberStatusItem(
+            id=member, name=view.name, address=view.address, role=view.role, answers=False
+        )
+        if member == self._reports.node:
+            return with_report(status, own, age_ms=0), own
+        if follower is None:
+            status = replace(status, answers=self._reports.is_of_old_release(member))
+        else:
             answers, age_ms = follower.answers, follower.silent_ms
             status = replace(status, answers=answers, age_ms=age_ms, lag=follower.lag)
-        heard = self._reports.last_of(NodeId(view.member))
-        if heard is None:
-            return status
-        report, age_ms = heard
-        recent = tuple(replace(each, age_ms=each.age_ms + age_ms) for each in report.recent)
-        status = replace(status, recent=recent, release=report.release, url=report.url)
-        if age_ms < FRESH_MS and self._reports.is_connected(NodeId(view.member)):
-            return replace(status, answers=True, age_ms=age_ms, report=report, lag=report.lag)
-        known_ms = age_ms if status.age_ms is None else min(age_ms, status.age_ms)
-        return replace(status, age_ms=known_ms)
+        last = self._reports.last_of(member)
+        if last is None:
+            return status, None
+        report, age_ms = last
+        if age_ms < FRESH_MS and self._reports.is_connected(member):
+            return with_report(status, report, age_ms=age_ms), report
+        contact_ms = age_ms if status.age_ms is None else min(age_ms, status.age_ms)
+        return replace(_with_last_known(status, report, age_ms), age_ms=contact_ms), None
+
+    def _issues(
+        self,
+        membership: MembersView,
+        members: Sequence[MemberStatusItem],
+        reports: Sequence[tuple[MemberStatusItem, MemberReport]],
+    ) -> Iterator[HealthIssue]:
+        health = [_member_health(each) for each in members]
+        has_leader = any(view.is_leader for view in membership.members) or any(
+            each.state == Role.LEADER for each in members
+        )
+        stores = [each.store for each in members if each.store is not None]
+        yield from health_issues.check_leadership(has_leader=has_leader)
+        yield from health_issues.check_stores(
+            [StoreUsage(each.size_bytes, each.quota_bytes, each.is_full) for each in stores]
+        )
+        yield from health_issues.check_members(health)
+        yield from health_issues.check_margin(health)
+        yield from health_issues.check_peers(
+            [each.name or each.id for each, report in reports if report.has_open_peers]
+        )
+        yield from health_issues.check_anonymous_access(
+            [each.name or each.id for each, report in reports if report.allows_anonymous]
+        )
+        releases = (self._release(each) for each in members if each.answers)
+        yield from health_issues.check_releases([each for each in releases if each])
+
+    def _release(self, status: MemberStatusItem) -> str | None:
+        member = NodeId(status.id)
+        is_old = member != self._reports.node and self._reports.is_of_old_release(member)
+        return OLD_RELEASE if is_old else status.release
 
 
-def _status_of_self(view: MemberView, own: MemberReport) -> MemberStatus:
-    return MemberStatus(
-        view=view,
+def with_report(status: MemberStatusItem, report: MemberReport, *, age_ms: int) -> MemberStatusItem:
+    """Complete ``status`` with the member's current report, which is ``age_ms`` old."""
+    return replace(
+        _with_last_known(status, report, age_ms),
+        state=report.state,
         answers=True,
-        age_ms=0,
-        report=own,
-        recent=own.recent,
-        release=own.release,
-        url=own.url,
-        lag=own.lag,
+        age_ms=age_ms,
+        refusal=report.refusal or None,
+        mismatches=report.mismatches,
+        is_disk_stalled=report.is_disk_stalled,
+        term=report.term,
+        commit_index=report.commit_index,
+        last_applied=report.last_applied,
+        last_index=report.last_index,
+        lag=report.lag,
+        store=report.store,
+        sync_ms=report.sync_ms,
+        memory_bytes=report.memory_bytes,
+        disk_free_bytes=report.disk_free_bytes,
+        up_ms=report.up_ms,
     )
 
 
-def _findings(members: tuple[MemberStatus, ...]) -> Iterator[HealthIssue]:
-    reports = [each.report for each in members if each.report is not None]
-    seen = list(map(_seen, members))
-    has_leader = any(each.view.is_leader for each in members) or any(
-        report.state == Role.LEADER for report in reports
-    )
-    stores = [each.store for each in reports if each.store is not None]
-    yield from health_issues.check_leadership(has_leader=has_leader)
-    yield from health_issues.check_stores(
-        [StoreUsage(each.size_bytes, each.quota_bytes, each.is_full) for each in stores]
-    )
-    yield from health_issues.check_members(seen)
-    yield from health_issues.check_margin(seen)
-    yield from health_issues.check_peers(
-        [_seen(each).name for each in members if each.report and each.report.has_open_peers]
-    )
-    yield from health_issues.check_anonymous_access(
-        [_seen(each).name for each in members if each.report and each.report.allows_anonymous]
-    )
-    releases = (OLD_RELEASE if each.is_old else each.release for each in members if each.answers)
-    yield from health_issues.check_releases([each for each in releases if each])
+def _with_last_known(
+    status: MemberStatusItem, report: MemberReport, age_ms: int
+) -> MemberStatusItem:
+    """Copy the fields of a report that remain useful after the report is outdated."""
+    recent = tuple(replace(each, age_ms=each.age_ms + age_ms) for each in report.recent)
+    return replace(status, recent=recent, release=report.release or None, url=report.url or None)
 
 
-def _seen(member: MemberStatus) -> MemberHealth:
-    report, view = member.report, member.view
+def _member_health(member: MemberStatusItem) -> MemberHealth:
+    if member.refusal:
+        health = Health.NOT_SERVING
+    elif not member.answers:
+        health = Health.SILENT
+    elif member.is_disk_stalled:
+        health = Health.DISK_STALLED
+    else:
+        health = Health.LAGGING if (member.lag or 0) > LAG_MAX else Health.OK
     return MemberHealth(
-        name=view.name or view.member,
-        health=_health(member),
-        is_voter=view.role == "voter",
+        name=member.name or member.id,
+        health=health,
+        is_voter=member.role == "voter",
         lag=member.lag,
-        why="" if report is None else report.refusal,
-        mismatches=0 if report is None else report.mismatches,
+        why=member.refusal or "",
+        mismatches=member.mismatches or 0,
     )
-
-
-def _health(member: MemberStatus) -> Health:
-    if member.report is not None and member.report.refusal:
-        return Health.NOT_SERVING
-    if not member.answers:
-        return Health.SILENT
-    if member.report is not None and member.report.is_disk_stalled:
-        return Health.DISK_STALLED
-    return Health.LAGGING if (member.lag or 0) > LAG_MAX else Health.OK

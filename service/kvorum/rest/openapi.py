@@ -227,6 +227,11 @@ def _schemas(structs: set[type[Struct]]) -> Json:
         schema["description"] = _unwrap(cleandoc(schema["description"]))
         if name in _OPEN_SCHEMAS:
             del schema["additionalProperties"]
+    # Its defaults only serve to decode responses of older releases. Every field is always sent.
+    status = schemas["MemberStatusItem"]
+    status["required"] = list(status["properties"])
+    for field in status["properties"].values():
+        field.pop("default", None)
     return dict(sorted(schemas.items()))
 
 

@@ -16,12 +16,13 @@ from prometheus_client import CollectorRegistry
 
 from kvorum.errors import Conflict
 from kvorum.health_issues import HealthIssue
+from kvorum.member_status import MemberStatusItem, RoleChangeItem
 from kvorum.mvcc.commands import Command, encode_batch, encode_command
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Outcome
 from kvorum.node.linearizable import Read
 from kvorum.node.member import Member, Ports
-from kvorum.node.overview import MemberReport, MemberStatus, Overview, Overviews, RoleChange
+from kvorum.node.overview import MemberReport, Overview, Overviews, with_report
 from kvorum.node.ports import Origin
 from kvorum.node.service import KvService
 from kvorum.node.status import (
@@ -134,7 +135,7 @@ class FakeOverviews:
             last_index=1,
             lag=0,
             up_ms=5000,
-            recent=(RoleChange("leader", 1, 4000), RoleChange("follower", 0, 5000)),
+            recent=(RoleChangeItem("leader", 1, 4000), RoleChangeItem("follower", 0, 5000)),
             release="0.3.0",
             memory_bytes=1 << 20,
         )
@@ -143,19 +144,17 @@ class FakeOverviews:
         membership = self._service.members()
         return Overview(membership, tuple(map(self._status, membership.members)), self.findings)
 
-    def _status(self, view: MemberView) -> MemberStatus:
-        if view.name != self._service.node_id:
-            return MemberStatus(view=view, answers=True, lag=view.lag)
-        report = self.report
-        return MemberStatus(
-            view=view,
+    def _status(self, view: MemberView) -> MemberStatusItem:
+        status = MemberStatusItem(
+            id=view.member,
+            name=view.name,
+            address=view.address,
+            role=view.role,
             answers=True,
-            age_ms=0,
-            report=report,
-            recent=report.recent,
-            release=report.release,
-            lag=0,
+            lag=view.lag,
         )
+        is_self = view.name == self._service.node_id
+        return with_report(status, self.report, age_ms=0) if is_self else status
 
 
 class FakeService(KvService):

@@ -13,7 +13,18 @@ from msgspec import UNSET, UnsetType, convert
 
 from kvorum.addresses import canonical_address, peer_address
 from kvorum.errors import Conflict, InvalidRequest, OutcomeUnknown
-from kvorum.node.overview import MemberStatus
+from kvorum.member_status import (
+    IsFull,
+    KeyCount,
+    MemberId,
+    MemberName,
+    MemberRole,
+    MemberStatusItem,
+    PeerAddress,
+    QuotaBytes,
+    StoreBytes,
+    Term,
+)
 from kvorum.node.service import KvService
 from kvorum.node.status import MembersView, MemberView
 from kvorum.raft.membership import AddLearner, Promote, Remove
@@ -34,30 +45,7 @@ _T = TypeVar("_T")
 
 ClusterId = Annotated[str, doc("Id of the cluster.", "5f0c2a9e3b7d1846")]
 OwnName = Annotated[str, doc("SELF_ID of the responding node.", "Node-1")]
-Term = Annotated[int, doc("Raft term.", 3)]
 IsJoint = Annotated[bool, doc("Whether the voters are changing, under joint consensus.", False)]
-MemberId = Annotated[str, doc("Id of the member. Percent-encode it in paths.", "localhost:8006#1f")]
-MemberName = Annotated[str, doc("Its SELF_ID, or empty if it has not joined yet.", "Node-6")]
-PeerAddress = Annotated[str, doc("Address at which the other nodes reach it.", "localhost:8006")]
-MemberRole = Annotated[
-    str,
-    doc(
-        "`voter`, `learner` (replicates the log but does not vote), or `leaving` (a voter until "
-        "the current change completes).",
-        "voter",
-    ),
-]
-KeyCount = Annotated[int, doc("Number of keys.", 1204)]
-StoreBytes = Annotated[int, doc("Size of all keys, as counted against the quota.", 98304)]
-QuotaBytes = Annotated[int, doc("Limit on `sizeBytes`, or 0 for none.", 2147483648)]
-IsFull = Annotated[
-    bool,
-    doc(
-        "Whether the quota was reached. Writes that grow the store are rejected until it shrinks "
-        "to 90 % of the quota.",
-        False,
-    ),
-]
 
 
 # --- Status ----------------------------------------------------------------------------
@@ -120,62 +108,6 @@ class ClusterInfoResponse(NodeResponse, frozen=True, kw_only=True):
     store: StoreItem
 
 
-class RoleChangeItem(Model, frozen=True):
-    """A change of a member's Raft state."""
-
-    state: Annotated[str, doc("The new state.", "leader")]
-    term: Term
-    age_ms: Annotated[int, doc("Milliseconds since the change.", 13000)]
-
-
-class MemberStoreItem(Model, frozen=True):
-    """The size of a member's store."""
-
-    keys: KeyCount
-    size_bytes: StoreBytes
-    quota_bytes: QuotaBytes
-    is_full: IsFull
-
-
-class MemberStatusItem(Model, frozen=True, kw_only=True):
-    """The status of a member. Fields that it has not reported recently are null.
-
-    `recent` and `release` keep their last known values.
-    """
-
-    id: MemberId
-    name: MemberName
-    address: PeerAddress
-    url: Annotated[str | None, doc("Its REST_URL, if set.", "https://node1.kv.example/")]
-    role: MemberRole
-    state: Annotated[
-        str, doc("`leader`, `follower`, `pre-candidate`, `candidate` or `unknown`.", "leader")
-    ]
-    answers: Annotated[bool, doc("Whether it responds to this node or to the leader.")]
-    age_ms: Annotated[
-        int | None, doc("Milliseconds since either heard from it. 0 for this node.", 120)
-    ]
-    refusal: Annotated[str | None, doc("Why it stopped serving, or null if it is serving.", None)]
-    mismatches: Annotated[
-        int | None, doc("Number of state hash mismatches it has found since all voters agreed.")
-    ]
-    is_disk_stalled: Annotated[
-        bool | None, doc("Whether a log write is taking longer than an election timeout.", False)
-    ]
-    term: Annotated[int | None, doc("Raft term.", 3)]
-    commit_index: Annotated[int | None, doc("Last committed log index.", 118)]
-    last_applied: Annotated[int | None, doc("Last applied log index.", 118)]
-    last_index: Annotated[int | None, doc("Last log index on that member.", 118)]
-    lag: Annotated[int | None, doc("Number of log entries that it lacks.", 0)]
-    store: MemberStoreItem | None
-    sync_ms: Annotated[float | None, doc("Recent duration of a log fsync.", 1.7)]
-    memory_bytes: Annotated[int | None, doc("Memory used by the process.", 133000000)]
-    disk_free_bytes: Annotated[int | None, doc("Free space for DATA_DIR.", 9000000000)]
-    release: Annotated[str | None, doc("Its kvorum version, unless too old to report it.", "0.3.0")]
-    up_ms: Annotated[int | None, doc("Milliseconds since it started.", 600000)]
-    recent: Annotated[list[RoleChangeItem], doc("Its last 32 changes of `state`, newest first.")]
-
-
 class FindingItem(Model, frozen=True):
     """A health issue that needs an operator's attention."""
 
@@ -224,7 +156,7 @@ class ClusterController(Controller):
             last_contact_ms=kv.staleness().last_contact_ms,
             is_joint=overview.membership.is_joint,
             store=convert(kv.store_info(), StoreItem, from_attributes=True),
-            members=[_member_status(member) for member in overview.members],
+            members=list(overview.members),
             findings=convert(overview.findings, list[FindingItem], from_attributes=True),
         )
 
@@ -255,36 +187,6 @@ class ClusterController(Controller):
         )
         store = convert(kv.store_info(), StoreItem, from_attributes=True)
         return ClusterInfoResponse(**leader, info=node, store=store)
-
-
-def _member_status(member: MemberStatus) -> MemberStatusItem:
-    view, report = member.view, member.report
-    store = None if report is None else report.store
-    return MemberStatusItem(
-        id=view.member,
-        name=view.name,
-        address=view.address,
-        url=member.url or None,
-        role=view.role,
-        state="unknown" if report is None else report.state,
-        answers=member.answers,
-        age_ms=member.age_ms,
-        refusal=None if report is None else report.refusal or None,
-        mismatches=None if report is None else report.mismatches,
-        is_disk_stalled=None if report is None else report.is_disk_stalled,
-        term=None if report is None else report.term,
-        commit_index=None if report is None else report.commit_index,
-        last_applied=None if report is None else report.last_applied,
-        last_index=None if report is None else report.last_index,
-        lag=member.lag,
-        store=None if store is None else convert(store, MemberStoreItem, from_attributes=True),
-        sync_ms=None if report is None else report.sync_ms,
-        memory_bytes=None if report is None else report.memory_bytes,
-        disk_free_bytes=None if report is None else report.disk_free_bytes,
-        release=member.release or None,
-        up_ms=None if report is None else report.up_ms,
-        recent=convert(member.recent, list[RoleChangeItem], from_attributes=True),
-    )
 
 
 # --- Membership ------------------------------------------------------------------------

@@ -115,3 +115,11 @@ def test_releases_without_the_route_are_asked_otherwise(code: int) -> None:
     else:
         with pytest.raises(type(error)):
             call.on_error(error)
+
+
+def test_member_fields_of_other_releases_may_be_missing_or_unknown() -> None:
+    members = [each | {"mood": "fine"} for each in documented()["members"]]
+    for each in members:
+        del each["isDiskStalled"]
+    leader = status(members=members).members[0]
+    assert (leader.state, leader.is_disk_stalled) == ("leader", None)

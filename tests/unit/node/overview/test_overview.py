@@ -8,14 +8,12 @@ import msgspec
 import pytest
 
 from kvorum.health_issues import Kind
+from kvorum.member_status import MemberStatusItem, MemberStoreItem, RoleChangeItem
 from kvorum.node.overview import (
     ROUND_S,
     FollowerReport,
     MemberReport,
-    MemberStatus,
     Overview,
-    RoleChange,
-    StoreReport,
 )
 from kvorum.raft.messages import StatusNote
 from kvorum.raft.types import NodeId, Term
@@ -30,8 +28,8 @@ REPORT = MemberReport(
     last_index=0,
     lag=0,
     up_ms=9000,
-    recent=(RoleChange("follower", 1, 9000),),
-    store=StoreReport(1, 10, 100, is_full=False),
+    recent=(RoleChangeItem("follower", 1, 9000),),
+    store=MemberStoreItem(1, 10, 100, is_full=False),
     release="0.3.0",
     url="https://node2.kv.example/",
 )
@@ -67,8 +65,8 @@ class Cluster(DriverBench):
         return looking
 
 
-def by_id(overview: Overview) -> dict[str, MemberStatus]:
-    return {each.view.member: each for each in overview.members}
+def by_id(overview: Overview) -> dict[str, MemberStatusItem]:
+    return {each.id: each for each in overview.members}
 
 
 def kinds(overview: Overview) -> list[Kind]:
@@ -86,8 +84,8 @@ async def test_all_are_asked_once_for_everybody_who_looks() -> None:
         await cluster.answer(THIRD, msgspec.json.encode(REPORT))
         overview = await first
         assert overview == await second
-        assert [each.view.member for each in overview.members] == [SELF, OTHER, THIRD]
-        assert [each.report and each.report.state for each in overview.members] == [
+        assert [each.id for each in overview.members] == [SELF, OTHER, THIRD]
+        assert [each.state for each in overview.members] == [
             "follower",
             "leader",
             "follower",
@@ -98,7 +96,7 @@ async def test_all_are_asked_once_for_everybody_who_looks() -> None:
         later = by_id(await (await cluster.begin()))
         assert cluster.notes() == []
         assert later[OTHER].age_ms == 450
-        assert later[OTHER].recent == (RoleChange("follower", 1, 9450),)
+        assert later[OTHER].recent == (RoleChangeItem("follower", 1, 9450),)
 
 
 async def test_a_question_is_answered_with_a_report() -> None:
@@ -117,7 +115,7 @@ async def test_an_old_release_is_shown_by_name() -> None:
         overview = await cluster.look(third=LEADER)
         assert [note.to for note in cluster.notes()] == [THIRD]
         old = by_id(overview)[OTHER]
-        assert (old.answers, old.report, old.release, old.age_ms) == (True, None, "", None)
+        assert (old.answers, old.state, old.release, old.age_ms) == (True, "unknown", None, None)
         assert kinds(overview) == [Kind.VERSIONS]
         assert "0.2.0 or older, 0.3.0" in overview.findings[0].text
 
@@ -128,8 +126,8 @@ async def test_who_does_not_answer_is_waited_for_once() -> None:
         cluster.clock.advance(2)
         overview = await cluster.look(other=LEADER)  # waits as long as it may
         silent = by_id(overview)[THIRD]
-        assert (silent.answers, silent.report, silent.age_ms) == (False, None, 2500)
-        assert silent.recent == (RoleChange("follower", 1, 11500),)
+        assert (silent.answers, silent.state, silent.age_ms) == (False, "unknown", 2500)
+        assert silent.recent == (RoleChangeItem("follower", 1, 11500),)
         assert (silent.release, silent.url) == ("0.3.0", "https://node2.kv.example/")
         assert kinds(overview) == [Kind.NO_MARGIN, Kind.SILENT]
 
@@ -148,7 +146,7 @@ async def test_the_leader_knows_since_when_a_member_is_silent() -> None:
 
 
 async def test_findings_tell_the_worst_first() -> None:
-    full = StoreReport(1, 100, 100, is_full=True)
+    full = MemberStoreItem(1, 100, 100, is_full=True)
     fenced = msgspec.structs.replace(REPORT, refusal="it was removed", store=full)
     lagging = msgspec.structs.replace(REPORT, lag=1000, mismatches=2)
     async with Cluster() as cluster:
@@ -172,4 +170,5 @@ async def test_a_later_release_may_tell_more() -> None:
     async with Cluster(away=[THIRD]) as cluster:
         looking = await cluster.begin()
         await cluster.answer(OTHER, msgspec.json.encode(more))
-        assert by_id(await looking)[OTHER].report == LEADER
+        other = by_id(await looking)[OTHER]
+        assert (other.state, other.up_ms, other.store) == ("leader", 9000, LEADER.store)

@@ -1,6 +1,7 @@
 """The last changes of a node's role, as ages."""
 
-from kvorum.node.overview import CHANGES_KEPT, RoleChange, RoleHistory
+from kvorum.member_status import RoleChangeItem
+from kvorum.node.overview import CHANGES_KEPT, RoleHistory
 from kvorum.raft.state import State
 from kvorum.raft.types import Role, Term
 from tests.unit.node.fakes import FakeClock
@@ -21,10 +22,10 @@ async def test_an_election_is_seen_step_by_step() -> None:
         roles.look()  # nothing changed meanwhile
     clock.advance(0.5)
     assert roles.recent() == (
-        RoleChange("leader", 2, 500),
-        RoleChange("candidate", 2, 1500),
-        RoleChange("pre-candidate", 1, 2500),
-        RoleChange("follower", 1, 3500),
+        RoleChangeItem("leader", 2, 500),
+        RoleChangeItem("candidate", 2, 1500),
+        RoleChangeItem("pre-candidate", 1, 2500),
+        RoleChangeItem("follower", 1, 3500),
     )
 
 
