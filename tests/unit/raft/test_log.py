@@ -117,7 +117,7 @@ def test_compaction_keeps_the_id_of_the_last_dropped_entry() -> None:
         log.compact(Index(4))
     with pytest.raises(AssertionError, match="compacted"):
         log.slice(Index(3), 99)
-    with pytest.raises(AssertionError, match="not replaced"):
+    with pytest.raises(AssertionError, match="cannot be replaced"):
         log.splice(Index(2), log_of(2, first=3))
 
 
