@@ -157,8 +157,8 @@ NODES = (
         "leases do not end while nobody writes",
         ("simulator",),
         (
-            Edit(EmptyBatches, "_look", "self.is_due = True", "pass"),
-            Edit(EmptyBatches, "_look", "bool(machine.lease_count and", "bool(False and"),
+            Edit(EmptyBatches, "_update_due", "self.is_due = True", "pass"),
+            Edit(EmptyBatches, "_update_due", "bool(machine.lease_count and", "bool(False and"),
         ),
     ),
     Mutant(
@@ -231,7 +231,7 @@ RULES = (
             Edit(
                 KnownDisks,
                 "can_check",
-                "all(each == uid for each in own_node.undecided_uids(member))",
+                "all(each == uid for each in own_node.unapplied_uids(member))",
                 "True",
             ),
         ),

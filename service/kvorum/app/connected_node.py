@@ -94,7 +94,7 @@ class Node:
                 state_mark=state_mark,
                 peers=self.transport,
                 clock=SystemClock(),
-                lasting_clock=BootTimeClock(),
+                boot_clock=BootTimeClock(),
                 random_ticks=SystemRandom().randint,
                 name_of=self._name_of,
                 tracing=tracing,

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from kvorum.addresses import is_wildcard, split_address
-from kvorum.node.log_time import REPEATED_MS
+from kvorum.node.log_time import RETRY_WINDOW_MS
 from kvorum.node.options import INCARNATION_BITS, NodeOptions
 from kvorum.raft.types import NodeId
 from kvorum.rest.browser import BrowserRules, build_rules
@@ -54,7 +54,7 @@ def node_options(settings: Settings, identity: Identity, *, has_open_peers: bool
         pending_bytes_max=settings.pending_bytes_max,
         pending_reads_max=settings.pending_reads_max,
         outcomes_count_max=settings.outcomes_count_max,
-        outcomes_age_s_max=max(settings.outcomes_age_s_max, REPEATED_MS // 1000),
+        outcomes_age_s_max=max(settings.outcomes_age_s_max, RETRY_WINDOW_MS // 1000),
         history_revisions_max=settings.history_revisions_max,
         history_age_s_max=settings.history_age_s_max,
         history_bytes_max=settings.history_bytes_max,

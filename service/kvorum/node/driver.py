@@ -34,7 +34,7 @@ from kvorum.node.context import NodeContext
 from kvorum.node.health import StateComparison
 from kvorum.node.housekeeping import PeriodicWork
 from kvorum.node.linearizable import LinearizableReads
-from kvorum.node.log_time import NOBODY_WAITS, Stamps
+from kvorum.node.log_time import INTERNAL_TICKET, Stamps
 from kvorum.node.monitoring import NodeObserver, WaitTimes
 from kvorum.node.ports import Clock
 from kvorum.node.proposals import SMALL_BATCH_BYTES, Proposals
@@ -365,7 +365,7 @@ class Driver:
         self._tick()
         self._note_leadership()
         self._propose()
-        self._timing.look()
+        self._timing.update()
         self._process(self._core.ready(committed_max=0))
         self._periodic.note_membership()
         self._periodic.settle()
@@ -418,7 +418,9 @@ class Driver:
                     step(message)
                     if type(message) is AppendEntries:
                         log = self._core.state.log
-                        self._leadership.freshness.heard(log, message.commit, message.term)
+                        self._leadership.freshness.on_leader_commit(
+                            log, message.commit, message.term
+                        )
                 case StatusNote():
                     self._periodic.reports.heard(message)
                 case RequestVote() | VoteResponse():
@@ -463,7 +465,7 @@ class Driver:
 
     def _probe_freshness(self) -> None:
         """Request a read index to measure how stale this node is (:mod:`kvorum.node.leader`)."""
-        ticket = self._leadership.freshness.ask()
+        ticket = self._leadership.freshness.request_confirmation()
         if ticket is not None:
             self._core.read_index(ticket)
 
@@ -471,7 +473,7 @@ class Driver:
         """Propose the queued writes unless they must wait, and request a read index if needed."""
         if self._leadership.leader is None:
             return
-        if self._leadership.freshness.is_doubtful:
+        if self._leadership.freshness.needs_confirmation:
             self._probe_freshness()
         if not (self._is_batch_in_flight() or self._batch_delay.is_active):
             self._propose_batches()
@@ -492,7 +494,7 @@ class Driver:
             self._core.propose(ticket, data)
         if empty_batches.is_due:  # Any batch advances log time, so an empty one is a fallback.
             if not batches:
-                self._core.propose(NOBODY_WAITS, encode_batch((), stamp))
+                self._core.propose(INTERNAL_TICKET, encode_batch((), stamp))
             empty_batches.proposed(self._core.state.log.last_index)
 
     def _process(self, ready: Ready) -> None:
@@ -516,7 +518,9 @@ class Driver:
             self._periodic.sender.want(wanted)
         for read in ready.read_states:
             self._reads.on_read_state(read)
-            self._leadership.freshness.answered(self._core.state.log, read, self._core.state.term)
+            self._leadership.freshness.on_read_state(
+                self._core.state.log, read, self._core.state.term
+            )
         if self._core.has_more() and not self._defers_apply():
             self._applier.apply_committed()
         self._reads.serve(self._applier.applied)
@@ -562,7 +566,7 @@ class Driver:
         if self._tracing is not None:
             self._tracing.saving(save.entries, self._written)
         self._ticks_since_batch = 0
-        self._periodic.stall.write_began()
+        self._periodic.stall.write_started()
         self._written.add_done_callback(lambda _: self._scheduler.step_now())
 
     def _finish_save(self) -> None:

@@ -57,9 +57,9 @@ class Availability:
         self._stale_since_s: float | None = None
         self.state = Serving.STARTING
         self.on_change: Callable[[Serving], None] = lambda _: None
-        context.fence.when_raised(self.look)
+        context.fence.when_raised(self.tick)
 
-    def look(self) -> None:
+    def tick(self) -> None:
         """Update ``state``."""
         previous, self.state = self.state, self._next_state()
         if self.state is previous:
@@ -75,7 +75,11 @@ class Availability:
         if self._fence.reason is not None:
             return Serving.FENCED
         if leadership.leader is not None and not leadership.is_leader:
-            return Serving.UNREACHABLE_LEADER if leadership.is_mute() else self._as_follower()
+            return (
+                Serving.UNREACHABLE_LEADER
+                if leadership.is_leader_unreachable()
+                else self._as_follower()
+            )
         self._stale_since_s = None
         if leadership.is_leader:
             return Serving.YES
@@ -93,7 +97,7 @@ class Availability:
         log, commit = self._core.state.log, self._core.state.leader_commit
         freshness = self._leadership.freshness
         age_s = freshness.age_s(log)
-        has_applied_all = log.applied >= commit and not freshness.is_doubtful
+        has_applied_all = log.applied >= commit and not freshness.needs_confirmation
         if age_s is not None and (age_s <= self._fresh_s or has_applied_all):
             self._stale_since_s = None
             return Serving.YES
@@ -162,7 +166,7 @@ class FirstUsers:
         )
 
     def reason(self) -> str:
-        """Why nobody is served; "" if they are not awaited."""
+        """Why nobody is served; "" if they are not pending."""
         if not self.are_awaited:
             return ""
         text = "the cluster gets its first users (AUTH_SETUP_DIR)"
@@ -213,38 +217,40 @@ class Readiness:
         self._stall = stall
         self._drain = drain
         self._availability = availability
-        self._was_level = False  # has been level with a leader since the start
+        self._has_caught_up = False  # has been level with a leader since the start
         self.is_stopping = False
 
     def announce_stop(self) -> None:
         """From now on it is not ready: whoever asks serves others who are."""
         self.is_stopping = True
 
-    def look(self) -> tuple[bool, str]:
+    def check(self) -> tuple[bool, str]:
         """Whether it is ready, and why (not)."""
-        trouble = self._trouble()
-        if trouble:
-            return False, trouble
+        problem = self._local_problem()
+        if problem:
+            return False, problem
         if self._leadership.leader is None:
             why = self._leadership.refusal or self._first_users.reason()
             return False, f"no leader is known: {why}" if why else "no leader is known"
-        if self._leadership.is_mute() or (not self._was_level and self._leadership.mute_s()):
+        if self._leadership.is_leader_unreachable() or (
+            not self._has_caught_up and self._leadership.leader_unreachable_s()
+        ):
             why = self._leadership.refusal or "this node's log says why"
             return False, f"the leader ({self._leadership.leader}) cannot be reached: {why}"
         state = self._core.state
         # Before a snapshot has come, the leader may have told of no commit yet.
         known = max(state.leader_commit, state.log.commit, added_at_index(state.node))
         lag = known - self._machine.applied_index
-        self._was_level = self._was_level or lag == 0
-        if not self._was_level:
+        self._has_caught_up = self._has_caught_up or lag == 0
+        if not self._has_caught_up:
             return False, f"catching up since the start: {lag} entries behind the leader"
         # A few large entries can take longer to arrive than requests wait.
         if lag > LAG_MAX or (lag and self._availability.state is Serving.BEHIND):
             return False, f"{lag} entries behind the leader"
-        awaited = self._awaited()
-        return not awaited, awaited or _READY
+        pending = self._pending_setup()
+        return not pending, pending or _READY
 
-    def _trouble(self) -> str:
+    def _local_problem(self) -> str:
         """What no leader can mend."""
         if self.is_stopping:
             return "this node is stopping"
@@ -254,15 +260,15 @@ class Readiness:
             return f"this node stopped serving: {self._fence.reason}"
         return "the disk does not answer" if self._stall.hung_s() else ""
 
-    def _awaited(self) -> str:
+    def _pending_setup(self) -> str:
         """What a new voter, or a new cluster, still gets before it serves anybody."""
-        if self._is_to_vote():
+        if self._is_becoming_voter():
             return "this node has caught up, and gets its vote"
         if self._awaits_revision():
             return "the store gets its first revision"
         return self._first_users.reason()
 
-    def _is_to_vote(self) -> bool:
+    def _is_becoming_voter(self) -> bool:
         """It votes in a moment. Until then decisions may need the disks of all other voters.
 
         Whoever replaces one node after the other waits for this one before the next is emptied.
@@ -277,7 +283,7 @@ class Readiness:
 #
 # The state machine decides that and logs nothing: it applies old entries anew at each start.
 
-PRESENT_S: Final = 10.0
+CURRENT_S: Final = 10.0
 """An older state may be the past, which this node still catches up with."""
 
 
@@ -289,17 +295,17 @@ class FullStore:
         self._core = context.core
         self._machine = context.machine
         self._freshness = context.leadership.freshness
-        self._told = False
+        self._logged_full = False
 
-    def look(self) -> None:
-        if self._machine.is_full is self._told:
+    def tick(self) -> None:
+        if self._machine.is_full is self._logged_full:
             return
         age_s = self._freshness.age_s(self._core.state.log)
-        if age_s is None or age_s > PRESENT_S:
+        if age_s is None or age_s > CURRENT_S:
             return
-        self._told = not self._told
+        self._logged_full = not self._logged_full
         sizes = {"store_bytes": self._machine.size_bytes, "quota_bytes": self._options.quota_bytes}
-        if self._told:
+        if self._logged_full:
             _log.warning("writes that need space are refused: %s", self._why(), extra=sizes)
         else:
             _log.info("the store takes writes again: it is not full any more", extra=sizes)
@@ -358,7 +364,9 @@ class StateComparison:
         self._interval_ms = int(context.options.state_check_interval_s * 1000)
         self._period = 0
         self._hashes: dict[Index, dict[NodeId, int]] = {}  # by index, oldest first
-        self._told: set[tuple[Index, NodeId, bool]] = set()  # the last: whether a majority decided
+        self._reported: set[tuple[Index, NodeId, bool]] = (
+            set()
+        )  # the last: whether a majority has_majority
         self.mismatches = 0  # since all voters agreed
 
     def recall(self) -> None:
@@ -373,7 +381,7 @@ class StateComparison:
         period = self._machine.time_ms // self._interval_ms
         if period != self._period:
             self._period = period
-            self._tell(index)
+            self._broadcast_hash(index)
 
     def restored(self) -> None:
         """The state was replaced by a snapshot's."""
@@ -385,9 +393,9 @@ class StateComparison:
         oldest = min(self._hashes, default=Index(0))
         if len(self._hashes) >= CHECKS_KEPT_MAX and message.index < oldest:
             return
-        self._note(message.index, message.sender, message.hash)
+        self._record(message.index, message.sender, message.hash)
 
-    def _tell(self, index: Index) -> None:
+    def _broadcast_hash(self, index: Index) -> None:
         for earlier in self._hashes:
             if earlier < index:
                 self._compare(earlier, awaits_others=False)
@@ -399,9 +407,9 @@ class StateComparison:
                 for peer in self._core.membership.peers_of(state.node)
             ]
         )
-        self._note(index, state.node, value)
+        self._record(index, state.node, value)
 
-    def _note(self, index: Index, node: NodeId, value: int) -> None:
+    def _record(self, index: Index, node: NodeId, value: int) -> None:
         self._hashes.setdefault(index, {})[node] = value
         while len(self._hashes) > CHECKS_KEPT_MAX:
             del self._hashes[min(self._hashes)]
@@ -419,45 +427,45 @@ class StateComparison:
         right = max(sorted(set(values)), key=values.count, default=None)
         if right is None:
             return
-        decided = values.count(right) >= majority(len(voters))
+        has_majority = values.count(right) >= majority(len(voters))
         own = by_node.get(self._core.state.node)
-        if decided and own is not None and awaits_others:
+        if has_majority and own is not None and awaits_others:
             self._metrics.checks.inc()
             if own == right:
-                self._is_right(index)
-        differed_at = max((told[0] for told in self._told), default=0)
+                self._on_match(index)
+        differed_at = max((each[0] for each in self._reported), default=0)
         if values.count(right) == len(voters) and index > differed_at:
             self.mismatches = 0
         is_complete = len(values) == len(voters) or not awaits_others
-        if not decided and (not is_complete or len(set(values)) == 1):
+        if not has_majority and (not is_complete or len(set(values)) == 1):
             return
         for node, value in by_node.items():
-            if value != right and (index, node, decided) not in self._told:
-                self._differs(index, node, decided=decided)
+            if value != right and (index, node, has_majority) not in self._reported:
+                self._on_mismatch(index, node, has_majority=has_majority)
 
-    def _differs(self, index: Index, node: NodeId, *, decided: bool) -> None:
-        kept = {told for told in self._told if told[0] in self._hashes}
-        self._told = kept | {(index, node, decided)}
+    def _on_mismatch(self, index: Index, node: NodeId, *, has_majority: bool) -> None:
+        kept = {each for each in self._reported if each[0] in self._hashes}
+        self._reported = kept | {(index, node, has_majority)}
         self._metrics.mismatches.inc()
         self.mismatches += 1
         _log.critical(
             "replicas differ: the state of a node is not that of the others",
-            extra={"peer": self._name_of(node), "index": index, "majority": decided},
+            extra={"peer": self._name_of(node), "index": index, "majority": has_majority},
         )
-        if decided and node == self._core.state.node and self._wrong_at is None:
+        if has_majority and node == self._core.state.node and self._wrong_at is None:
             self._fence.raise_for(_reason(index))
-            self._remember(index)
+            self._persist_mark(index)
 
-    def _is_right(self, index: Index) -> None:
+    def _on_match(self, index: Index) -> None:
         """News of an entry before the one where it was wrong may come late."""
         if self._wrong_at is not None and index > self._wrong_at:
             self._fence.lower(_reason(self._wrong_at))
-            self._remember(None)
+            self._persist_mark(None)
 
-    def _remember(self, wrong_at: Index | None) -> None:
+    def _persist_mark(self, wrong_at: Index | None) -> None:
         self._wrong_at = wrong_at
         if self._mark is not None:
-            self._mark.keep(wrong_at).add_done_callback(_tell_failure)
+            self._mark.keep(wrong_at).add_done_callback(_log_failure)
 
 
 def _reason(index: Index) -> str:
@@ -468,7 +476,7 @@ def _reason(index: Index) -> str:
     )
 
 
-def _tell_failure(done: "Future[None]") -> None:
+def _log_failure(done: "Future[None]") -> None:
     """The node goes on: what it does now is right, only its next start may not be."""
     error = None if done.cancelled() else done.exception()
     if error is not None:

@@ -16,8 +16,8 @@ from kvorum.node.auth.login import TokenUsage
 from kvorum.node.context import NodeContext
 from kvorum.node.health import Availability, FullStore
 from kvorum.node.latency import LatencyMonitor, StallDetector
-from kvorum.node.log_time import NOBODY_WAITS, EmptyBatches, LeaseGrace
-from kvorum.node.membership import LeaderHandover, MembershipChanges
+from kvorum.node.log_time import INTERNAL_TICKET, EmptyBatches, LeaseGrace
+from kvorum.node.membership import LeadershipTransfer, MembershipChanges
 from kvorum.node.options import NodeOptions
 from kvorum.node.overview import Reports, RoleHistory
 from kvorum.node.ports import Peers
@@ -35,7 +35,7 @@ from kvorum.raft.types import EntryKind, Role
 _log = logging.getLogger("kvorum.node")
 
 
-class OwnWrites:
+class InternalWrites:
     """Whatever goes wrong is seen at a later tick, and then tried again."""
 
     def __init__(self, kind: str, options: NodeOptions, proposals: Proposals) -> None:
@@ -71,9 +71,9 @@ class OwnWrites:
 # Whoever serves them proposes that as soon as it may, and is not ready before. So the first write
 # makes revision 2, as in etcd, whoever it comes from.
 
-PATIENCE_S: Final = 2.0
+LEVEL_WAIT_S: Final = 2.0
 """Once there is a leader: members that are missing, or older, may keep the format level down."""
-_AGAIN_S: Final = 0.5
+_RETRY_S: Final = 0.5
 
 
 class FirstRevision:
@@ -81,12 +81,12 @@ class FirstRevision:
 
     def __init__(self, context: NodeContext, *, proposals: Proposals) -> None:
         self._machine = context.machine
-        self._writes = OwnWrites("begin", context.options, proposals)
+        self._writes = InternalWrites("begin", context.options, proposals)
         self._leadership = context.leadership
         self._clock = context.clock
         self._settled = Event()
         self._until_s: float | None = None
-        self._again_s = 0.0
+        self._next_attempt_s = 0.0
         if not context.options.begins_at_one:
             self._settled.set()
 
@@ -99,7 +99,7 @@ class FirstRevision:
         if self.is_awaited:
             await self._settled.wait()
 
-    def look(self) -> None:
+    def tick(self) -> None:
         if self._settled.is_set():
             return
         if self._machine.revision:
@@ -109,10 +109,10 @@ class FirstRevision:
             return
         now_s = self._clock.monotonic_s()
         if self._until_s is None:
-            self._until_s = now_s + PATIENCE_S
+            self._until_s = now_s + LEVEL_WAIT_S
         if self._machine.level >= BEGIN_LEVEL:
-            if now_s >= self._again_s:
-                self._again_s = now_s + _AGAIN_S
+            if now_s >= self._next_attempt_s:
+                self._next_attempt_s = now_s + _RETRY_S
                 self._writes.write(Begin)
         elif now_s >= self._until_s:
             self._settled.set()
@@ -136,14 +136,14 @@ class FormatLevel:
         self._peers = context.peers
         self._clock = context.clock
         self._freshness = context.leadership.freshness
-        self._told = max(context.machine.level, _highest_level_in(context.core.state.log))
+        self._logged_level = max(context.machine.level, _highest_level_in(context.core.state.log))
         self._is_joining = not context.core.membership.members  # and hears first what was long ago
-        self._again_s = 0.0
+        self._next_attempt_s = 0.0
 
-    def look(self) -> None:
+    def tick(self) -> None:
         level = self._machine.level
-        if level > self._told:
-            self._told = level
+        if level > self._logged_level:
+            self._logged_level = level
             if not self._is_joining:
                 _log.info("the cluster went over to another format level", extra={"level": level})
         if self._is_joining:
@@ -151,11 +151,11 @@ class FormatLevel:
         if level >= self._options.level_max or self._core.state.role is not Role.LEADER:
             return
         now_s = self._clock.monotonic_s()
-        if now_s >= self._again_s and self._known_to_all() > level:
-            self._again_s = now_s + self._options.request_timeout_s
-            self._core.propose(NOBODY_WAITS, encode_level(self._known_to_all()), EntryKind.LEVEL)
+        if now_s >= self._next_attempt_s and self._common_level() > level:
+            self._next_attempt_s = now_s + self._options.request_timeout_s
+            self._core.propose(INTERNAL_TICKET, encode_level(self._common_level()), EntryKind.LEVEL)
 
-    def _known_to_all(self) -> int:
+    def _common_level(self) -> int:
         """0 while a member is not connected: who knows what it will run when it comes back?"""
         peers = self._core.membership.peers_of(self._core.state.node)
         return min([self._options.level_max, *map(self._peers.level_max_of, peers)])
@@ -184,14 +184,14 @@ class SelfIntroduction:
     def __init__(self, context: NodeContext, *, proposals: Proposals) -> None:
         self._options = context.options
         self._machine = context.machine
-        self._writes = OwnWrites("introduce", context.options, proposals)
+        self._writes = InternalWrites("introduce", context.options, proposals)
         self._leadership = context.leadership
         self._fence = context.fence
         self._clock = context.clock
-        self._again_s = 0.0
+        self._next_attempt_s = 0.0
         self._was_introduced = False
 
-    def look(self, *, is_member: bool) -> None:
+    def tick(self, *, is_member: bool) -> None:
         """``is_member``: the membership in force names this node."""
         options = self._options
         known = self._machine.members.get(options.member)
@@ -202,13 +202,16 @@ class SelfIntroduction:
             )
         is_introduced = known is not None and known.name == options.node_id
         if is_introduced != self._was_introduced:
-            self._was_introduced, self._again_s = is_introduced, 0.0  # The next step is due now.
+            self._was_introduced, self._next_attempt_s = (
+                is_introduced,
+                0.0,
+            )  # The next step is due now.
         if is_introduced and not self._must_advertise():
             return
         now_s = self._clock.monotonic_s()
-        if not is_member or self._leadership.leader is None or now_s < self._again_s:
+        if not is_member or self._leadership.leader is None or now_s < self._next_attempt_s:
             return
-        self._again_s = now_s + options.request_timeout_s
+        self._next_attempt_s = now_s + options.request_timeout_s
         self._writes.write(self._advertisement if is_introduced else self._introduction)
 
     def _must_advertise(self) -> bool:
@@ -239,7 +242,7 @@ class PeriodicWork(Struct, eq=False, kw_only=True):
     monitor: LatencyMonitor
     lease_grace: LeaseGrace
     changes: MembershipChanges
-    handover: LeaderHandover
+    handover: LeadershipTransfer
     introduction: SelfIntroduction
     format_level: FormatLevel
     full_store: FullStore
@@ -254,18 +257,18 @@ class PeriodicWork(Struct, eq=False, kw_only=True):
 
     def tick(self, late_s: float) -> None:
         """Time passed; ``late_s``: by how much the event loop came too late."""
-        self.stall.look(late_s)
+        self.stall.tick(late_s)
         self.monitor.tick(self.stall.writing_s())
         self.lease_grace.tick(latency_s=self.monitor.commit_s, waiting_s=self.monitor.commit_wait_s)
         self.empty_batches.tick()
         self.changes.expire()
         self.sender.look()
         is_member = self.core.state.node in self.core.membership.members
-        self.introduction.look(is_member=is_member)
-        self.format_level.look()
-        self.full_store.look()
-        self.first_revision.look()
-        self.availability.look()
+        self.introduction.tick(is_member=is_member)
+        self.format_level.tick()
+        self.full_store.tick()
+        self.first_revision.tick()
+        self.availability.tick()
         self.cut_off.look()
         self.token_uses.look()
 
@@ -280,7 +283,7 @@ class PeriodicWork(Struct, eq=False, kw_only=True):
         """End of a turn: note what is now true, and answer whoever waits for it."""
         self.changes.settle()
         self.handover.settle()
-        self.roles.look()
+        self.roles.update()
 
     def close(self) -> None:
         self.changes.close()

@@ -288,7 +288,7 @@ _log = logging.getLogger("kvorum.node")
 
 
 class StallDetector:
-    """The driver reports when writes begin and end, and calls :meth:`look` at every tick."""
+    """The driver reports when writes begin and end, and calls :meth:`tick` at every tick."""
 
     def __init__(
         self,
@@ -304,7 +304,7 @@ class StallDetector:
         self._timeout_s = options.election_timeout_s_max
         self._clock = clock
         self._metrics = metrics
-        self._set_able = set_eligible
+        self._set_eligible = set_eligible
         self._core = core
         self._monitor = monitor
         self._writing_since_s: float | None = None
@@ -324,7 +324,7 @@ class StallDetector:
         limit_s = max(HUNG_S, HUNG_SYNCS * min(self._last_write_s, HUNG_S))
         return waited_s if waited_s > limit_s else 0
 
-    def write_began(self) -> None:
+    def write_started(self) -> None:
         self._writing_since_s = self._clock.monotonic_s()
 
     def write_ended(self) -> None:
@@ -338,9 +338,9 @@ class StallDetector:
                     extra={"seconds": round(self._last_write_s, 3)},
                 )
             self.is_disk_stalled = self._is_logged = False
-            self._set_able(True)
+            self._set_eligible(True)
 
-    def look(self, late_s: float) -> None:
+    def tick(self, late_s: float) -> None:
         """``late_s`` is how late the event loop is for this tick."""
         if late_s > self._timeout_s:
             self._metrics.stalls.inc("event_loop")
@@ -365,7 +365,7 @@ class StallDetector:
                 extra={"seconds": round(waited_s, 3)},
             )
         if state.role is Role.FOLLOWER:
-            self._set_able(False)
+            self._set_eligible(False)
         elif state.transfer is not None:
             self._next_transfer_s = now_s + TRANSFER_INTERVAL_S
         elif now_s >= self._next_transfer_s:

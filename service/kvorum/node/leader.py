@@ -21,48 +21,48 @@ from kvorum.raft.types import Index, NodeId, Term, Ticket
 # silence
 # may be as old as that: then a follower asks, too, before it believes them.
 
-_TICKETS_APART = 1 << 62
+_TICKET_OFFSET = 1 << 62
 """From those of clients' reads."""
 
 
 class Freshness:
     """Told of every message that carries the leader's commit index.
 
-    ``is_doubtful``: nothing that was heard counts before :meth:`ask` has an answer.
+    ``needs_confirmation``: nothing that was heard counts before :meth:`ask` has an answer.
     """
 
     __slots__ = (
         *("_asked_s", "_clock", "_complete_s", "_first_ticket", "_heard_s", "_last_asked_s"),
-        *("_silence_s_max", "_sought", "_ticket", "is_doubtful"),
+        *("_silence_s_max", "_target", "_ticket", "needs_confirmation"),
     )
 
     def __init__(self, options: NodeOptions, clock: Clock) -> None:
         self._clock = clock
         self._silence_s_max = options.election_timeout_s_min
         self._complete_s: float | None = None
-        self._sought: tuple[Index, Term, float] | None = None  # committed then, not yet applied
+        self._target: tuple[Index, Term, float] | None = None  # committed then, not yet applied
         self._heard_s: float | None = None
-        self._ticket = Ticket(options.incarnation + _TICKETS_APART)
+        self._ticket = Ticket(options.incarnation + _TICKET_OFFSET)
         self._first_ticket = self._ticket  # of the questions that wait for an answer
         self._asked_s: float | None = None  # when that was, if there are any
         self._last_asked_s = 0.0
-        self.is_doubtful = True
+        self.needs_confirmation = True
 
-    def heard(self, log: RaftLog, commit: Index, term: Term) -> None:
+    def on_leader_commit(self, log: RaftLog, commit: Index, term: Term) -> None:
         """The leader of ``term`` had committed so much, just now as it seems."""
         now_s = self._clock.monotonic_s()
         if self._heard_s is None or now_s - self._heard_s > self._silence_s_max:
-            self.doubt()
+            self.invalidate()
         self._heard_s = now_s
-        if not self.is_doubtful:
-            self._seek(log, commit, term, now_s)
+        if not self.needs_confirmation:
+            self._set_target(log, commit, term, now_s)
 
-    def doubt(self) -> None:
+    def invalidate(self) -> None:
         """Only what is asked from now on tells anything."""
-        self.is_doubtful = True
+        self.needs_confirmation = True
         self._asked_s = None
 
-    def ask(self) -> Ticket | None:
+    def request_confirmation(self) -> Ticket | None:
         """Under which the core is to read now; None while an answer may still come.
 
         A late answer to a former question counts, too: on a slow link each is late.
@@ -75,37 +75,37 @@ class Freshness:
         self._ticket, self._last_asked_s = Ticket(self._ticket + 1), now_s
         return self._ticket
 
-    def answered(self, log: RaftLog, read: ReadState, term: Term) -> None:
+    def on_read_state(self, log: RaftLog, read: ReadState, term: Term) -> None:
         """The answer to any read, in ``term``."""
         asked_s = self._asked_s
         if asked_s is None or not self._first_ticket <= read.ticket <= self._ticket:
             return
         self._asked_s = None
         if read.index is not None:
-            self.is_doubtful = False
-            self._seek(log, read.index, term, asked_s)
+            self.needs_confirmation = False
+            self._set_target(log, read.index, term, asked_s)
 
     def age_s(self, log: RaftLog) -> float | None:
         """Everything that was committed so long ago is applied; None if that is not known."""
-        self._look(log)
+        self._check_applied(log)
         return None if self._complete_s is None else self._clock.monotonic_s() - self._complete_s
 
-    def _seek(self, log: RaftLog, commit: Index, term: Term, since_s: float) -> None:
-        self._look(log)
-        if self._sought is None:
-            self._sought = (commit, term, since_s)
-            self._look(log)
+    def _set_target(self, log: RaftLog, commit: Index, term: Term, since_s: float) -> None:
+        self._check_applied(log)
+        if self._target is None:
+            self._target = (commit, term, since_s)
+            self._check_applied(log)
 
-    def _look(self, log: RaftLog) -> None:
-        if self._sought is None:
+    def _check_applied(self, log: RaftLog) -> None:
+        if self._target is None:
             return
-        commit, term, since_s = self._sought
+        commit, term, since_s = self._target
         if log.applied < commit:
             return
         # Before it has committed in its own term, a leader may not know of all that is (§5.4.2).
         if log.term_at(commit) in (term, None):
             self._complete_s = since_s
-        self._sought = None
+        self._target = None
 
 
 # --- known_leader
@@ -122,22 +122,22 @@ class KnownLeader:
         options: NodeOptions,
         clock: Clock,
         is_connected: Callable[[NodeId], bool] = lambda _: True,
-        lasting_clock: Clock | None = None,
+        boot_clock: Clock | None = None,
     ) -> None:
         """``is_connected``: whether what this node sends reaches a member.
 
-        ``lasting_clock`` tells how old things are: it goes on while the machine is suspended.
+        ``boot_clock`` tells how old things are: it goes on while the machine is suspended.
         """
         self._self = options.member
         self._grace_s = options.leaderless_grace_s
         self._clock = clock
-        self._lasting_clock = lasting_clock or clock
+        self._boot_clock = boot_clock or clock
         self._is_connected = is_connected
         self.leader: NodeId | None = None
         self._leaderless_since_s = clock.monotonic_s()
         self._heard_s: float | None = None
         self._reached_s = clock.monotonic_s()
-        self.freshness = Freshness(options, self._lasting_clock)
+        self.freshness = Freshness(options, self._boot_clock)
         self.latency = Latency(options, clock)
         self._heard_term: Term | None = None
         self._refusal = ""
@@ -149,7 +149,7 @@ class KnownLeader:
 
     def heard(self, term: Term | None = None) -> None:
         """Record a message from the leader of ``term``."""
-        now_s = self._lasting_clock.monotonic_s()
+        now_s = self._boot_clock.monotonic_s()
         if term is not None and term == self._heard_term and self._heard_s is not None:
             self.latency.heartbeat_gap(now_s - self._heard_s)
         self._heard_s, self._heard_term = now_s, term
@@ -158,7 +158,7 @@ class KnownLeader:
         """Time since a leader was heard; 0 on the leader, None if never."""
         if self.is_leader:
             return 0.0
-        return None if self._heard_s is None else self._lasting_clock.monotonic_s() - self._heard_s
+        return None if self._heard_s is None else self._boot_clock.monotonic_s() - self._heard_s
 
     def report(self, leader: NodeId | None) -> None:
         if leader is None and self.leader is not None:
@@ -166,7 +166,7 @@ class KnownLeader:
         if self.is_leader and leader != self._self:
             self.heard()  # until now it heard itself
         if leader == self._self and not self.is_leader:
-            self.freshness.doubt()
+            self.freshness.invalidate()
         self.leader = leader
 
     @property
@@ -185,7 +185,7 @@ class KnownLeader:
             return False
         return self.leaderless_s() > self._grace_s + 2 * self.latency.extra_election_s()
 
-    def mute_s(self) -> float:
+    def leader_unreachable_s(self) -> float:
         """For how long this node has heard a leader that it cannot reach; 0 if it can.
 
         Exact as long as somebody asks at every tick.
@@ -195,9 +195,9 @@ class KnownLeader:
             self._reached_s = now_s
         return now_s - self._reached_s
 
-    def is_mute(self) -> bool:
+    def is_leader_unreachable(self) -> bool:
         """Mute for longer than it takes to connect again."""
-        return self.mute_s() > self._grace_s
+        return self.leader_unreachable_s() > self._grace_s
 
     @property
     def refusal(self) -> str:
@@ -264,28 +264,30 @@ class Fence:
             raise Stopped(f"this node stopped serving: {self.reason}; ask another one")
 
 
-# --- fitness:
+# --- eligibility:
 # Whether a node may lead, or elect itself.
 
 
-class Fitness:
+class Eligibility:
     """It may while it runs steadily, has a place in its cluster, and nothing has fenced it off."""
 
     def __init__(self, core: Core, fence: Fence) -> None:
         self._core = core
         self._fence = fence
-        self._is_steady = self._takes_part = True
+        self._is_disk_healthy = self._is_admitted = True
 
-    def set_steady(self, steady: bool) -> None:
+    def set_disk_healthy(self, healthy: bool) -> None:
         """False: this node is a follower whose disk has stalled."""
-        self._is_steady = steady
-        self.judge()
+        self._is_disk_healthy = healthy
+        self.update()
 
-    def set_taking_part(self, takes_part: bool) -> None:
+    def set_admitted(self, admitted: bool) -> None:
         """False: the cluster knows this node under another id, or not at all."""
-        self._takes_part = takes_part
-        self.judge()
+        self._is_admitted = admitted
+        self.update()
 
-    def judge(self) -> None:
+    def update(self) -> None:
         """Tell the core, also after the fence was raised."""
-        self._core.set_eligible(self._is_steady and self._takes_part and self._fence.reason is None)
+        self._core.set_eligible(
+            self._is_disk_healthy and self._is_admitted and self._fence.reason is None
+        )

@@ -311,7 +311,7 @@ class LinearizableReads:
         if not self.pending:
             return
         leadership = self._leadership
-        is_hopeless = leadership.is_leaderless() or leadership.is_mute()
+        is_hopeless = leadership.is_leaderless() or leadership.is_leader_unreachable()
         late_s = now_s - leadership.latency.extra_request_s()
 
         def late(batch: _Batch | None) -> bool:

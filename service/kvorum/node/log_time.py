@@ -18,12 +18,12 @@ from kvorum.raft.types import Index, Ticket
 
 # --- log_time
 
-REPEATED_MS: Final = 20_000
+RETRY_WINDOW_MS: Final = 20_000
 """For so long clients repeat a write to which they got no answer."""
 OUTCOMES_FACTOR: Final = 10
 """So many times the usual number of outcomes are kept for that at most."""
 _LONG_S: Final = (1 << 32) - 1
-FORGOTTEN_MAX: Final = 10_000
+EVICTIONS_MAX: Final = 10_000
 """Outcomes at a time; all at once would hold everybody up."""
 _COUNTED_MS: Final = 200
 """After that outcomes are counted again, which takes some 20 µs."""
@@ -163,9 +163,9 @@ class Stamps:
     def _outcomes_count(self, time_ms: int) -> int:
         """Room for those that may be asked for again, and for what is under way."""
         usual, few = self._options.outcomes_count_max, self._options.outcomes_count_max // 2
-        young = self._machine.outcomes_since(time_ms - REPEATED_MS, few)
+        young = self._machine.outcomes_since(time_ms - RETRY_WINDOW_MS, few)
         wanted = usual if young == few else young + self._options.pending_writes_max
-        wanted = max(wanted, self._machine.outcome_count - FORGOTTEN_MAX)
+        wanted = max(wanted, self._machine.outcome_count - EVICTIONS_MAX)
         return max(usual, min(wanted, usual * OUTCOMES_FACTOR))
 
 
@@ -178,7 +178,7 @@ class Stamps:
 # leader goes on from the last time in the log, so that is by how much its election can prolong
 # them.
 
-NOBODY_WAITS = Ticket(0)
+INTERNAL_TICKET = Ticket(0)
 """Of what a leader appends by itself; requests have tickets from 1 on."""
 TOKENS_CHECKPOINT_MS: Final = 5_000
 """By how much an election can prolong a token. They exist for months, so it is not too often."""
@@ -202,7 +202,7 @@ class EmptyBatches:
             self.is_due, self._awaited = False, None
         elif self._awaited is None or self._awaited <= self._machine.applied_index:
             self._awaited = None
-            self._look()
+            self._update_due()
 
     def proposed(self, index: Index) -> None:
         """An empty batch was appended as entry ``index``."""
@@ -212,14 +212,14 @@ class EmptyBatches:
         """Whatever came until ``index`` is done: is there more?"""
         if self._awaited is not None and index >= self._awaited:
             self._awaited = None
-            self._look()
+            self._update_due()
             if self.is_due:
                 self._wake()
 
     def restored(self) -> None:
         """A snapshot took the place of everything; whoever gets one does not lead."""
 
-    def _look(self) -> None:
+    def _update_due(self) -> None:
         machine, stamp = self._machine, self._stamps.now()
         due_ms = machine.due_ms(stamp)
         if due_ms is not None and due_ms <= stamp.time_ms:

@@ -32,11 +32,11 @@ from kvorum.node.health import (
 )
 from kvorum.node.housekeeping import FirstRevision, FormatLevel, PeriodicWork, SelfIntroduction
 from kvorum.node.latency import LatencyMonitor, StallDetector
-from kvorum.node.leader import Fence, Fitness, KnownLeader
+from kvorum.node.leader import Eligibility, Fence, KnownLeader
 from kvorum.node.linearizable import LinearizableReads, ReadBatchDelay
 from kvorum.node.locks import WaitQueues
 from kvorum.node.log_time import EmptyBatches, LeaseGrace, LogTime, Stamps
-from kvorum.node.membership import LeaderHandover, MembershipChanges
+from kvorum.node.membership import LeadershipTransfer, MembershipChanges
 from kvorum.node.monitoring import (
     NodeObserver,
     WaitTimes,
@@ -81,7 +81,7 @@ class Ports(Struct, frozen=True):
     host: Callable[[], HostSample] = HostSample
     audit: Audit | None = None
     state_mark: StateMark | None = None  # without it, a restart forgets a divergence
-    lasting_clock: Clock | None = None  # also runs during system suspend; defaults to `clock`
+    boot_clock: Clock | None = None  # also runs during system suspend; defaults to `clock`
 
 
 class Member:
@@ -103,7 +103,7 @@ class Member:
             is_introduced=lambda member: member in machine.members,
         )
         self.fence = Fence()
-        self.leadership = KnownLeader(options, clock, self._is_connected, ports.lasting_clock)
+        self.leadership = KnownLeader(options, clock, self._is_connected, ports.boot_clock)
         self.scheduler = scheduler = Scheduler()
         self._ports = ports
         self._request_ids = count(1)
@@ -124,11 +124,16 @@ class Member:
         )
 
         # Health
-        self.fitness = Fitness(core, self.fence)
+        self.eligibility = Eligibility(core, self.fence)
         self.availability = Availability(context)
         self._monitor = LatencyMonitor(options, core.state, clock, self.leadership.latency)
         self.stall = StallDetector(
-            options, clock, metrics.state, self.fitness.set_steady, core=core, monitor=self._monitor
+            options,
+            clock,
+            metrics.state,
+            self.eligibility.set_disk_healthy,
+            core=core,
+            monitor=self._monitor,
         )
         self.state_check = StateComparison(context, mark=ports.state_mark)
         self.state_check.restored()
@@ -152,7 +157,7 @@ class Member:
         )
         self._revocations = Revocations(context, self.proposals, self.hub)
         self.membership_changes = MembershipChanges(context)
-        self.handover = LeaderHandover(context)
+        self.handover = LeadershipTransfer(context)
 
         # Snapshots
         self._freezing = freezing = asyncio.Lock()
@@ -227,11 +232,11 @@ class Member:
         return self._ports.peers.level_max_of(member) > 0
 
     def _on_fence_raised(self) -> None:
-        self.fitness.judge()
+        self.eligibility.update()
         self.give_up_requests()
 
     def _on_fence_lowered(self) -> None:
-        self.fitness.judge()
+        self.eligibility.update()
         if self.auth.internal.readiness.is_stopping:
             return
         self.proposals.reopen()

@@ -38,7 +38,7 @@ BREAK_S: Final = 30.0
 KEYS_MAX: Final = 100
 
 
-class Lasting:
+class RecurrenceTracker:
     """Keys may come from strangers: of more than ``KEYS_MAX`` at a time it knows nothing."""
 
     def __init__(self, clock_s: Callable[[], float]) -> None:
@@ -59,7 +59,7 @@ class Lasting:
             self._times[key] = first_s, now_s
         return now_s - first_s >= LONG_S
 
-    def begin_again(self, key: Hashable) -> None:
+    def restart(self, key: Hashable) -> None:
         """It was told: to be told again after another minute."""
         if key in self._times:
             self._times[key] = self._clock_s(), self._clock_s()
@@ -69,7 +69,7 @@ class Lasting:
 
 _log = logging.getLogger("kvorum.node")
 
-_TICKETS_APART = 1 << 40
+_TICKET_OFFSET = 1 << 40
 """Added to the first ticket, which writes begin with too: they never make so many proposals."""
 
 
@@ -102,10 +102,10 @@ class MembershipChanges:
         self._core = context.core
         self._clock = context.clock
         self._leadership = context.leadership
-        self._last_ticket = context.options.incarnation + _TICKETS_APART
+        self._last_ticket = context.options.incarnation + _TICKET_OFFSET
         self._pending: dict[Ticket, _PendingChange] = {}
         self._retries: list[_PendingChange] = []  # not appended: proposed anew at the next tick
-        self._replicas = Lasting(context.clock.monotonic_s)  # that ask to be added
+        self._replicas = RecurrenceTracker(context.clock.monotonic_s)  # that ask to be added
         self._asked: dict[str, float] = {}  # by whom or for whom; when it may be proposed again
 
     def change(self, change: Change) -> "Future[None]":
@@ -116,9 +116,9 @@ class MembershipChanges:
         """
         if self._leadership.leader is None:
             raise NoLeader(self._leadership.no_leader_message())
-        return self._begin(change)
+        return self._start(change)
 
-    def _begin(self, change: Change) -> "Future[None]":
+    def _start(self, change: Change) -> "Future[None]":
         deadline_s = self._clock.monotonic_s() + self._options.request_timeout_s
         pending = _PendingChange(change, deadline_s)
         self._propose(pending)
@@ -158,13 +158,13 @@ class MembershipChanges:
         is_final = not membership.is_joint and state.memberships.latest_index <= applied
         for ticket, pending in list(self._pending.items()):
             if pending.entry is not None and pending.entry.index <= applied:
-                self._look_at_entry(ticket, pending, pending.entry)
-            if is_final and (pending.is_applied or _is_made(pending, membership)):
+                self._check_entry(ticket, pending, pending.entry)
+            if is_final and (pending.is_applied or _has_taken_effect(pending, membership)):
                 self._pending.pop(ticket, None)
                 if not pending.future.done():
                     pending.future.set_result(None)
 
-    def _look_at_entry(self, ticket: Ticket, pending: _PendingChange, entry: EntryId) -> None:
+    def _check_entry(self, ticket: Ticket, pending: _PendingChange, entry: EntryId) -> None:
         """Whether this very entry was applied there; a snapshot that covers it does not tell."""
         term = self._core.state.log.term_at(entry.index)
         if term == entry.term:
@@ -185,13 +185,13 @@ class MembershipChanges:
             if pending.deadline_s > now_s:
                 self._propose(pending)
             elif pending.unsure:
-                _give_up(pending)
+                _fail_as_unknown(pending)
             else:
                 _fail(pending, NoLeader(self._leadership.no_leader_message()))
         latency = self._leadership.latency
         late_s = now_s - latency.extra_request_s()
         for ticket in [t for t, pending in self._pending.items() if pending.deadline_s <= late_s]:
-            _give_up(self._pending.pop(ticket))
+            _fail_as_unknown(self._pending.pop(ticket))
         overdue_s = now_s - self._options.election_timeout_s_max - latency.extra_silence_s()
         for ticket, pending in list(self._pending.items()):
             if pending.entry is None and not pending.refusal and pending.proposed_s < overdue_s:
@@ -209,9 +209,9 @@ class MembershipChanges:
         self._pending.clear()
         self._retries.clear()
 
-    def lost_disk(self, member: NodeId) -> None:
+    def replace_lost_member(self, member: NodeId) -> None:
         """A node with an empty disk is where ``member`` was: it is replaced, if we lead."""
-        if not self._leadership.is_leader or not self._is_time_for(member):
+        if not self._leadership.is_leader or not self._may_propose_for(member):
             return
         _log.warning("a member came back with an empty disk: replacing it", extra={"peer": member})
 
@@ -221,7 +221,7 @@ class MembershipChanges:
             )
 
         done = "a learner takes the place of a lost member"
-        self._propose_by_itself(Replace(member), member, done, failed)
+        self._propose_internally(Replace(member), member, done, failed)
 
     def add_replica(self, address: str) -> None:
         """A read replica asks to be added: whoever it asks passes that on to the leader."""
@@ -232,16 +232,16 @@ class MembershipChanges:
         def failed(error: BaseException) -> None:
             """Mostly because another node has passed it on, too."""
             if is_long and self._core.membership.at_address(address) is None:
-                self._replicas.begin_again(address)
+                self._replicas.restart(address)
                 _log.warning(
                     "a read replica is not added", extra={"peer": address, "why": str(error)}
                 )
 
-        if self._leadership.leader is not None and self._is_time_for(address):
+        if self._leadership.leader is not None and self._may_propose_for(address):
             done = "a read replica was added"
-            self._propose_by_itself(AddLearner(address), address, done, failed)
+            self._propose_internally(AddLearner(address), address, done, failed)
 
-    def _is_time_for(self, peer: str) -> bool:
+    def _may_propose_for(self, peer: str) -> bool:
         """Not more than once in an election timeout; true if it is to be done now."""
         now_s = self._clock.monotonic_s()
         self._asked = {one: at_s for one, at_s in self._asked.items() if at_s > now_s}
@@ -250,22 +250,22 @@ class MembershipChanges:
         self._asked[peer] = now_s + self._options.election_timeout_s_max
         return True
 
-    def _propose_by_itself(
+    def _propose_internally(
         self, change: Change, peer: str, done: str, failed: Callable[[BaseException], None]
     ) -> None:
         """Nobody waits for it: what became of it is logged."""
 
-        def tell(future: "Future[None]") -> None:
+        def log_result(future: "Future[None]") -> None:
             error = None if future.cancelled() else future.exception()
             if error is None:
                 _log.info(done, extra={"peer": peer})
             else:
                 failed(error)
 
-        self._begin(change).add_done_callback(tell)
+        self._start(change).add_done_callback(log_result)
 
 
-def _is_made(pending: _PendingChange, membership: Membership) -> bool:
+def _has_taken_effect(pending: _PendingChange, membership: Membership) -> bool:
     """An attempt that we heard nothing of seems to have led to this membership."""
     if not pending.unsure:
         return False
@@ -278,7 +278,7 @@ def _is_made(pending: _PendingChange, membership: Membership) -> bool:
             return node not in membership.members
 
 
-def _give_up(pending: _PendingChange) -> None:
+def _fail_as_unknown(pending: _PendingChange) -> None:
     """Without a word, or refused after an attempt that nothing was heard of: who knows?"""
     what = "the change of the membership was proposed, but not completed in time"
     if pending.refusal:
@@ -295,7 +295,7 @@ def _fail(pending: _PendingChange, error: Exception) -> None:
 # Leadership given away on purpose, and waiting until it has moved (§3.10).
 
 
-class LeaderHandover:
+class LeadershipTransfer:
     """One at a time; the driver calls ``settle`` after every turn."""
 
     def __init__(self, context: NodeContext) -> None:

@@ -1,6 +1,6 @@
 """How long a leader waits for others: until entries are committed, until peers answer.
 
-Only looks on: it is told what goes out and comes in, and what is in the log after each turn.
+Only looks on: it is was_logged what goes out and comes in, and what is in the log after each turn.
 """
 
 import logging
@@ -43,33 +43,33 @@ class WaitTimes:
         now_s = self._clock.monotonic_s()
         for message in messages:
             if type(message) is AppendResponse and message.term == self._led_term:
-                self._round_trips.answered(message, now_s)
+                self._round_trips.on_response(message, now_s)
 
-    def look(self) -> None:
+    def update(self) -> None:
         """Everything of this turn is in the log; nothing of it was sent yet."""
         state = self._state
         if state.role is not Role.LEADER:
             self._led_term = None
         elif state.term == self._led_term:
-            self._commits.look(state.log.last_index, state.log.commit, self._clock)
+            self._commits.update(state.log.last_index, state.log.commit, self._clock)
         else:
             self._led_term = state.term
-            self._commits.begin(state.log.last_index)
-            self._round_trips.begin()
+            self._commits.reset(state.log.last_index)
+            self._round_trips.reset()
 
     def sent(self, messages: Sequence[Message]) -> None:
         """They go to peers now."""
         if self._led_term is None:
             return
         now_s = self._clock.monotonic_s()
-        patience_ticks = self._state.options.election_ticks_max
+        timeout_ticks = self._state.options.election_ticks_max
         voters = self._state.voting_peers  # nobody waits for learners, which may be far away
         for message in messages:
             if type(message) is not AppendEntries or message.to not in voters:
                 continue
             progress = self._state.progress.get(message.to)
             if progress is not None:
-                is_silent = progress.silent_ticks >= patience_ticks
+                is_silent = progress.silent_ticks >= timeout_ticks
                 self._round_trips.sent(message, now_s, is_silent=is_silent)
 
 
@@ -85,13 +85,13 @@ class CommitTimes:
         self._appended: deque[tuple[Index, float]] = deque()  # the last of each turn's, and when
         self._last = self._counted = Index(0)
 
-    def begin(self, last: Index) -> None:
+    def reset(self, last: Index) -> None:
         """This node leads another term; the log ends with ``last``."""
         self._appended.clear()
         self._last = self._counted = last
 
-    def look(self, last: Index, commit: Index, clock: Clock) -> None:
-        """The log ends with ``last`` and is decided up to ``commit``."""
+    def update(self, last: Index, commit: Index, clock: Clock) -> None:
+        """The log ends with ``last`` and is committed up to ``commit``."""
         if last == self._last and commit <= self._counted:
             return
         now_s = clock.monotonic_s()
@@ -101,10 +101,10 @@ class CommitTimes:
         appended = self._appended
         while appended and commit > self._counted:
             end, appended_s = appended[0]
-            decided = min(end, commit)
-            self._durations.observe_alike(now_s - appended_s, decided - self._counted)
-            self._counted = decided
-            if decided == end:
+            committed = min(end, commit)
+            self._durations.observe_alike(now_s - appended_s, committed - self._counted)
+            self._counted = committed
+            if committed == end:
                 appended.popleft()
 
 
@@ -117,7 +117,7 @@ _NOTHING = -1
 class _Peer:
     """Of the append that is timed, when it was sent and what marks its answer.
 
-    ``is_quiet``: whatever was sent is answered, as far as one can know.
+    ``is_quiet``: whatever was sent is on_response, as far as one can know.
     """
 
     __slots__ = ("durations", "is_quiet", "match", "round", "sent_match", "sent_round", "sent_s")
@@ -149,17 +149,17 @@ class _Peer:
         elif entries or not self.is_quiet:
             self.sent_s = _NEVER
 
-    def answered(self, response: AppendResponse, now_s: float) -> None:
+    def on_response(self, response: AppendResponse, now_s: float) -> None:
         if not response.success:
-            self.forget()  # it has to be sent something else first
+            self.cancel()  # it has to be sent something else first
             return
         self.is_quiet = response.match >= self.sent_match
         is_it = response.match >= self.match and response.round >= self.round
         if is_it and self.sent_s != _NEVER:
             self.durations.observe(now_s - self.sent_s)
-            self.forget()
+            self.cancel()
 
-    def forget(self) -> None:
+    def cancel(self) -> None:
         """Nothing is timed until the next append."""
         self.sent_s = _NEVER
         self.match = self.round = _NOTHING
@@ -168,9 +168,9 @@ class _Peer:
 class RoundTrips:
     """Times one append at a time for each peer.
 
-    Answers do not name what they answer. New entries are answered by an acknowledgement of the
+    Answers do not name what they answer. New entries are on_response by an acknowledgement of the
     last of them, a new round of leadership checks by its number. A plain heartbeat is timed
-    only if everything before was answered and nothing else is sent before the answer; so one
+    only if everything before was on_response and nothing else is sent before the answer; so one
     that gets lost spoils no later one.
     """
 
@@ -178,7 +178,7 @@ class RoundTrips:
         self._metrics = metrics
         self._peers: dict[NodeId, _Peer] = {}
 
-    def begin(self) -> None:
+    def reset(self) -> None:
         """This node leads another term: who is a peer, and what was sent, begins anew."""
         self._peers.clear()
 
@@ -190,12 +190,12 @@ class RoundTrips:
         entries = len(append.entries)
         peer.sent(append.prev.index + entries, entries, append.round, now_s)
         if is_silent:
-            peer.forget()
+            peer.cancel()
 
-    def answered(self, response: AppendResponse, now_s: float) -> None:
+    def on_response(self, response: AppendResponse, now_s: float) -> None:
         peer = self._peers.get(response.sender)
         if peer is not None:
-            peer.answered(response, now_s)
+            peer.on_response(response, now_s)
 
 
 # --- core_events:
@@ -256,8 +256,8 @@ class NodeObserver:
             return logging.WARNING
         if kind is EventKind.PRE_CAMPAIGN:
             # A node that is cut off asks again and again: once is enough for people.
-            told, self._is_leaderless_logged = self._is_leaderless_logged, True
-            return logging.DEBUG if told else logging.INFO
+            was_logged, self._is_leaderless_logged = self._is_leaderless_logged, True
+            return logging.DEBUG if was_logged else logging.INFO
         return logging.INFO
 
     def inbox_full(self, dropped: int) -> None:
@@ -280,7 +280,7 @@ def active_voters(state: State) -> int | None:
     """Voters that answer, this leader included if it votes; None: it does not lead."""
     if state.role is not Role.LEADER:
         return None
-    others = sum(_answers(state, voter) for voter in state.voting_peers)
+    others = sum(_is_active(state, voter) for voter in state.voting_peers)
     return others + state.membership.is_voter(state.node)
 
 
@@ -292,12 +292,12 @@ def quorum_margin(state: State) -> int | None:
     if state.role is not Role.LEADER:
         return None
     return min(
-        one.includes_self + sum(_answers(state, voter) for voter in one.others) - one.needed
+        one.includes_self + sum(_is_active(state, voter) for voter in one.others) - one.needed
         for one in state.quorums
     )
 
 
-def _answers(state: State, voter: NodeId) -> bool:
+def _is_active(state: State, voter: NodeId) -> bool:
     return state.progress[voter].is_active(state.options.election_ticks_max)
 
 

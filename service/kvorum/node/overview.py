@@ -39,7 +39,7 @@ class RoleHistory:
         self._changes: deque[tuple[Role, Term, float]] = deque(maxlen=CHANGES_KEPT)
         self._note()
 
-    def look(self) -> None:
+    def update(self) -> None:
         if self._state.role is not self._role:
             self._role = self._state.role
             self._note()
@@ -120,7 +120,7 @@ class OwnReport:
         self._state_check = state_check
         self._clock = context.clock
         self._host = host
-        self._began_s = context.clock.monotonic_s()
+        self._started_s = context.clock.monotonic_s()
 
     def make(self) -> MemberReport:
         """As it is now."""
@@ -136,7 +136,7 @@ class OwnReport:
             last_applied=applied,
             last_index=state.log.last_index,
             lag=max(0, max(state.leader_commit, committed) - applied),
-            up_ms=round((self._clock.monotonic_s() - self._began_s) * 1000),
+            up_ms=round((self._clock.monotonic_s() - self._started_s) * 1000),
             recent=self._roles.recent(),
             followers=self._followers(),
             store=self._store(),
@@ -176,7 +176,7 @@ _log = logging.getLogger("kvorum.node")
 
 ROUND_S = 0.5
 """Between two rounds of questions, however many people look."""
-PATIENCE_S = 0.25
+RESPONSE_TIMEOUT_S = 0.25
 """For the answers to one round; whoever misses it is not waited for in the next."""
 
 _encode = msgspec.json.Encoder().encode
@@ -191,11 +191,11 @@ class Reports:
         self._core = context.core
         self._peers = context.peers
         self._clock = context.clock
-        self._heard: dict[NodeId, tuple[MemberReport, float]] = {}  # and when
+        self._latest: dict[NodeId, tuple[MemberReport, float]] = {}  # and when
         self._awaited: set[NodeId] = set()  # have yet to answer
         self._late: set[NodeId] = set()  # did not answer the round before
         self._committed = 0  # the most that anybody knew of when the round began
-        self._began_s = context.clock.monotonic_s() - ROUND_S
+        self._started_s = context.clock.monotonic_s() - ROUND_S
         self._round: Future[None] | None = None
 
     @property
@@ -205,12 +205,12 @@ class Reports:
 
     def last_of(self, member: NodeId) -> tuple[MemberReport, int] | None:
         """What it said last, and how many milliseconds ago."""
-        heard = self._heard.get(member)
+        heard = self._latest.get(member)
         return None if heard is None else (heard[0], self._age_ms(heard[1]))
 
     def all(self) -> Iterator[tuple[MemberReport, int]]:
         """What each of the others said last, and how many milliseconds ago."""
-        for report, heard_s in self._heard.values():
+        for report, heard_s in self._latest.values():
             yield report, self._age_ms(heard_s)
 
     def _age_ms(self, heard_s: float) -> int:
@@ -227,13 +227,13 @@ class Reports:
             _log.debug("cannot read a peer's report", extra={"peer": note.sender, "why": error})
             return
         lag = max(report.lag, self._committed - report.last_applied)
-        self._heard[note.sender] = replace(report, lag=lag), self._clock.monotonic_s()
+        self._latest[note.sender] = replace(report, lag=lag), self._clock.monotonic_s()
         self._awaited.discard(note.sender)
         self._settle()
 
     async def refresh(self) -> None:
         """Have reports that are no older than a round, of all who answer in time."""
-        if self._clock.monotonic_s() - self._began_s >= ROUND_S:
+        if self._clock.monotonic_s() - self._started_s >= ROUND_S:
             self._ask()
         if self._round is not None:
             await asyncio.wait([self._round])
@@ -241,10 +241,10 @@ class Reports:
     def _ask(self) -> None:
         state = self._core.state
         peers = self._core.membership.peers_of(state.node)
-        self._heard = {peer: heard for peer, heard in self._heard.items() if peer in peers}
-        known = [report.commit_index for report, _ in self._heard.values()]
+        self._latest = {peer: heard for peer, heard in self._latest.items() if peer in peers}
+        known = [report.commit_index for report, _ in self._latest.values()]
         self._committed = max(state.leader_commit, state.log.commit, *known)
-        self._began_s = self._clock.monotonic_s()
+        self._started_s = self._clock.monotonic_s()
         self._late = self._awaited
         connected = [peer for peer in peers if self.is_connected(peer)]
         asked = [peer for peer in connected if not self.is_of_old_release(peer)]
@@ -253,7 +253,7 @@ class Reports:
             self._send(peer)
         loop = asyncio.get_running_loop()
         self._round = loop.create_future()
-        loop.call_later(PATIENCE_S, _end, self._round)
+        loop.call_later(RESPONSE_TIMEOUT_S, _end, self._round)
         self._settle()
 
     def is_connected(self, peer: NodeId) -> bool:
@@ -301,7 +301,7 @@ class Overviews:
         self._reports = reports
         self._membership = membership
 
-    async def look(self) -> Overview:
+    async def collect(self) -> Overview:
         """Waits for the other members, but not for long."""
         await self._reports.refresh()
         membership, own = self._membership(), self._reports.own.make()

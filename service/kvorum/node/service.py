@@ -18,7 +18,7 @@ from kvorum.node.housekeeping import FirstRevision
 from kvorum.node.linearizable import LinearizableReads
 from kvorum.node.locks import LockService, WaitQueues
 from kvorum.node.log_time import LogTime
-from kvorum.node.membership import LeaderHandover, MembershipChanges
+from kvorum.node.membership import LeadershipTransfer, MembershipChanges
 from kvorum.node.overview import Overviews, Reports
 from kvorum.node.proposals import Proposals
 from kvorum.node.reads import ReadService, RecentReads
@@ -57,7 +57,7 @@ class Components:
     first_users: FirstUsers
     first_revision: FirstRevision
     changes: MembershipChanges
-    handover: LeaderHandover
+    handover: LeadershipTransfer
     backups: Backups
     drain: Drain
     readiness: Readiness
@@ -312,7 +312,7 @@ class KvService:
 
     def is_ready(self) -> tuple[bool, str]:
         """Return whether clients should be routed to this node, and the reason if not."""
-        return self.readiness.look()
+        return self.readiness.check()
 
     def cluster_info(self) -> ClusterInfo:
         """Return this node's Raft status."""

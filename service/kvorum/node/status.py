@@ -7,7 +7,7 @@ from msgspec import Struct
 
 from kvorum.mvcc.commands import Command, Introduce, decode_batch
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.leader import Fence, Fitness, KnownLeader
+from kvorum.node.leader import Eligibility, Fence, KnownLeader
 from kvorum.node.membership import MembershipChanges
 from kvorum.node.options import NodeOptions
 from kvorum.raft.core import Core
@@ -288,7 +288,7 @@ class Parts(Protocol):
     leadership: KnownLeader
     fence: Fence
     membership_changes: MembershipChanges
-    fitness: Fitness
+    eligibility: Eligibility
 
 
 class OwnFacts:
@@ -313,7 +313,7 @@ class OwnFacts:
         """
         return not self.member.core.state.log.last_index
 
-    def was_led(self) -> bool:
+    def has_heard_leader(self) -> bool:
         """Whether a leader has spoken to this node since it started: it was a member then.
 
         That another member accepts it proves less: that one may have yet to hear of a removal.
@@ -339,7 +339,7 @@ class OwnFacts:
         """
         return self.member.machine.applied_index >= self.commit_index()
 
-    def undecided_uids(self, member: NodeId) -> Collection[str]:
+    def unapplied_uids(self, member: NodeId) -> Collection[str]:
         """With which data directories ``member`` introduces itself in entries not applied yet.
 
         ``uid_of`` may come to be one of them, or stay as it is.
@@ -362,7 +362,7 @@ class OwnFacts:
 
         A leader replaces it; whether ``member`` is silent as well is for the core to check.
         """
-        self.member.membership_changes.lost_disk(member)
+        self.member.membership_changes.replace_lost_member(member)
 
     def on_asked_to_join(self, address: str) -> None:
         """A read replica at ``address``, which is no member's, would like to be added."""
@@ -378,7 +378,7 @@ class OwnFacts:
 
     def on_excluded(self, *, is_excluded: bool) -> None:
         """Whether this node must not even elect itself, being nobody in its cluster."""
-        self.member.fitness.set_taking_part(not is_excluded)
+        self.member.eligibility.set_admitted(not is_excluded)
 
     def on_refused(self, why: str) -> None:
         """A peer will not talk to this node as it is; the text also says what to do."""

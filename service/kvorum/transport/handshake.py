@@ -299,7 +299,7 @@ class Handshake:
 
     @property
     def _asks_to_join(self) -> bool:
-        return self.options.asks_to_join and not self.own_node.was_led()
+        return self.options.asks_to_join and not self.own_node.has_heard_leader()
 
     def hello(self, receiver: NodeId, address: str) -> Hello:
         """Build the hello for dialling member ``receiver`` at ``address``."""

@@ -18,7 +18,7 @@ from msgspec.structs import replace
 from kvorum.http2.calls import CallFailed, Metadata
 from kvorum.http2.client import Client
 from kvorum.http2.client_calls import ClientCall
-from kvorum.node.membership import Lasting
+from kvorum.node.membership import RecurrenceTracker
 from kvorum.raft.membership import address_of
 from kvorum.raft.messages import Message
 from kvorum.raft.types import NodeId
@@ -82,7 +82,7 @@ class RepeatedWarnings:
         self._clock = clock
         self._quiet_s = quiet_s
         self._logged: dict[Hashable, tuple[str, float]] = {}
-        self.lasting = Lasting(clock)
+        self.lasting = RecurrenceTracker(clock)
         """Tracks problems that deserve a warning only if they persist."""
 
     def warn(self, key: Hashable, text: str, *, repeat_if_changed: bool = True) -> None:

@@ -198,7 +198,7 @@ class KnownDisks:
             return True
         if not (self._known.is_loaded and own_node.is_caught_up()):
             return False
-        return all(each == uid for each in own_node.undecided_uids(member))
+        return all(each == uid for each in own_node.unapplied_uids(member))
 
     def is_other(self, member: NodeId, uid: str) -> bool:
         """Return whether ``member`` is registered with a data directory other than ``uid``."""

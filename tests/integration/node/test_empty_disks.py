@@ -54,7 +54,7 @@ async def test_an_heir_that_nobody_knows_yet_does_not_vote_and_is_not_ready() ->
         await cluster.level()
         await cluster.crash(lost)
         await asyncio.sleep(1)
-        cluster[leader].member.membership_changes.lost_disk(lost)
+        cluster[leader].member.membership_changes.replace_lost_member(lost)
         await cluster.until(lambda: lost not in cluster[leader].core.membership.members)
         heir = cluster[leader].core.membership.at_address(lost)
         assert heir is not None

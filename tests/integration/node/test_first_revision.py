@@ -3,7 +3,7 @@
 import asyncio
 
 from kvorum.mvcc.format_level import USERS_LEVEL
-from kvorum.node.housekeeping import PATIENCE_S
+from kvorum.node.housekeeping import LEVEL_WAIT_S
 from tests.integration.node.clients import assert_same_state, write
 from tests.support.node_cluster import cluster_of
 from tests.support.virtual_time import in_virtual_time
@@ -33,7 +33,7 @@ async def test_a_member_with_an_older_program_keeps_nobody_waiting_for_long() ->
         await cluster.leader()
         node = cluster[cluster.ids[1]]
         assert not node.service.is_ready()[0]
-        await asyncio.sleep(PATIENCE_S + 1)
+        await asyncio.sleep(LEVEL_WAIT_S + 1)
         assert node.service.is_ready()[0]
         assert node.machine.revision == 0
         await asyncio.wait_for(node.service.first_revision.settled(), 1)

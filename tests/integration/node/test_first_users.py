@@ -22,7 +22,7 @@ from kvorum.mvcc.format_level import FIRST_LEVEL, USERS_LEVEL
 from kvorum.node.auth import admin
 from kvorum.node.auth.admin import NewUser
 from kvorum.node.auth.login import Caller, Passwords
-from kvorum.node.housekeeping import PATIENCE_S
+from kvorum.node.housekeeping import LEVEL_WAIT_S
 from kvorum.rest.app import create_app
 from kvorum.rest.types import RestOptions
 from tests.integration.etcd.closed_node import ClosedNode
@@ -166,7 +166,7 @@ async def test_clients_of_etcd_do_not_begin_a_store_that_awaits_users() -> None:
         one, _, absent = cluster.ids
         await cluster.crash(absent)
         await cluster.leader()
-        await asyncio.sleep(PATIENCE_S + 1)
+        await asyncio.sleep(LEVEL_WAIT_S + 1)
         node = ClosedNode(cluster[one].member.auth)
         with pytest.raises(CallFailed):
             await node.ask("Range", "stranger", pb.RangeRequest(key=b"k"))

@@ -57,7 +57,7 @@ async def test_a_follower_whose_disk_hangs_is_unready_and_everybody_hears_of_it(
         leader = await cluster.leader()
         hangs = cluster.others(leader)[0]
         await cluster.level()
-        assert (await cluster[leader].service.overviews.look()).findings == ()
+        assert (await cluster[leader].service.overviews.collect()).findings == ()
         cluster.disks[hangs].sync_s = (60.0, 60.0)
         await write(cluster, leader, b"k", b"1", "w1")
         await cluster.until(lambda: cluster[hangs].sample("kvorum_is_disk_stalled") == 1)
@@ -67,7 +67,7 @@ async def test_a_follower_whose_disk_hangs_is_unready_and_everybody_hears_of_it(
         assert cluster[hangs].leadership.leader == leader
         assert cluster[hangs].applied == cluster[leader].applied
         await asyncio.sleep(1)  # the answers to the last questions are old
-        found = (await cluster[leader].service.overviews.look()).findings
+        found = (await cluster[leader].service.overviews.collect()).findings
         assert [each.kind for each in found] == [Kind.NO_MARGIN, Kind.DISK_STALLED]
         assert found[1].text == f"the disk of {hangs} is stalled"
         cluster.disks[hangs].sync_s = (0.001, 0.001)

@@ -164,9 +164,9 @@ async def test_a_leader_that_may_have_been_cut_off_does_not_say_that_it_has_ever
     bench.core.state.log.take_committed(1, 1 << 30)
     bench.leadership.report(SELF)
     freshness, log = bench.leadership.freshness, bench.core.state.log
-    ticket = freshness.ask()
+    ticket = freshness.request_confirmation()
     assert ticket is not None
-    freshness.answered(log, ReadState(ticket, Index(1)), Term(1))
+    freshness.on_read_state(log, ReadState(ticket, Index(1)), Term(1))
     assert bench.service.staleness().behind_ms == 0
     bench.clock.advance(0.25)
     assert bench.service.staleness().behind_ms == 250

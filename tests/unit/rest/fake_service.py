@@ -140,7 +140,7 @@ class FakeOverviews:
             memory_bytes=1 << 20,
         )
 
-    async def look(self) -> Overview:
+    async def collect(self) -> Overview:
         membership = self._service.members()
         return Overview(membership, tuple(map(self._status, membership.members)), self.findings)
 

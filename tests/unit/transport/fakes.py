@@ -30,7 +30,7 @@ class FakeOwnFacts(OwnFacts):
     def has_empty_log(self) -> bool:
         return self.log_is_empty
 
-    def was_led(self) -> bool:
+    def has_heard_leader(self) -> bool:
         return self.has_leader
 
     def leaderless_s(self) -> float:
@@ -45,7 +45,7 @@ class FakeOwnFacts(OwnFacts):
     def is_caught_up(self) -> bool:
         return self.caught_up
 
-    def undecided_uids(self, member: NodeId) -> list[str]:
+    def unapplied_uids(self, member: NodeId) -> list[str]:
         return self.undecided.get(member, [])
 
     def is_learner(self, member: NodeId) -> bool:

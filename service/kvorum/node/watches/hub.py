@@ -345,7 +345,7 @@ class CutOff:
         if leaderless_s:  # a slow election is no reason to leave
             leaderless_s -= 2 * leadership.latency.extra_election_s()
         return (
-            (max(leaderless_s, leadership.mute_s()), "it reaches no leader"),
+            (max(leaderless_s, leadership.leader_unreachable_s()), "it reaches no leader"),
             (self._stall.hung_s(), "its disk does not answer"),
             (self._late_s(), "it lags behind its leader"),
         )

@@ -147,7 +147,7 @@ class ClusterController(Controller):
 
         Returns the state of every member, and any health issues. Works without a leader.
         """
-        overview = await kv.overviews.look()
+        overview = await kv.overviews.collect()
         return ClusterStatusResponse(
             **leader_fields(kv),
             node_id=kv.node_id,

@@ -5,9 +5,9 @@ from msgspec.structs import replace
 from kvorum.mvcc.commands import Put, Stamp, encode_batch, encode_command
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.log_time import (
-    FORGOTTEN_MAX,
+    EVICTIONS_MAX,
     OUTCOMES_FACTOR,
-    REPEATED_MS,
+    RETRY_WINDOW_MS,
     LogTime,
     Stamps,
 )
@@ -96,8 +96,8 @@ def test_what_is_kept_beyond_the_usual_goes_bit_by_bit() -> None:
         leader.put(*[b"k"] * 5000)
         leader.clock.advance(0.5)
     assert leader.machine.outcome_count == 20_000
-    leader.clock.advance(REPEATED_MS / 1000)
-    for left in (20_000 - FORGOTTEN_MAX, 5000, 5000):
+    leader.clock.advance(RETRY_WINDOW_MS / 1000)
+    for left in (20_000 - EVICTIONS_MAX, 5000, 5000):
         leader.put()
         assert leader.machine.outcome_count == left
         leader.clock.advance(0.5)
@@ -109,7 +109,7 @@ def test_a_busy_leader_keeps_the_outcomes_that_may_be_asked_for_again() -> None:
         leader.put(*[b"k"] * 50)
         leader.clock.advance(1.0)
     assert leader.machine.outcome("1") is not None, "it is as old as a client's last attempt"
-    leader.clock.advance(REPEATED_MS / 1000)
+    leader.clock.advance(RETRY_WINDOW_MS / 1000)
     leader.put()
     assert leader.machine.outcome("1") is None
     assert leader.machine.outcome("300") is not None

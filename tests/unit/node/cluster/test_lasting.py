@@ -1,6 +1,6 @@
 """What comes again and again for a minute lasts; what paused begins anew."""
 
-from kvorum.node.membership import BREAK_S, KEYS_MAX, LONG_S, Lasting
+from kvorum.node.membership import BREAK_S, KEYS_MAX, LONG_S, RecurrenceTracker
 
 
 class Clock:
@@ -12,21 +12,21 @@ class Clock:
 
 def test_it_is_long_after_a_minute_without_a_break() -> None:
     clock = Clock()
-    lasting = Lasting(clock)
+    lasting = RecurrenceTracker(clock)
     assert lasting.is_new("a")
     while clock.now_s < LONG_S:
         assert not lasting.is_long("a")
         assert not lasting.is_new("a")
         clock.now_s += BREAK_S
     assert lasting.is_long("a")
-    lasting.begin_again("a")
+    lasting.restart("a")
     assert not lasting.is_long("a")
     assert not lasting.is_new("a")
 
 
 def test_a_break_ends_it() -> None:
     clock = Clock()
-    lasting = Lasting(clock)
+    lasting = RecurrenceTracker(clock)
     lasting.is_long("a")
     clock.now_s = LONG_S
     assert lasting.is_new("a")
@@ -34,7 +34,7 @@ def test_a_break_ends_it() -> None:
 
 
 def test_strangers_cannot_fill_it() -> None:
-    lasting = Lasting(Clock())
+    lasting = RecurrenceTracker(Clock())
     for number in range(2 * KEYS_MAX):
         lasting.is_long(number)
     assert sum(not lasting.is_new(number) for number in range(2 * KEYS_MAX)) == KEYS_MAX

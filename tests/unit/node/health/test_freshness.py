@@ -18,9 +18,9 @@ def log_with(*terms: int, applied: int) -> RaftLog:
 
 def answer(freshness: Freshness, log: RaftLog, index: int) -> None:
     """To a question that is asked now."""
-    ticket = freshness.ask()
+    ticket = freshness.request_confirmation()
     assert ticket is not None
-    freshness.answered(log, ReadState(ticket, Index(index)), TERM)
+    freshness.on_read_state(log, ReadState(ticket, Index(index)), TERM)
 
 
 def test_a_node_that_lags_is_as_old_as_what_it_lacks_however_often_it_hears_a_leader() -> None:
@@ -28,16 +28,16 @@ def test_a_node_that_lags_is_as_old_as_what_it_lacks_however_often_it_hears_a_le
     freshness = Freshness(OPTIONS, clock)
     log = log_with(2, 2, 2, applied=1)
     assert freshness.age_s(log) is None
-    freshness.heard(log, Index(1), TERM)
+    freshness.on_leader_commit(log, Index(1), TERM)
     answer(freshness, log, 1)
     assert freshness.age_s(log) == 0
     for _ in range(100):
         clock.advance(0.25)
-        freshness.heard(log, Index(3), TERM)
+        freshness.on_leader_commit(log, Index(3), TERM)
     assert freshness.age_s(log) == 25
     log.take_committed(2, 1 << 30)
     assert freshness.age_s(log) == 24.75  # it had everything when it first lacked something
-    freshness.heard(log, Index(3), TERM)
+    freshness.on_leader_commit(log, Index(3), TERM)
     assert freshness.age_s(log) == 0
 
 
@@ -45,11 +45,11 @@ def test_a_new_leader_may_not_know_yet_what_is_committed() -> None:
     clock = FakeClock()
     freshness = Freshness(OPTIONS, clock)
     log = log_with(1, 2, applied=1)
-    freshness.heard(log, Index(1), TERM)
+    freshness.on_leader_commit(log, Index(1), TERM)
     answer(freshness, log, 1)
     assert freshness.age_s(log) is None
     log.take_committed(1, 1 << 30)
-    freshness.heard(log, Index(2), TERM)
+    freshness.on_leader_commit(log, Index(2), TERM)
     assert freshness.age_s(log) == 0
 
 
@@ -57,46 +57,46 @@ def test_what_comes_after_a_silence_may_be_as_old_as_that() -> None:
     clock = FakeClock()
     freshness = Freshness(OPTIONS, clock)
     log = log_with(2, 2, applied=1)
-    freshness.heard(log, Index(1), TERM)
+    freshness.on_leader_commit(log, Index(1), TERM)
     answer(freshness, log, 1)
-    before = freshness.ask()
+    before = freshness.request_confirmation()
     assert before is not None
     clock.advance(5)
-    freshness.heard(log, Index(1), TERM)
+    freshness.on_leader_commit(log, Index(1), TERM)
     assert freshness.age_s(log) == 5
-    freshness.answered(log, ReadState(before, Index(1)), TERM)
+    freshness.on_read_state(log, ReadState(before, Index(1)), TERM)
     assert freshness.age_s(log) == 5, "that was asked before the silence"
     answer(freshness, log, 2)
     log.take_committed(1, 1 << 30)
     assert freshness.age_s(log) == 0
-    assert not freshness.is_doubtful
+    assert not freshness.needs_confirmation
 
 
 def test_a_leader_had_everything_when_it_asked_for_the_last_time_that_was_confirmed() -> None:
     clock = FakeClock()
     freshness = Freshness(OPTIONS, clock)
     log = log_with(2, applied=1)
-    ticket = freshness.ask()
+    ticket = freshness.request_confirmation()
     assert ticket is not None
-    freshness.answered(log, ReadState(Ticket(ticket - 1), Index(1)), TERM)
+    freshness.on_read_state(log, ReadState(Ticket(ticket - 1), Index(1)), TERM)
     assert freshness.age_s(log) is None, "an answer to somebody else"
-    assert freshness.ask() is None
+    assert freshness.request_confirmation() is None
     clock.advance(3)
-    freshness.answered(log, ReadState(ticket, Index(1)), TERM)
+    freshness.on_read_state(log, ReadState(ticket, Index(1)), TERM)
     assert freshness.age_s(log) == 3
-    ticket = freshness.ask()
+    ticket = freshness.request_confirmation()
     assert ticket is not None
     clock.advance(5)
-    freshness.answered(log, ReadState(ticket, None), TERM)
+    freshness.on_read_state(log, ReadState(ticket, None), TERM)
     assert freshness.age_s(log) == 8, "it did not lead any more"
 
 
 def test_a_question_that_was_lost_is_asked_again() -> None:
     clock = FakeClock()
     freshness = Freshness(OPTIONS, clock)
-    first = freshness.ask()
+    first = freshness.request_confirmation()
     clock.advance(OPTIONS.election_timeout_s_min)
-    assert freshness.ask() not in (None, first)
+    assert freshness.request_confirmation() not in (None, first)
 
 
 def test_on_a_slow_link_late_answers_count() -> None:
@@ -104,11 +104,11 @@ def test_on_a_slow_link_late_answers_count() -> None:
     clock = FakeClock()
     freshness = Freshness(OPTIONS, clock)
     log = log_with(2, applied=1)
-    first = freshness.ask()
+    first = freshness.request_confirmation()
     assert first is not None
     for _ in range(3):
         clock.advance(OPTIONS.election_timeout_s_min)
-        assert freshness.ask() is not None
-    freshness.answered(log, ReadState(first, Index(1)), TERM)
+        assert freshness.request_confirmation() is not None
+    freshness.on_read_state(log, ReadState(first, Index(1)), TERM)
     assert freshness.age_s(log) == 3 * OPTIONS.election_timeout_s_min
-    assert not freshness.is_doubtful
+    assert not freshness.needs_confirmation

@@ -82,17 +82,17 @@ def test_a_former_leader_counts_contact_from_the_end_of_its_leadership() -> None
 
 def test_what_was_heard_before_a_suspension_is_as_old_as_that() -> None:
     lasting = FakeClock()
-    watch = KnownLeader(OPTIONS, FakeClock(), lasting_clock=lasting)
+    watch = KnownLeader(OPTIONS, FakeClock(), boot_clock=lasting)
     watch.report(OTHER)
     watch.heard()
     log = RaftLog([], Index(0))
-    ticket = watch.freshness.ask()
+    ticket = watch.freshness.request_confirmation()
     assert ticket is not None
-    watch.freshness.answered(log, ReadState(ticket, Index(0)), Term(0))
+    watch.freshness.on_read_state(log, ReadState(ticket, Index(0)), Term(0))
     assert (watch.last_contact_s(), watch.freshness.age_s(log)) == (0, 0)
     lasting.advance(7200)
     assert (watch.last_contact_s(), watch.freshness.age_s(log)) == (7200, 7200)
-    watch.freshness.heard(log, Index(0), Term(0))
+    watch.freshness.on_leader_commit(log, Index(0), Term(0))
     assert watch.freshness.age_s(log) == 7200, "that message may have waited all the time"
 
 
@@ -102,19 +102,19 @@ def test_a_node_is_mute_while_it_hears_a_leader_that_it_cannot_reach() -> None:
 
     def muted_s(leader: NodeId | None) -> float:
         watch.report(leader)
-        watch.mute_s()
+        watch.leader_unreachable_s()
         clock.advance(2.0)
-        return watch.mute_s()
+        return watch.leader_unreachable_s()
 
     assert [muted_s(leader) for leader in (None, SELF, OTHER)] == [0, 0, 0]
     assert muted_s(THIRD) == 2.0 > GRACE_S
-    assert watch.is_mute()
+    assert watch.is_leader_unreachable()
     connected.add(THIRD)
-    assert not watch.is_mute()
+    assert not watch.is_leader_unreachable()
     connected.clear()
     clock.advance(1.0)
-    assert watch.mute_s() == 1.0 < GRACE_S
-    assert not watch.is_mute(), "it may connect again"
+    assert watch.leader_unreachable_s() == 1.0 < GRACE_S
+    assert not watch.is_leader_unreachable(), "it may connect again"
 
 
 def test_what_a_peer_holds_against_this_node_explains_it_while_it_is_news() -> None:

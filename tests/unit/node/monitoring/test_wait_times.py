@@ -26,8 +26,8 @@ class Commits:
         self.durations = Distribution((0.5, 1.0))
         self.times = CommitTimes(self.durations)
 
-    def look(self, last: int, commit: int) -> None:
-        self.times.look(Index(last), Index(commit), self.clock)
+    def update(self, last: int, commit: int) -> None:
+        self.times.update(Index(last), Index(commit), self.clock)
 
     def seen(self) -> tuple[float, float]:
         """How many, and their sum."""
@@ -36,38 +36,38 @@ class Commits:
 
 def test_each_entry_counts_from_its_own_append() -> None:
     commits = Commits()
-    commits.look(2, 0)
+    commits.update(2, 0)
     commits.clock.advance(1)
-    commits.look(3, 0)
+    commits.update(3, 0)
     commits.clock.advance(2)
-    commits.look(3, 3)
+    commits.update(3, 3)
     assert commits.seen() == (3, 3 + 3 + 2)
 
 
 def test_a_part_of_what_was_appended_together_may_be_decided_first() -> None:
     commits = Commits()
-    commits.look(4, 0)
+    commits.update(4, 0)
     commits.clock.advance(1)
-    commits.look(4, 1)
+    commits.update(4, 1)
     assert commits.seen() == (1, 1)
     commits.clock.advance(1)
-    commits.look(6, 4)
+    commits.update(6, 4)
     assert commits.seen() == (4, 1 + 2 * 3)
     commits.clock.advance(1)
-    commits.look(6, 6)
+    commits.update(6, 6)
     assert commits.seen() == (6, 7 + 2)
     assert not commits.times._appended
 
 
 def test_what_a_leader_begins_with_is_left_out() -> None:
     commits = Commits()
-    commits.look(2, 0)
-    commits.times.begin(Index(7))
+    commits.update(2, 0)
+    commits.times.reset(Index(7))
     commits.clock.advance(1)
-    commits.look(8, 7)
+    commits.update(8, 7)
     assert commits.seen() == (0, 0)
     commits.clock.advance(1)
-    commits.look(8, 8)
+    commits.update(8, 8)
     assert commits.seen() == (1, 1)
 
 
@@ -97,7 +97,7 @@ class Trips:
     def answer(
         self, match: int, *, read_round: int = 0, success: bool = True, sender: NodeId = OTHER
     ) -> None:
-        self.trips.answered(
+        self.trips.on_response(
             AppendResponse(
                 to=SELF,
                 sender=sender,
@@ -202,7 +202,7 @@ def test_a_stranger_is_ignored_and_another_term_forgets_everything() -> None:
     trips = Trips()
     trips.answer(5, sender=THIRD)
     trips.send(5, entries=1)
-    trips.trips.begin()
+    trips.trips.reset()
     trips.answer(6)
     assert trips.seen() == (0, 0)
 
@@ -232,7 +232,7 @@ async def test_a_leader_times_commits_and_answers() -> None:
 
 
 async def test_a_peer_that_comes_back_does_not_count_as_slow() -> None:
-    """What was out when it went away is answered when it returns."""
+    """What was out when it went away is on_response when it returns."""
     async with DriverBench() as bench:
         await bench.lead()
         trips = bench.metrics.replication.round_trips(OTHER)

@@ -60,7 +60,7 @@ class Cluster(DriverBench):
         return await looking
 
     async def begin(self) -> Task[Overview]:
-        looking = asyncio.create_task(self.service.overviews.look())
+        looking = asyncio.create_task(self.service.overviews.collect())
         await settle()
         return looking
 

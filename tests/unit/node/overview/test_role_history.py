@@ -18,8 +18,8 @@ async def test_an_election_is_seen_step_by_step() -> None:
     for role, term in ((Role.PRE_CANDIDATE, 1), (Role.CANDIDATE, 2), (Role.LEADER, 2)):
         clock.advance(1)
         state.role, state.term = role, Term(term)
-        roles.look()
-        roles.look()  # nothing changed meanwhile
+        roles.update()
+        roles.update()  # nothing changed meanwhile
     clock.advance(0.5)
     assert roles.recent() == (
         RoleChangeItem("leader", 2, 500),
@@ -34,6 +34,6 @@ async def test_only_the_last_changes_are_kept() -> None:
     for _ in range(CHANGES_KEPT):
         for role in (Role.PRE_CANDIDATE, Role.FOLLOWER):
             state.role = role
-            roles.look()
+            roles.update()
     assert len(roles.recent()) == CHANGES_KEPT
     assert roles.recent()[0].state == "follower"
