@@ -1,0 +1,277 @@
+"""Who leads, and whether it is worth waiting for one."""
+
+from kvorum.node.leader import Eligibility, Fence, Freshness, KnownLeader
+from kvorum.raft.core import Core
+from kvorum.raft.log import RaftLog
+from kvorum.raft.messages import ReadState
+from kvorum.raft.types import Index, NodeId, Role, Term, Ticket
+from tests.support.raft_cores import log_of, make_core, time_out
+from tests.unit.node.fakes import OPTIONS, OTHER, SELF, THIRD, FakeClock
+
+# --- test_known_leader
+
+GRACE_S = OPTIONS.leaderless_grace_s
+
+
+def test_a_fresh_node_counts_as_leaderless_only_after_the_grace() -> None:
+    clock = FakeClock()
+    watch = KnownLeader(OPTIONS, clock)
+    clock.advance(GRACE_S - 0.001)
+    assert not watch.is_leaderless()
+    clock.advance(0.002)
+    assert watch.is_leaderless()
+
+
+def test_the_grace_is_twice_the_longest_election_timeout() -> None:
+    longest_s = OPTIONS.election_ticks_max * OPTIONS.tick_s
+    assert OPTIONS.election_timeout_s_max == longest_s
+    assert 2 * longest_s == GRACE_S
+
+
+def test_the_loss_of_a_leader_starts_the_grace_anew() -> None:
+    clock = FakeClock()
+    watch = KnownLeader(OPTIONS, clock)
+    watch.report(OTHER)
+    clock.advance(100 * GRACE_S)
+    assert not watch.is_leaderless()
+    watch.report(None)
+    assert not watch.is_leaderless()
+    clock.advance(GRACE_S + 0.001)
+    assert watch.is_leaderless()
+
+
+def test_repeated_news_of_no_leader_does_not_prolong_the_grace() -> None:
+    clock = FakeClock()
+    watch = KnownLeader(OPTIONS, clock)
+    watch.report(OTHER)
+    watch.report(None)
+    clock.advance(GRACE_S * 0.75)
+    watch.report(None)
+    clock.advance(GRACE_S * 0.5)
+    assert watch.is_leaderless()
+
+
+def test_only_this_node_is_itself_the_leader() -> None:
+    watch = KnownLeader(OPTIONS, FakeClock())
+    assert not watch.is_leader
+    watch.report(THIRD)
+    assert not watch.is_leader
+    watch.report(SELF)
+    assert watch.is_leader
+
+
+def test_last_contact_is_unknown_then_grows_and_is_zero_on_the_leader() -> None:
+    clock = FakeClock()
+    watch = KnownLeader(OPTIONS, clock)
+    assert watch.last_contact_s() is None
+    watch.report(OTHER)
+    watch.heard()
+    clock.advance(1.5)
+    assert watch.last_contact_s() == 1.5
+    watch.report(SELF)
+    assert watch.last_contact_s() == 0
+
+
+def test_a_former_leader_counts_contact_from_the_end_of_its_leadership() -> None:
+    clock = FakeClock()
+    watch = KnownLeader(OPTIONS, clock)
+    watch.report(OTHER)
+    watch.heard()
+    watch.report(SELF)
+    clock.advance(3600)
+    watch.report(None)
+    clock.advance(0.25)
+    assert watch.last_contact_s() == 0.25
+
+
+def test_what_was_heard_before_a_suspension_is_as_old_as_that() -> None:
+    lasting = FakeClock()
+    watch = KnownLeader(OPTIONS, FakeClock(), boot_clock=lasting)
+    watch.report(OTHER)
+    watch.heard()
+    log = RaftLog([], Index(0))
+    ticket = watch.freshness.request_confirmation()
+    assert ticket is not None
+    watch.freshness.on_read_state(log, ReadState(ticket, Index(0)), Term(0))
+    assert (watch.last_contact_s(), watch.freshness.age_s(log)) == (0, 0)
+    lasting.advance(7200)
+    assert (watch.last_contact_s(), watch.freshness.age_s(log)) == (7200, 7200)
+    watch.freshness.on_leader_commit(log, Index(0), Term(0))
+    assert watch.freshness.age_s(log) == 7200, "that message may have waited all the time"
+
+
+def test_a_node_is_mute_while_it_hears_a_leader_that_it_cannot_reach() -> None:
+    clock, connected = FakeClock(), {OTHER}
+    watch = KnownLeader(OPTIONS, clock, connected.__contains__)
+
+    def muted_s(leader: NodeId | None) -> float:
+        watch.report(leader)
+        watch.leader_unreachable_s()
+        clock.advance(2.0)
+        return watch.leader_unreachable_s()
+
+    assert [muted_s(leader) for leader in (None, SELF, OTHER)] == [0, 0, 0]
+    assert muted_s(THIRD) == 2.0 > GRACE_S
+    assert watch.is_leader_unreachable()
+    connected.add(THIRD)
+    assert not watch.is_leader_unreachable()
+    connected.clear()
+    clock.advance(1.0)
+    assert watch.leader_unreachable_s() == 1.0 < GRACE_S
+    assert not watch.is_leader_unreachable(), "it may connect again"
+
+
+def test_what_a_peer_holds_against_this_node_explains_it_while_it_is_news() -> None:
+    clock = FakeClock()
+    watch = KnownLeader(OPTIONS, clock)
+    watch.refused("nobody added this node")
+    assert watch.no_leader_message().startswith("no leader: nobody added this node; nothing was")
+    clock.advance(10)
+    assert watch.refusal == ""
+    assert "fewer than a majority" in watch.no_leader_message()
+
+
+def test_the_refusal_says_that_nothing_was_applied() -> None:
+    message = KnownLeader(OPTIONS, FakeClock()).no_leader_message()
+    assert "no leader" in message
+    assert "nothing was applied" in message
+
+
+# --- test_freshness:
+# How old a node's state may be.
+
+TERM = Term(2)
+
+
+def log_with(*terms: int, applied: int) -> RaftLog:
+    log = RaftLog(log_of(*terms), Index(len(terms)))
+    log.take_committed(applied, 1 << 30)
+    return log
+
+
+def answer(freshness: Freshness, log: RaftLog, index: int) -> None:
+    """To a question that is asked now."""
+    ticket = freshness.request_confirmation()
+    assert ticket is not None
+    freshness.on_read_state(log, ReadState(ticket, Index(index)), TERM)
+
+
+def test_a_node_that_lags_is_as_old_as_what_it_lacks_however_often_it_hears_a_leader() -> None:
+    clock = FakeClock()
+    freshness = Freshness(OPTIONS, clock)
+    log = log_with(2, 2, 2, applied=1)
+    assert freshness.age_s(log) is None
+    freshness.on_leader_commit(log, Index(1), TERM)
+    answer(freshness, log, 1)
+    assert freshness.age_s(log) == 0
+    for _ in range(100):
+        clock.advance(0.25)
+        freshness.on_leader_commit(log, Index(3), TERM)
+    assert freshness.age_s(log) == 25
+    log.take_committed(2, 1 << 30)
+    assert freshness.age_s(log) == 24.75  # it had everything when it first lacked something
+    freshness.on_leader_commit(log, Index(3), TERM)
+    assert freshness.age_s(log) == 0
+
+
+def test_a_new_leader_may_not_know_yet_what_is_committed() -> None:
+    clock = FakeClock()
+    freshness = Freshness(OPTIONS, clock)
+    log = log_with(1, 2, applied=1)
+    freshness.on_leader_commit(log, Index(1), TERM)
+    answer(freshness, log, 1)
+    assert freshness.age_s(log) is None
+    log.take_committed(1, 1 << 30)
+    freshness.on_leader_commit(log, Index(2), TERM)
+    assert freshness.age_s(log) == 0
+
+
+def test_what_comes_after_a_silence_may_be_as_old_as_that() -> None:
+    clock = FakeClock()
+    freshness = Freshness(OPTIONS, clock)
+    log = log_with(2, 2, applied=1)
+    freshness.on_leader_commit(log, Index(1), TERM)
+    answer(freshness, log, 1)
+    before = freshness.request_confirmation()
+    assert before is not None
+    clock.advance(5)
+    freshness.on_leader_commit(log, Index(1), TERM)
+    assert freshness.age_s(log) == 5
+    freshness.on_read_state(log, ReadState(before, Index(1)), TERM)
+    assert freshness.age_s(log) == 5, "that was asked before the silence"
+    answer(freshness, log, 2)
+    log.take_committed(1, 1 << 30)
+    assert freshness.age_s(log) == 0
+    assert not freshness.needs_confirmation
+
+
+def test_a_leader_had_everything_when_it_asked_for_the_last_time_that_was_confirmed() -> None:
+    clock = FakeClock()
+    freshness = Freshness(OPTIONS, clock)
+    log = log_with(2, applied=1)
+    ticket = freshness.request_confirmation()
+    assert ticket is not None
+    freshness.on_read_state(log, ReadState(Ticket(ticket - 1), Index(1)), TERM)
+    assert freshness.age_s(log) is None, "an answer to somebody else"
+    assert freshness.request_confirmation() is None
+    clock.advance(3)
+    freshness.on_read_state(log, ReadState(ticket, Index(1)), TERM)
+    assert freshness.age_s(log) == 3
+    ticket = freshness.request_confirmation()
+    assert ticket is not None
+    clock.advance(5)
+    freshness.on_read_state(log, ReadState(ticket, None), TERM)
+    assert freshness.age_s(log) == 8, "it did not lead any more"
+
+
+def test_a_question_that_was_lost_is_asked_again() -> None:
+    clock = FakeClock()
+    freshness = Freshness(OPTIONS, clock)
+    first = freshness.request_confirmation()
+    clock.advance(OPTIONS.election_timeout_s_min)
+    assert freshness.request_confirmation() not in (None, first)
+
+
+def test_on_a_slow_link_late_answers_count() -> None:
+    """Each comes when the next question is asked already."""
+    clock = FakeClock()
+    freshness = Freshness(OPTIONS, clock)
+    log = log_with(2, applied=1)
+    first = freshness.request_confirmation()
+    assert first is not None
+    for _ in range(3):
+        clock.advance(OPTIONS.election_timeout_s_min)
+        assert freshness.request_confirmation() is not None
+    freshness.on_read_state(log, ReadState(first, Index(1)), TERM)
+    assert freshness.age_s(log) == 3 * OPTIONS.election_timeout_s_min
+    assert not freshness.needs_confirmation
+
+
+# --- test_fitness:
+# A node leads only while nothing speaks against it.
+
+
+def elects_itself(core: Core) -> bool:
+    time_out(core)
+    return core.state.role is not Role.FOLLOWER
+
+
+def test_nobody_elects_itself_that_its_cluster_does_not_know() -> None:
+    core = make_core(voters=1)
+    eligibility = Eligibility(core, Fence())
+    eligibility.set_admitted(False)
+    eligibility.set_disk_healthy(True)
+    assert not elects_itself(core)
+    eligibility.set_admitted(True)
+    assert elects_itself(core)
+
+
+def test_no_cause_lifts_another() -> None:
+    core, fence = make_core(voters=1), Fence()
+    eligibility = Eligibility(core, fence)
+    eligibility.set_disk_healthy(False)
+    eligibility.set_admitted(True)
+    assert not elects_itself(core)
+    fence.raise_for("it was removed")
+    eligibility.set_disk_healthy(True)
+    assert not elects_itself(core)
