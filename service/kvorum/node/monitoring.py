@@ -34,7 +34,6 @@ class WaitTimes:
         self._led_term: Term | None = None
         self._commits = CommitTimes(context.metrics.replication.commits)
         self._round_trips = RoundTrips(context.metrics.replication)
-        self.applies = context.metrics.replication.applies
 
     def heard(self, messages: Sequence[Message]) -> None:
         """They came from peers."""
