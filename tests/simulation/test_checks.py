@@ -158,7 +158,7 @@ def message_of(cluster: SimulatedCluster, kind: str) -> list[Message]:
 
 @pytest.mark.parametrize(
     ("kind", "rule"),
-    [("ack", "before they are acknowledged"), ("term", "before it is said"), ("vote", "vote")],
+    [("ack", "before they are acknowledged"), ("term", "before it is sent"), ("vote", "vote")],
 )
 @in_virtual_time
 async def test_notices_a_message_that_promises_too_much(kind: str, rule: str) -> None:

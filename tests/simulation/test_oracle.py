@@ -76,14 +76,14 @@ def test_notices_a_lost_write() -> None:
 def test_notices_an_answer_that_differs_from_the_log() -> None:
     history = History()
     history.add_write("a", write(Answer.OK, 7))
-    with pytest.raises(WrongAnswer, match="the client was told"):
+    with pytest.raises(WrongAnswer, match="the client received"):
         check_answers(Oracle(LOG), history)
 
 
 def test_notices_a_refused_write_that_happened() -> None:
     history = History()
     history.refused.append("a")
-    with pytest.raises(WrongAnswer, match="refused, but executed"):
+    with pytest.raises(WrongAnswer, match="rejected, but executed"):
         check_answers(Oracle(LOG), history)
 
 
@@ -123,5 +123,5 @@ def test_notices_revisions_that_go_back(later: Operation) -> None:
 
 
 def test_notices_two_writes_of_one_revision() -> None:
-    with pytest.raises(WrongAnswer, match="one revision"):
+    with pytest.raises(WrongAnswer, match="the same revision"):
         check_revisions([timed(Kind.PUT, 2, 0, 5), timed(Kind.PUT, 2, 0, 5)])

@@ -74,7 +74,7 @@ def lets_everybody_read(monkeypatch: pytest.MonkeyPatch) -> None:
         (disk_lies, "survives a crash|CorruptLog"),
         (reads_locally, "not linearizable|revision"),
         (forgets_requests, "executed|log says|outcome"),
-        (believes_old_rights, "not in the log|log says|which its user may not"),
+        (believes_old_rights, "not in the log|log says|without permission"),
         (lets_everybody_read, "guest was banned"),
     ],
 )

@@ -50,7 +50,7 @@ async def test_timers_of_one_moment_run_in_the_order_in_which_they_were_set() ->
 def test_waiting_for_nothing_is_an_error() -> None:
     with asyncio.Runner(loop_factory=VirtualTimeLoop) as runner:
         waiting: asyncio.Future[None] = runner.get_loop().create_future()
-        with pytest.raises(RuntimeError, match="everyone waits"):
+        with pytest.raises(RuntimeError, match="deadlock"):
             runner.get_loop().run_until_complete(waiting)
         waiting.cancel()
 

@@ -73,7 +73,7 @@ def test_agrees_with_the_state_machine(take: Change, give: Change) -> None:
 
 
 def test_notices_a_write_that_was_not_allowed() -> None:
-    with pytest.raises(WrongAnswer, match="@2 6 was executed by entry 6, which its user may not"):
+    with pytest.raises(WrongAnswer, match="@2 6 was executed by entry 6 without permission"):
         Oracle(log((5, "b/1")))
 
 
@@ -102,5 +102,5 @@ def test_notices_an_event_of_a_time_without_the_right() -> None:
     seen.watched.append((1, b"a/1"))
     check_visits(oracle, seen)
     seen.watched.append((2, b"a/1"))
-    with pytest.raises(WrongAnswer, match="ann was told of revision 2"):
+    with pytest.raises(WrongAnswer, match="ann received revision 2"):
         check_visits(oracle, seen)

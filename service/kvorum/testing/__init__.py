@@ -1,18 +1,18 @@
-"""A world that fails on purpose, for tests: shipped, so that users can test with it too.
+"""A deterministic simulator for kvorum clusters, shipped so that users can test with it too.
 
-``run_seed`` of :mod:`~kvorum.testing.simulation` plays one seed: a cluster of real nodes, clients
-and faults in virtual time, judged at every step and at the end.
-``python -m kvorum.testing.simulate`` plays seeds without end, or tells the story of one.
+:func:`kvorum.testing.simulation.run_seed` runs real nodes, clients and injected faults in virtual
+time. It checks invariants after every step, and the client history at the end. ``python -m
+kvorum.testing.simulate`` runs seeds until stopped, or replays one with a trace.
 
-The parts, each of use by itself::
+The modules can also be used separately::
 
-    virtual_time       the event loop whose clock jumps; gates to pause and kill a process
-    memory_fs          files that lose and tear what was not synced
-    sim_network, sim_transport, sim_disk, sim_clock     what a node has around it
-    sim_boot, sim_node, sim_cluster                     the node itself, and several of them
-    sim_clients, history                                who uses it, and what was answered
-    sim_faults, sim_machine_faults, sim_network_faults, sim_operator     what goes wrong
-    checks             what must hold at every step
-    linearizability    whether a history could have come from one copy of the data
-    oracle             what the log means, worked out again
+    virtual_time       an event loop with virtual time; gates that pause and kill a process
+    memory_fs          a file system that loses and tears unsynced writes
+    sim_network, sim_transport, sim_disk, sim_clock     the environment of a node
+    sim_boot, sim_node, sim_cluster                     nodes and clusters
+    sim_clients, history                                clients and their recorded operations
+    sim_faults, sim_machine_faults, sim_network_faults, sim_operator     fault injection
+    checks             the Raft invariants
+    linearizability    the linearizability checker
+    oracle             a reference model that replays the committed log
 """

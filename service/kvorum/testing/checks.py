@@ -1,8 +1,8 @@
-"""What must hold at every step of every run, seen from outside.
+"""Invariants that the simulator checks after every step.
 
-The five properties of the Raft paper's Figure 3, what durability adds to them (§3.8), and that
-equal logs make equal states. A check costs little, because it looks only at what has changed
-since the last one.
+They are the five properties in Figure 3 of the Raft paper, the durability requirements (thesis
+§3.8), and state machine determinism. Each check covers only what changed since the previous one,
+which keeps it cheap.
 """
 
 from asyncio import Future
@@ -19,7 +19,7 @@ from kvorum.raft.types import ORIGIN, Entry, EntryId, HardState, Index, NodeId, 
 
 
 class InvariantBroken(AssertionError):
-    """A run broke a property that must never break."""
+    """A simulation violated an invariant."""
 
 
 def require(holds: bool, rule: str, *facts: object) -> None:
@@ -31,9 +31,9 @@ _Batch = tuple[Future[None], HardState | None, Sequence[Entry], EntryId | None]
 
 
 class Durable:
-    """What a node was told to be on its disk, in the terms of consensus.
+    """The Raft state that storage has reported to a node as durable.
 
-    ``terms`` are those of the entries behind ``base``.
+    ``terms`` holds the term of each entry after ``base``.
     """
 
     def __init__(
@@ -52,7 +52,7 @@ class Durable:
         return self.base.index + len(self.terms)
 
     def holds(self, index: Index, term: Term) -> bool:
-        """Whether it holds that entry, or a snapshot that covers its place."""
+        """Return whether the log contains this entry, or a snapshot covers its index."""
         at = index - self.base.index - 1
         return at < 0 or (at < len(self.terms) and self.terms[at] == term)
 
@@ -63,12 +63,12 @@ class Durable:
         entries: Sequence[Entry],
         base: EntryId | None,
     ) -> None:
-        """A batch is on its way to the disk; one at a time."""
+        """Record a log write in flight. There is at most one at a time."""
         self.settle()
         self._writing = (written, hard_state, entries, base)
 
     def settle(self) -> None:
-        """Take over the batch on its way if it has come through."""
+        """Record the write in flight as durable if it has completed successfully."""
         if self._writing is None or not self._writing[0].done():
             return
         (written, hard_state, entries, base), self._writing = self._writing, None
@@ -89,7 +89,7 @@ class Durable:
             self.hard_state = hard_state
 
     def require_in(self, found: "Durable", node: NodeId) -> None:
-        """A node that starts finds at least this."""
+        """Require that the recovered state ``found`` contains everything that was durable."""
         self.settle()
         mine, theirs = self.hard_state, found.hard_state
         require(theirs.term >= mine.term, "a term survives a crash", node, mine, theirs)
@@ -107,14 +107,14 @@ class Durable:
             require(holds, "what was acknowledged survives a crash", node, index, term)
 
     def _replaced_in(self, found: "Durable") -> bool:
-        """A write under way when the node crashed may have replaced entries of ours."""
+        """Return whether a write in flight at the crash may have overwritten our entries."""
         return found.hard_state.term > self.hard_state.term or (
             bool(found.terms) and found.terms[-1] > (self.terms[-1] if self.terms else 0)
         )
 
 
 class Watched(Protocol):
-    """One incarnation of a member. ``durable`` outlives it."""
+    """One run of a node's process, as the checks see it. ``durable`` survives restarts."""
 
     @property
     def id(self) -> NodeId: ...
@@ -134,7 +134,7 @@ class Decision(Struct, frozen=True):
 
 
 class _Seen(Struct, frozen=True):
-    """What a look at an incarnation found; as it stands here, before the first one."""
+    """A node's state at the previous check. The defaults apply before the first check."""
 
     role: Role = Role.FOLLOWER
     term: Term = Term(0)
@@ -150,10 +150,10 @@ class _Seen(Struct, frozen=True):
 
 
 class Invariants:
-    """The outside observer of one run."""
+    """An observer that checks the Raft invariants across all nodes of a simulation."""
 
     def __init__(self, now_s: Callable[[], float] = lambda: 0.0) -> None:
-        """``now_s`` is the time by which ``born_s`` says when an entry was first seen."""
+        """Use the clock ``now_s`` to record in ``born_s`` when each entry is first seen."""
         self.decided: dict[Index, Decision] = {}
         self.born_s: dict[tuple[Index, Term], float] = {}
         self.leaders: dict[Term, NodeId] = {}
@@ -168,20 +168,20 @@ class Invariants:
         self._now_s = now_s
 
     def started(self, node: Watched) -> None:
-        """A new incarnation: what it has not written may be gone."""
+        """Reset what is known about a restarted node, which may have lost its volatile state."""
         self._seen[node.id] = _Seen()
         self._disks[node.id] = node.durable
 
     def disk_lost(self, node: NodeId) -> None:
-        """What it acknowledged may be counted all the same: its answers may be on their way."""
+        """Record a lost disk. It still counts for quorums, because its acks may be in flight."""
         disk = self._disks.pop(node, None)
         if disk is not None:
             self._lost_disks.append((node, disk))
 
-    # --- one step ----------------------------------------------------------------------
+    # --- Checks after each step ---
 
     def look(self, node: Watched) -> None:
-        """Called after every callback of the node. Raises :class:`InvariantBroken`."""
+        """Check a node after one of its callbacks. Raises :class:`InvariantBroken`."""
         if self._failure is not None:
             raise self._failure
         state, machine = node.core.state, node.machine
@@ -218,16 +218,16 @@ class Invariants:
         require(log.commit >= seen.commit, "commit never goes back", node.id, seen.commit)
         require(machine.applied_index >= seen.applied, "nothing is applied twice", node.id)
         require(machine.revision >= seen.revision, "revisions never go back", node.id)
-        require(machine.applied_index <= log.commit, "applied only what is decided", node.id)
+        require(machine.applied_index <= log.commit, "only committed entries are applied", node.id)
 
     def _log_matching(self, node: Watched) -> None:
-        """An index and a term name one entry and all before it, in every log (Figure 3)."""
+        """Check that an index and term identify one entry and all before it (Figure 3)."""
         log = node.core.state.log
         index = log.last_index
         while index > 0:
             page = log.page(index, 1)
             if not page or page[0].index != index:
-                return  # covered by a snapshot
+                return  # Covered by a snapshot.
             entry, before = page[0], log.term_at(Index(index - 1))
             known = self._entries.get((index, entry.term))
             if known is None:
@@ -239,11 +239,11 @@ class Invariants:
                     return
                 if known[0] is not None:
                     require(known[0] == before, "log matching", node.id, entry.id, before, known[0])
-                    return  # and so it is with all before
+                    return  # The earlier entries have already been checked.
             index = Index(index - 1)
 
     def _elected(self, node: Watched) -> None:
-        """One leader a term (§3.4), with all that earlier leaders committed (§3.6.3)."""
+        """Check election safety (§3.4) and leader completeness (§3.6.3) for a new leader."""
         state = node.core.state
         leader = self.leaders.setdefault(state.term, node.id)
         require(leader == node.id, "election safety", state.term, leader, node.id)
@@ -252,13 +252,13 @@ class Invariants:
             decision = self.decided[index]
             term = log.term_at(index)
             if term is None and index <= log.last_index:
-                return  # covered by a snapshot, which holds only what was applied
+                return  # Covered by a snapshot, which contains only applied entries.
             if decision.by_term < state.term:
                 holds = term == decision.entry.term
                 require(holds, "leader completeness", node.id, state.term, decision.entry)
 
     def _committed(self, node: Watched, seen: _Seen) -> None:
-        """What one node takes for decided is decided, everywhere and for good."""
+        """Check that newly committed entries match what other nodes committed at those indexes."""
         state = node.core.state
         log = state.log
         first = Index(max(seen.commit, log.base.index) + 1)
@@ -275,7 +275,7 @@ class Invariants:
             require(term in (state.term, None), "counts only its own term (§3.6.2)", node.id, term)
 
     def _on_a_majority(self, node: Watched, seen: _Seen, entry: Entry) -> None:
-        """It is on enough disks, by the membership in force or the one just before."""
+        """Check that an entry is durable on a majority of the current or previous membership."""
         memberships = [m for m in (node.core.membership, seen.membership) if m is not None]
         disks = [*self._disks.items(), *self._lost_disks]
         for _, disk in disks:
@@ -288,7 +288,7 @@ class Invariants:
         require(enough, "committed on a majority of disks", node.id, entry.id, holders)
 
     def _same_state(self, node: Watched) -> None:
-        """Whoever has applied the same entries is in the same state."""
+        """Check that nodes with the same applied index have the same state hash."""
         machine = node.machine
         known = self._hashes.setdefault(machine.applied_index, (machine.state_hash, node.id))
         require(
@@ -297,21 +297,21 @@ class Invariants:
             f"at {machine.applied_index} {node.id} differs from {known[1]}",
         )
 
-    # --- messages ----------------------------------------------------------------------
+    # --- Checks of outgoing messages ---
 
     def heard(self, messages: Sequence[Message]) -> None:
-        """Messages that leave a node; the next :meth:`look` raises what is wrong with them."""
+        """Check outgoing messages. The next :meth:`look` raises any violation."""
         for message in messages:
             try:
-                self._durable_before_said(message)
+                self._durable_before_sent(message)
             except InvariantBroken as failure:
                 self._failure = self._failure or failure
 
-    def _durable_before_said(self, message: Message) -> None:
-        """What a message promises is on its sender's disk when it leaves (§3.8).
+    def _durable_before_sent(self, message: Message) -> None:
+        """Check that the state behind a message is durable before it is sent (§3.8).
 
-        A message of an earlier term may outlive its entries: its sender has moved on durably,
-        and the majorities of the later term do not depend on it.
+        A message from an earlier term may refer to entries that were since overwritten. That is
+        safe: the sender's later term is durable, and its quorums do not depend on the message.
         """
         if not isinstance(message, RequestVote | VoteResponse | AppendEntries | AppendResponse):
             return
@@ -320,7 +320,7 @@ class Invariants:
         disk = self._disks[message.sender]
         disk.settle()
         hard_state = disk.hard_state
-        require(hard_state.term >= message.term, "a term is durable before it is said", message)
+        require(hard_state.term >= message.term, "a term is durable before it is sent", message)
         if isinstance(message, RequestVote):
             self._vote(message.sender, message.term, message.sender, hard_state)
         elif isinstance(message, VoteResponse) and message.granted:
@@ -330,7 +330,7 @@ class Invariants:
             require(is_held, "entries are durable before they are acknowledged", message)
 
     def _vote(self, voter: NodeId, term: Term, candidate: NodeId, hard_state: HardState) -> None:
-        """One vote in each term, also across crashes (§3.4)."""
+        """Check that a vote is durable and is the voter's only one in this term (§3.4)."""
         if hard_state.term == term:
             is_durable = hard_state.vote == candidate
             require(is_durable, "a vote is durable before it is given", voter, term, candidate)
@@ -343,5 +343,5 @@ def _is_majority(some: Collection[NodeId], voters: Sequence[NodeId]) -> bool:
 
 
 def log_of(decided: Mapping[Index, Decision]) -> list[Entry]:
-    """All that was decided, in order."""
+    """Return the committed entries in log order."""
     return [decided[index].entry for index in sorted(decided)]

@@ -1,4 +1,4 @@
-"""What clients saw: every call with its answer, and what follows from the answers at once."""
+"""The history of client operations, and checks of the revisions in it."""
 
 from collections.abc import Iterable, Sequence
 from heapq import heappop, heappush
@@ -14,15 +14,15 @@ ANSWERS = {
     Status.VALUE_MISMATCH: Answer.MISMATCH,
     Status.FULL: Answer.FULL,
 }
-"""What writes of single keys end with, as histories call it."""
+"""Maps the status of a single-key write to its result in the history."""
 
 
 class WrongAnswer(AssertionError):
-    """Clients were told something that cannot be true."""
+    """A client received a response that a correct store could not have sent."""
 
 
 class Read(Struct, frozen=True):
-    """A value, and the store's revision at which it was read; None: there was no such key."""
+    """A value read at a store revision. ``value`` is None if the key did not exist."""
 
     key: str
     value: bytes | None
@@ -30,16 +30,17 @@ class Read(Struct, frozen=True):
 
 
 class Ended(Struct, frozen=True):
-    """A write that was answered for good, under its request id."""
+    """A write with a definite outcome, and its request ID."""
 
     request_id: str
     operation: Operation
 
 
 class History:
-    """``operations`` are linearizable reads and writes, ``reads`` also stale ones.
+    """The recorded operations of the single-key clients.
 
-    ``refused`` are request ids of writes that certainly did not happen.
+    ``operations`` holds linearizable reads and writes. ``reads`` also includes stale reads.
+    ``refused`` holds the request IDs of writes that were definitely not applied.
     """
 
     def __init__(self) -> None:
@@ -57,44 +58,44 @@ class History:
     def add_read(self, operation: Operation) -> None:
         self.operations.append(operation)
         value = operation.result if isinstance(operation.result, bytes) else None
-        assert operation.revision is not None, "every read says at which revision"
+        assert operation.revision is not None, "every read has a revision"
         self.reads.append(Read(operation.key, value, operation.revision))
 
 
 def check_revisions(operations: Iterable[Operation]) -> None:
-    """Revisions follow real time: what was answered before cannot be newer.
+    """Check that revisions are consistent with the real-time order of operations.
 
-    A write that changed something made a revision of its own, above all that anybody had been
-    told of when it was called. Raises :class:`WrongAnswer`.
+    A write that changed the store must have a unique revision, higher than any that was returned
+    before the write started. Raises :class:`WrongAnswer`.
     """
-    answered = [o for o in operations if not o.is_open and o.revision is not None]
-    _check_unique(answered)
+    completed = [o for o in operations if not o.is_open and o.revision is not None]
+    _check_unique(completed)
     newest, newest_by = 0, None
-    waiting: list[tuple[float, int, int]] = []  # by end: not known to all later calls yet
-    for number, operation in sorted(enumerate(answered), key=lambda item: item[1].start):
+    waiting: list[tuple[float, int, int]] = []  # A heap ordered by end time.
+    for number, operation in sorted(enumerate(completed), key=lambda item: item[1].start):
         while waiting and waiting[0][0] < operation.start:
             _, revision, earlier = heappop(waiting)
             if revision > newest:
-                newest, newest_by = revision, answered[earlier]
+                newest, newest_by = revision, completed[earlier]
         revision = operation.revision or 0
-        if revision < newest + (1 if _made_one(operation) else 0):
+        if revision < newest + (1 if _changed_store(operation) else 0):
             raise WrongAnswer(
                 f"revision {revision} after {newest} had been seen: {operation}; "
                 f"before it {newest_by}"
             )
-        assert operation.end is not None, "it was answered"
+        assert operation.end is not None, "the operation has completed"
         heappush(waiting, (operation.end, revision, number))
 
 
 def _check_unique(operations: Sequence[Operation]) -> None:
     makers: dict[int, Operation] = {}
     for operation in operations:
-        if _made_one(operation):
+        if _changed_store(operation):
             other = makers.setdefault(operation.revision or 0, operation)
             if other is not operation:
-                raise WrongAnswer(f"two writes made one revision: {other} and {operation}")
+                raise WrongAnswer(f"two writes created the same revision: {other} and {operation}")
 
 
-def _made_one(operation: Operation) -> bool:
-    """Whether it changed the store."""
+def _changed_store(operation: Operation) -> bool:
+    """Return whether the operation changed the store."""
     return operation.kind is not Kind.GET and operation.result is Answer.OK

@@ -1,16 +1,18 @@
-"""Whether a history of concurrent operations could have come from one copy of the data.
+"""A linearizability checker for histories of concurrent operations.
 
-A history is linearizable (Herlihy and Wing) if every operation can be given one moment between
-its call and its answer so that, one after the other, they give the answers that were seen. An
-operation without an answer may have happened at any moment after its call, or never.
+A history is linearizable (Herlihy and Wing) if each operation can be assigned an instant between
+its call and its response such that running them in that order gives the observed results. An open
+operation, which has no response, may take effect at any time after its call, or never.
 
-The search is Wing and Gong's with Lowe's two improvements (*Testing for linearizability*, 2017):
-configurations are remembered, and operations are placed only when an answer has to be explained.
-What changes nothing is placed as soon as it fits. Two more are for operations that were never
-answered, of which there are many where nodes crash: of two configurations with the same state,
-the one that used fewer of them can do all that the other can, so the other is dropped; and of
-several that nobody can tell apart, the first is used first. Keys are independent and are checked
-one by one.
+The search is Wing and Gong's, with Lowe's two improvements (*Testing for linearizability*, 2017):
+configurations are memoized, and operations are linearized only when a response requires it.
+Read-only operations are linearized as early as possible.
+
+Crashes leave many open operations, so two more rules prune the search. Of two configurations with
+the same state, the one that used a subset of the other's open operations dominates, and the other
+is dropped. Of several indistinguishable open operations, the earliest is used first.
+
+Keys are independent and are checked separately.
 """
 
 from collections import defaultdict
@@ -22,7 +24,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 CONFIGURATIONS_MAX = 1_000_000
-"""More than any history of a few dozen clients needs; beyond it, :class:`TooConcurrent`."""
+"""The search limit, above which :class:`TooConcurrent` is raised. Ample for dozens of clients."""
 
 
 class Kind(StrEnum):
@@ -33,23 +35,24 @@ class Kind(StrEnum):
 
 
 class Answer(StrEnum):
-    """What an operation said, if not the value that a get found."""
+    """The result of an operation, other than a value returned by a get."""
 
     OK = "ok"
-    MISSING = "missing"  # there is no such key
-    MISMATCH = "mismatch"  # cas: the key holds something else
-    FULL = "full"  # there is no room: certainly not done
-    UNKNOWN = "unknown"  # no answer: it may happen at any time from its call on
+    MISSING = "missing"  # The key does not exist.
+    MISMATCH = "mismatch"  # A cas found a different value.
+    FULL = "full"  # Rejected by the storage quota, so definitely not applied.
+    UNKNOWN = "unknown"  # No response; may take effect at any time after the call.
 
 
 class Operation(Struct, frozen=True):
-    """One call by one client, as the client saw it.
+    """One call, as observed by the client that made it.
 
-    ``args``: nothing for get and delete, the new value for put, the expected and the new value
-    for cas. ``result``: what a get found, or an answer. ``start`` and ``end`` are times of one
-    clock, in whatever unit; ``end`` is None if no answer came. ``revision`` is the store's
-    revision that came with the answer, where there was one; :func:`check` does not look at it.
-    An operation that certainly did not happen does not belong into a history.
+    ``args`` is empty for get and delete, the new value for put, and the expected and new values for
+    cas. ``result`` is the value that a get returned, or an :class:`Answer`. ``start`` and ``end``
+    come from one clock, in any unit; ``end`` is None if there was no response. ``revision`` is the
+    store revision in the response, if any; :func:`check` ignores it.
+
+    Operations that were definitely not applied must be left out of a history.
     """
 
     client: str
@@ -63,12 +66,12 @@ class Operation(Struct, frozen=True):
 
     @property
     def is_open(self) -> bool:
-        """Whether it was never answered."""
+        """Whether the outcome is unknown."""
         return self.end is None or self.result is Answer.UNKNOWN
 
     @property
     def only_looked(self) -> bool:
-        """Whether its answer says that it changed nothing."""
+        """Whether the result shows that the operation changed nothing."""
         return self.kind is Kind.GET or self.result in (Answer.MISSING, Answer.MISMATCH)
 
     def __str__(self) -> str:
@@ -82,21 +85,21 @@ class Operation(Struct, frozen=True):
 
 
 class Impossible(Exception):
-    """The operation cannot give its answer in this state."""
+    """The operation cannot produce its observed result in this state."""
 
 
 Model = Callable[[Hashable, Operation], Hashable]
-"""``f(state, operation)`` → the state after it, or :class:`Impossible`.
+"""A function ``f(state, operation)`` that returns the next state or raises :class:`Impossible`.
 
-For an open operation: the state after it if it has an effect, or :class:`Impossible`. Arguments
-and results are only ever compared for being equal.
+For an open operation, it must raise :class:`Impossible` if the operation would have no effect. It
+may compare arguments and results only for equality.
 """
 
 _NEVER_READ = b"(a value that nobody read)"
 
 
 def register(state: Hashable, operation: Operation) -> Hashable:
-    """A key: its state is its value, or None while there is no such key."""
+    """Apply an operation to a register, whose state is a key's value or None if it is absent."""
     kind, args, result = operation.kind, operation.args, operation.result
     match kind:
         case Kind.GET:
@@ -124,10 +127,10 @@ def _compare_and_set(state: Hashable, expected: bytes, new: bytes) -> tuple[Hash
 
 
 class Violation(Struct, frozen=True):
-    """No order of the operations on ``key`` gives the answer that ``operation`` got.
+    """Evidence that no order of the operations on ``key`` explains the result of ``operation``.
 
-    ``states`` are all in which the key may have been until then, ``others`` the operations under
-    way, ``earlier`` the last ones answered before, oldest first.
+    ``states`` lists the values that the key could have had, ``others`` the concurrent operations,
+    and ``earlier`` the most recently completed ones, oldest first.
     """
 
     key: str
@@ -141,24 +144,24 @@ class Violation(Struct, frozen=True):
         lines = [
             f"not linearizable: {self.operation}",
             f"  when it was called or later, {self.key!r} was one of: {states}",
-            "  answered before:",
+            "  completed earlier:",
             *(f"    {operation}" for operation in self.earlier),
-            "  under way or never answered:",
+            "  in flight or without a response:",
             *(f"    {operation}" for operation in self.others),
         ]
         return "\n".join(lines)
 
 
 class TooConcurrent(Exception):
-    """So much is under way at once that looking at every order would take for ever."""
+    """The history has too many concurrent operations to search."""
 
 
 def check(
     history: Iterable[Operation], model: Model = register, initial: Hashable = None
 ) -> Violation | None:
-    """The first answer that cannot be explained, or None: the history is linearizable.
+    """Return the first linearizability violation in a history, or None if there is none.
 
-    Raises :class:`TooConcurrent`. Times that are equal do not order operations.
+    Operations with equal timestamps count as concurrent. Raises :class:`TooConcurrent`.
     """
     by_key: defaultdict[str, list[Operation]] = defaultdict(list)
     for operation in history:
@@ -172,18 +175,18 @@ def check(
 
 _EARLIER_SHOWN = 12
 _Place = tuple[Hashable, int]
-"""A state, and the operations among those under way that have been placed, as bits."""
+"""A model state, and a bit set of the in-flight operations that are already linearized."""
 
 
 class _Configurations:
-    """Places and the sets of open operations spent to get there, none a superset of another."""
+    """For each search position, the minimal sets of open operations that were used to reach it."""
 
     def __init__(self) -> None:
         self.spent: dict[_Place, list[int]] = {}
         self.count = 0
 
     def add(self, place: _Place, spent: int) -> bool:
-        """False if what is there already can do all that this one could."""
+        """Add a configuration. Return False if an existing one dominates it."""
         others = self.spent.setdefault(place, [])
         if any(other & spent == other for other in others):
             return False
@@ -201,7 +204,7 @@ class _Configurations:
 
 
 class _Search:
-    """One key's operations, event by event: calls join, answers must be explained."""
+    """The search over one key's calls and responses, in time order."""
 
     def __init__(self, operations: Sequence[Operation], model: Model, initial: Hashable) -> None:
         self._operations = operations
@@ -209,10 +212,10 @@ class _Search:
         self._configurations = _Configurations()
         self._configurations.add((initial, 0), 0)
         self._read = _values_read(operations)
-        # Under way, by bit, to be answered later.
-        self._looking: dict[int, Operation] = {}
+        # In-flight operations that will get a response, keyed by their bit.
+        self._reading: dict[int, Operation] = {}
         self._changing: dict[int, Operation] = {}
-        # Those whose answer never comes, with their bits; all in one list are alike.
+        # Open operations and their bits. Those in one list are indistinguishable.
         self._open: defaultdict[tuple[Kind, tuple[bytes, ...]], list[tuple[int, Operation]]]
         self._open = defaultdict(list)
         self._earlier: list[Operation] = []
@@ -226,21 +229,21 @@ class _Search:
             if not explained.count:
                 return self._violation(operation, bit)
             self._configurations = explained
-            del (self._looking if operation.only_looked else self._changing)[bit]
+            del (self._reading if operation.only_looked else self._changing)[bit]
             self._earlier.append(operation)
         return None
 
     def _call(self, operation: Operation, bit: int) -> None:
         if not operation.is_open:
-            (self._looking if operation.only_looked else self._changing)[bit] = operation
+            (self._reading if operation.only_looked else self._changing)[bit] = operation
         elif operation.kind is not Kind.GET:
             args = tuple(arg if arg in self._read else _NEVER_READ for arg in operation.args)
             self._open[operation.kind, args].append((bit, replace(operation, args=args)))
 
     def _explain(self, bit: int) -> _Configurations:
-        """All configurations in which the operation is placed; its bit is then free again."""
+        """Return all configurations that linearize this operation, with its bit cleared."""
         explained, seen = _Configurations(), _Configurations()
-        todo = [(self._with_looks(place), spent) for place, spent in self._configurations]
+        todo = [(self._with_reads(place), spent) for place, spent in self._configurations]
         while todo:
             following: list[tuple[_Place, int]] = []
             for (state, placed), spent in todo:
@@ -248,16 +251,16 @@ class _Search:
                     explained.add((state, placed & ~bit), spent)
                     continue
                 for step, now_spent in self._steps(state, placed, spent):
-                    place = self._with_looks(step)
+                    place = self._with_reads(step)
                     if seen.add(place, now_spent):
                         following.append((place, now_spent))
             todo = following
         return explained
 
-    def _with_looks(self, place: _Place) -> _Place:
-        """What changes nothing and fits here is placed here: waiting gains nothing."""
+    def _with_reads(self, place: _Place) -> _Place:
+        """Linearize every in-flight read-only operation that fits. Deferring gains nothing."""
         state, placed = place
-        for bit, operation in self._looking.items():
+        for bit, operation in self._reading.items():
             if not placed & bit and _after(self._model, state, operation) is not None:
                 placed |= bit
         return state, placed
@@ -276,7 +279,7 @@ class _Search:
 
     def _violation(self, operation: Operation, bit: int) -> Violation:
         states = dict.fromkeys(state for (state, _), _ in self._configurations)
-        answered = {**self._changing, **self._looking}
+        answered = {**self._changing, **self._reading}
         others = [other for number, other in answered.items() if number != bit]
         others += [other for alike in self._open.values() for _, other in alike]
         return Violation(
@@ -289,14 +292,14 @@ class _Search:
 
 
 def _values_read(operations: Iterable[Operation]) -> frozenset[bytes]:
-    """Values that make a difference: found by a get, or expected by a cas."""
+    """Return the values that are observable: returned by a get or expected by a cas."""
     found = {o.result for o in operations if isinstance(o.result, bytes)}
     expected = {o.args[0] for o in operations if o.kind is Kind.CAS}
     return frozenset(found | expected)
 
 
 def _after(model: Model, state: Hashable, operation: Operation) -> tuple[Hashable] | None:
-    """The state after it, in a tuple because None is a state too."""
+    """Return the next state in a tuple, because None is a valid state, or None if impossible."""
     try:
         return (model(state, operation),)
     except Impossible:
@@ -304,10 +307,9 @@ def _after(model: Model, state: Hashable, operation: Operation) -> tuple[Hashabl
 
 
 def _events(operations: Sequence[Operation]) -> Iterator[tuple[Operation, int, bool]]:
-    """Calls and answers in the order of time, calls first where it is the same.
+    """Yield ``(operation, bit, is_call)`` in time order, with calls first on ties.
 
-    Every operation has a bit; those of answered operations are used again, so that the sets stay
-    small.
+    The bits of completed operations are reused to keep the bit sets small.
     """
     moments: list[tuple[float, int, int]] = []
     for number, operation in enumerate(operations):

@@ -1,9 +1,8 @@
-"""Whether time in the log passes no faster than outside of it.
+"""A check that log time never advances faster than real time.
 
-Leases end by the time that leaders stamp on batches. A new leader goes on from the last stamp
-that it knows of; were it to put its own idea of the time in its place, leases would end before
-they may. While no clock runs wrong, two stamps are therefore never further apart than the
-moments at which their batches came into being.
+Leases expire by the timestamps that leaders put on batches. A new leader must continue from the
+last timestamp it knows: using its own clock could expire leases early. Without clock faults, two
+timestamps are therefore never further apart than the times at which their batches were created.
 """
 
 from collections.abc import Mapping, Sequence
@@ -17,11 +16,11 @@ from kvorum.testing.history import WrongAnswer
 
 CLOCK_FAULTS = frozenset({"drift", "leap"})
 _ROUNDED_MS = 1.001
-"""Stamps are whole milliseconds, rounded down; and so are fractions of a second, somehow."""
+"""The tolerance for timestamps truncated to whole milliseconds, plus floating-point error."""
 
 
 class Stamped(Struct, frozen=True):
-    """A batch, the log's time after it, and when it was first seen in any log."""
+    """A batch's index, the log time after it, and when it first appeared in any log."""
 
     index: Index
     time_ms: int
@@ -31,7 +30,7 @@ class Stamped(Struct, frozen=True):
 def stamps_of(
     decided: Mapping[Index, Decision], born_s: Mapping[tuple[Index, Term], float]
 ) -> list[Stamped]:
-    """Of all batches that were decided, in order."""
+    """Return the timestamps of all committed batches in log order."""
     stamps: list[Stamped] = []
     time_ms = 0
     for index in sorted(decided):
@@ -43,10 +42,10 @@ def stamps_of(
 
 
 def check_log_clock(stamps: Sequence[Stamped]) -> None:
-    """Of a run whose clocks all ran at the same pace. Raises :class:`WrongAnswer`."""
+    """Raise :class:`WrongAnswer` if log time ran too fast. Valid only without clock faults."""
     if not stamps:
         return
-    slowest = stamps[0]  # the one whose time was most behind
+    slowest = stamps[0]  # The stamp that lags furthest behind real time.
     for stamp in stamps:
         passed_ms = (stamp.born_s - slowest.born_s) * 1000
         if stamp.time_ms - slowest.time_ms > passed_ms + _ROUNDED_MS:

@@ -1,12 +1,10 @@
-"""A file system in memory that can lose and tear what was not synced.
+"""An in-memory file system that can lose or tear unsynced writes.
 
-The twin of the real one for tests and simulations: it models a disk that writes whole
-sectors, in any order until a sync returns, and names that are durable only once their
-directory was synced.
+It replaces the real file system in tests and simulations. The modelled disk writes whole sectors,
+in any order until a sync returns. A file name is durable only after its directory is synced.
 
-A sync that fails tells so once, as on Linux: what it could not write stays readable, but counts as
-written, so that no later sync writes it either. It is gone with the machine's memory, not with
-the process.
+As on Linux, a sync failure is reported only once. The unwritten data stays readable but is marked
+clean, so no later sync writes it. It survives a process exit, but not a power loss.
 
 A sector whose first write failed is unreadable until it is overwritten or the machine restarts, as
 on ext4 with Linux 7.3. Reading it through the page cache raises EIO; a ``Reader`` returns zeros.
@@ -23,40 +21,39 @@ from kvorum.storage.fs import Content, File, Reader
 from kvorum.storage.segment import SECTOR_BYTES
 
 Fault = Callable[[str, Path], None]
-"""``f(operation, path)`` is called before each operation; what it raises is the outcome.
+"""A hook ``f(operation, path)`` that runs before each operation and may raise to fail it.
 
-Operations: allocate write read sync create open lock rename remove mkdir rmdir
-sync_directory.
-A durable write calls it twice, with "write" and with "sync"; "read" is a part of a file
-through a ``Reader``, not a whole one.
+The operations are allocate, write, read, sync, create, open, lock, rename, remove, mkdir, rmdir and
+sync_directory. A durable write calls the hook twice, with "write" and "sync". "read" applies only
+to reads through a ``Reader``, not to whole-file reads.
 """
 
 Keep = Callable[[], bool]
-"""Asked per unsynced sector, size of a file and change of a name: did it reach the disk?"""
+"""A function that decides whether an unsynced sector, file size or name reached the disk."""
 
 
 def no_fault(_operation: str, _path: Path) -> None:
-    """Everything works."""
+    """Let every operation succeed."""
 
 
 def nothing() -> bool:
-    """Nothing reaches the disk."""
+    """Return False, so that no unsynced change reaches the disk."""
     return False
 
 
 class _Content:
-    """``data`` is what the page cache shows, ``durable`` what is on the disk."""
+    """A file's contents in the page cache (``data``) and on disk (``durable``)."""
 
     def __init__(self, path: Path, data: bytes = b"") -> None:
-        self.path = path  # changes with its name
+        self.path = path  # Updated on rename.
         self.data = bytearray(data)
         self.durable = bytearray(data)
-        self._dirty: set[int] = set()  # offsets of sectors that the next sync writes
-        self._written = set(_sectors(0, len(data)))  # The others are only reserved.
+        self._dirty: set[int] = set()  # Offsets of the sectors that the next sync writes.
+        self._written = set(_sectors(0, len(data)))  # The others are only allocated.
         self.unreadable: set[int] = set()
 
     def write(self, buffers: Sequence[bytes], offset: int) -> int:
-        """Returns the end of what was written."""
+        """Write to the page cache and return the end offset."""
         new = b"".join(buffers)
         end = offset + len(new)
         self.grow(end)
@@ -75,14 +72,14 @@ class _Content:
         self._dirty = set(_sectors(0, len(self.durable)))
 
     def write_back(self, offset: int, end: int) -> None:
-        """Everything between them is durable now; the file is that long at least."""
+        """Make the range from ``offset`` to ``end`` durable, extending the file if necessary."""
         self.durable.extend(bytes(max(0, end - len(self.durable))))
         for sector in self._dirty.intersection(_sectors(offset, end)):
             self._put_on_disk(sector)
             self._dirty.discard(sector)
 
     def forget_cached(self) -> None:
-        """Of what is written back."""
+        """Replace the page cache with the contents on disk."""
         self.data[:] = self.durable
 
     def write_all_back(self) -> None:
@@ -90,7 +87,7 @@ class _Content:
         del self.durable[len(self.data) :]
 
     def write_back_in_vain(self, keep: Keep) -> None:
-        """Some of it may have come to the disk; the rest is never tried again."""
+        """Model a failed sync: write some dirty sectors, then mark all of them clean."""
         for sector in sorted(self._dirty):
             if keep():
                 self._put_on_disk(sector)
@@ -114,7 +111,7 @@ class _Content:
         return self.data[sector:end] != self.durable[sector:end]
 
     def _put_on_disk(self, sector: int) -> None:
-        """As long as the file is on the disk, not longer."""
+        """Copy a sector to disk without extending the durable file."""
         end = min(sector + SECTOR_BYTES, len(self.durable))
         self.durable[sector:end] = self.data[sector:end].ljust(max(0, end - sector), b"\0")
         self._written.add(sector)
@@ -183,11 +180,11 @@ class MemoryReader:
         return bytes(self._content.durable[offset : offset + size_bytes])
 
     def close(self) -> None:
-        """Nothing is held."""
+        """Do nothing, because the reader holds no resources."""
 
 
 class _NameChange(Struct, frozen=True):
-    """Not durable yet: ``content`` has a new name, or none any more."""
+    """A file creation, rename or removal that is not durable yet."""
 
     old: Path | None
     new: Path | None
@@ -210,7 +207,7 @@ class _NameChange(Struct, frozen=True):
 def _names_after_crash(
     durable: dict[Path, _Content], changes: Sequence[_NameChange], keep: Keep
 ) -> dict[Path, _Content]:
-    """Changes of different names reach the disk in any order, those of one name in theirs."""
+    """Return the names that survive a crash. Only changes to the same name persist in order."""
     names = dict(durable)
     lost: set[Path | None] = set()
     for change in changes:
@@ -222,9 +219,10 @@ def _names_after_crash(
 
 
 class MemoryFileSystem:
-    """``fault`` may be replaced at any time, and so may ``half_done``: what a failing sync wrote.
+    """An in-memory file system with fault injection.
 
-    ``in_use``: files whose pages are not let go of, whoever asks.
+    ``fault`` is the fault hook, and ``half_done`` decides which sectors a failing sync writes. Both
+    may be replaced at any time. ``in_use`` lists files whose cached pages cannot be evicted.
     """
 
     def __init__(self, fault: Fault = no_fault) -> None:
@@ -236,12 +234,12 @@ class MemoryFileSystem:
         self._durable_files: dict[Path, _Content] = {}
         self._name_changes: list[_NameChange] = []
         self._directories: set[Path] = {Path("/")}
-        self._new_directories: list[Path] = []  # whose names are not durable
+        self._new_directories: list[Path] = []  # Not durable yet.
 
     def after_crash(self, keep: Keep) -> "MemoryFileSystem":
-        """What a machine that lost its power now finds; this one must not be used any more."""
+        """Return the file system as it is after a power loss. Do not use this one afterwards."""
         survivor = MemoryFileSystem()
-        lost = {path for path in self._new_directories if not keep()}  # with all that is in them
+        lost = {path for path in self._new_directories if not keep()}  # Including their contents.
         survivor._directories = {
             path for path in self._directories if lost.isdisjoint((path, *path.parents))
         }
@@ -254,9 +252,9 @@ class MemoryFileSystem:
         return survivor
 
     def after_exit(self) -> "MemoryFileSystem":
-        """What the next process on this machine finds; this one must not be used any more.
+        """Return the file system as it is after a process exit. Do not use this one afterwards.
 
-        Nothing is lost, and nothing is more durable than it was.
+        No data is lost, and unsynced data stays unsynced.
         """
         survivor = MemoryFileSystem()
         survivor._files, survivor._durable_files, survivor._name_changes = deepcopy(
@@ -267,7 +265,7 @@ class MemoryFileSystem:
         return survivor
 
     def expect_sync(self, content: _Content) -> None:
-        """Raises what the sync of this file ends with."""
+        """Run the fault hook for a sync. If it raises, model a partial write and re-raise."""
         try:
             self.fault("sync", content.path)
         except OSError:
@@ -275,7 +273,7 @@ class MemoryFileSystem:
             raise
 
     def replace(self, path: Path, data: bytes) -> None:
-        """Change a file from outside, durably."""
+        """Set a file's contents durably, bypassing the fault hook."""
         self._name_changes = [c for c in self._name_changes if not c.touches({path})]
         self._files[path] = self._durable_files[path] = _Content(path, data)
 
@@ -355,7 +353,7 @@ class MemoryFileSystem:
         return content
 
     def _on_disk(self, path: Path) -> _Content:
-        """For reading: what is in memory of it is made durable, and then forgotten."""
+        """Sync a file and evict its cached pages, so that reads see what is on disk."""
         content = self._existing(path)
         self.expect_sync(content)
         content.write_all_back()

@@ -1,7 +1,7 @@
-"""What the log means, worked out again in the plainest way: one command after the other.
+"""A reference model that replays the committed log one command at a time.
 
-All that is asked of the real state machine is that it never differs. This one never forgets
-which request ids were executed, so it notices when one is executed twice.
+The real state machine must always agree with it. The model remembers every executed request ID, so
+it detects a request that is executed twice.
 """
 
 from collections import deque
@@ -29,7 +29,7 @@ from kvorum.testing.plain_users import PlainUsers
 
 
 class Result(Struct, frozen=True):
-    """What a request id did when it was executed, at the entry ``index``."""
+    """The result of a request that was executed by the log entry at ``index``."""
 
     status: Status
     revision: int
@@ -44,18 +44,18 @@ class _Kept(Struct, frozen=True):
 
 class Oracle:
     def __init__(self, log: Iterable[Entry]) -> None:
-        """``log``: all that was ever decided, from index 1 on. Raises :class:`WrongAnswer`."""
+        """Replay the whole committed ``log`` from index 1. Raises :class:`WrongAnswer`."""
         self.store = PlainStore()
         self.users = PlainUsers()
         self.made_by: list[int] = [0]
-        """For each revision the entry that made it."""
+        """The index of the log entry that created each revision."""
         self.results: dict[str, Result] = {}
         self._kept: deque[_Kept] = deque()
         self._kept_ids: set[str] = set()
-        self._forgotten = 0
+        self._evicted_index = 0
         for number, entry in enumerate(log, 1):
             if entry.index != number:
-                raise WrongAnswer(f"nobody was seen to commit entry {number}")
+                raise WrongAnswer(f"no node was seen to commit entry {number}")
             if entry.kind is EntryKind.COMMANDS:
                 self._apply(entry)
 
@@ -64,11 +64,11 @@ class Oracle:
         return self.store.revision
 
     def value_at(self, key: bytes, revision: int) -> bytes | None:
-        """What the key held at that revision of the store."""
+        """Return a key's value at a store revision, or None if it did not exist."""
         kept = self.store.key_at(key, revision)
         return None if kept is None else kept.value
 
-    # --- commands ----------------------------------------------------------------------
+    # --- Commands ---
 
     def _apply(self, entry: Entry) -> None:
         stamp, commands = decode_batch(entry.data)
@@ -82,12 +82,12 @@ class Oracle:
 
     def _execute_once(self, command: Command, index: int) -> None:
         request_id = command.request_id
-        if isinstance(command, Introduce | Advertise):  # of no consequence for keys
+        if isinstance(command, Introduce | Advertise):  # These do not affect keys.
             return
-        if isinstance(command, LeaseKeepAlive | Begin):  # may be executed as often as it comes
+        if isinstance(command, LeaseKeepAlive | Begin):  # These are not deduplicated.
             self.store.execute(command)
             return
-        if request_id in self._kept_ids or command.after_index < self._forgotten:
+        if request_id in self._kept_ids or command.after_index < self._evicted_index:
             return
         if request_id in self.results:
             raise WrongAnswer(
@@ -95,7 +95,7 @@ class Oracle:
                 f"and again by entry {index}"
             )
         if not self.users.may_do(command, index):
-            raise WrongAnswer(f"{request_id} was executed by entry {index}, which its user may not")
+            raise WrongAnswer(f"{request_id} was executed by entry {index} without permission")
         status = self._execute(command, index)
         self.results[request_id] = Result(status, self.revision, index)
         self._kept.append(_Kept(request_id, self.store.now_ms, index))
@@ -115,24 +115,24 @@ class Oracle:
         oldest_ms = self.store.now_ms - stamp.outcomes_age_s_max * 1000
         kept = self._kept
         while kept and (len(kept) > stamp.outcomes_count_max or kept[0].time_ms < oldest_ms):
-            forgotten = kept.popleft()
-            self._kept_ids.discard(forgotten.request_id)
-            self._forgotten = forgotten.index
+            evicted = kept.popleft()
+            self._kept_ids.discard(evicted.request_id)
+            self._evicted_index = evicted.index
 
 
 def check_answers(oracle: Oracle, history: History) -> None:
-    """Whatever clients were told is what the log says. Raises :class:`WrongAnswer`."""
+    """Raise :class:`WrongAnswer` unless every response in the history agrees with the log."""
     for ended in history.ended:
         result = oracle.results.get(ended.request_id)
         if result is None:
             raise WrongAnswer(f"acknowledged, but not in the log: {ended.operation}")
         said = (ended.operation.result, ended.operation.revision)
         if said != (ANSWERS[result.status], result.revision):
-            raise WrongAnswer(f"the log says {result}, the client was told: {ended.operation}")
+            raise WrongAnswer(f"the log says {result}, the client received: {ended.operation}")
     for request_id in history.refused:
         if request_id in oracle.results:
             raise WrongAnswer(
-                f"{request_id} was refused, but executed: {oracle.results[request_id]}"
+                f"{request_id} was rejected, but executed: {oracle.results[request_id]}"
             )
     for read in history.reads:
         value = oracle.value_at(read.key.encode(), read.revision)
@@ -141,7 +141,7 @@ def check_answers(oracle: Oracle, history: History) -> None:
 
 
 def check_state(oracle: Oracle, machine: StateMachine, node: str) -> None:
-    """A node that has applied everything holds what the log says. Raises :class:`WrongAnswer`."""
+    """Raise :class:`WrongAnswer` unless a fully caught-up state machine matches the model."""
     store = oracle.store
     if machine.revision != oracle.revision:
         raise WrongAnswer(f"{node} is at revision {machine.revision}, not {oracle.revision}")

@@ -1,7 +1,7 @@
-"""The store in its plainest form: what every key was, at every revision, for ever.
+"""A reference model of the store that keeps every revision of every key.
 
-It knows the commands by their documentation, not by the real store's code, looks at everything
-each time, and forgets nothing, so it is far too slow for anything but judging.
+It is written from the documentation of the commands, not from the real store's code. It has no
+indexes and never frees history, so it is suitable only for checking.
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -34,7 +34,7 @@ from kvorum.mvcc.types import KeyRange, Status
 
 
 class Kept(Struct, frozen=True):
-    """What a key is at a revision; values are compared as they were written."""
+    """A key's value and metadata at one revision. Values are compared byte for byte."""
 
     value: bytes
     create_revision: int
@@ -49,43 +49,43 @@ class _Lease(Struct):
 
 
 class PlainStore:
-    """``events`` has, for each revision from 1 on, what it made of each key, in no order."""
+    """The reference store. ``events`` maps the changed keys of each revision, starting at 1."""
 
     def __init__(self) -> None:
         self.now_ms = 0
         self.events: list[dict[bytes, Kept | None]] = []
         self.leases: dict[str, _Lease] = {}
         self.compacted = 0
-        """What the real store would have forgotten by now."""
+        """The revision up to which the real store has compacted its history."""
         self.is_full = False
         self._stamp = UNSTAMPED
-        self._begun_at = 0  # a batch forgets nothing that it made itself
+        self._begun_at = 0  # A batch never compacts its own revisions.
         self._keys: dict[bytes, Kept] = {}
-        self._made_ms: list[int] = []  # when each revision was made
-        self._made_bytes: list[int] = []  # and what it takes as history
-        self._looked_at: tuple[int, dict[bytes, Kept]] = (0, {})
+        self._made_ms: list[int] = []  # The log time of each revision.
+        self._made_bytes: list[int] = []  # The history size of each revision.
+        self._cached: tuple[int, dict[bytes, Kept]] = (0, {})
 
     @property
     def revision(self) -> int:
         return len(self.events)
 
-    # --- looking -----------------------------------------------------------------------
+    # --- Queries ---
 
     def at(self, revision: int) -> dict[bytes, Kept]:
-        """All keys at that revision; not to be changed. Quick if asked for in order."""
-        if revision < self._looked_at[0]:
-            self._looked_at = (0, {})
-        seen, keys = self._looked_at
+        """Return a read-only map of all keys at a revision. Fastest for ascending revisions."""
+        if revision < self._cached[0]:
+            self._cached = (0, {})
+        seen, keys = self._cached
         for made in self.events[seen:revision]:
             for key, kept in made.items():
                 keys.pop(key, None)
                 if kept is not None:
                     keys[key] = kept
-        self._looked_at = (revision, keys)
+        self._cached = (revision, keys)
         return keys
 
     def key_at(self, key: bytes, revision: int) -> Kept | None:
-        """One of them."""
+        """Return a key's record at a revision, or None if it did not exist."""
         for made in reversed(self.events[:revision]):
             if key in made:
                 return made[key]
@@ -93,18 +93,18 @@ class PlainStore:
 
     @property
     def keys(self) -> dict[bytes, Kept]:
-        """As they are now; not to be changed."""
+        """The current keys. The caller must not modify the result."""
         return self._keys
 
     @property
     def size_bytes(self) -> int:
-        """What counts for the quota."""
+        """The size that counts against the storage quota."""
         return _size_bytes(self._keys)
 
-    # --- batches -----------------------------------------------------------------------
+    # --- Batches ---
 
     def begin(self, stamp: Stamp) -> None:
-        """A batch under this stamp."""
+        """Start a batch with the time and limits in ``stamp``."""
         self._stamp = stamp
         self._begun_at = self.revision
         self.now_ms = max(self.now_ms, stamp.time_ms)
@@ -112,14 +112,14 @@ class PlainStore:
             self.is_full = False
 
     def end(self) -> None:
-        """Leases end, room is looked for, and what is too old is forgotten, in this order."""
-        self._end_leases()
-        self._look_for_room()
+        """Finish a batch: expire leases, recheck the quota, then compact the history."""
+        self._expire_leases()
+        self._recheck_quota()
         if self._stamp != UNSTAMPED:
-            self._forget()
+            self._compact_history()
 
-    def _end_leases(self) -> None:
-        """Those whose time is over, the oldest deadline first; some of the rest come later."""
+    def _expire_leases(self) -> None:
+        """Expire leases in deadline order, up to the per-batch limit on deleted keys."""
         left = EXPIRE_KEYS_MAX
         while left > 0:
             dead = [(lease.deadline_ms, id_) for id_, lease in self.leases.items()]
@@ -127,13 +127,13 @@ class PlainStore:
                 return
             left -= max(1, self._end(min(dead)[1], left))
 
-    def _look_for_room(self) -> None:
+    def _recheck_quota(self) -> None:
         quota_bytes = self._stamp.quota_bytes
         if quota_bytes and 10 * self.size_bytes <= 9 * quota_bytes:
             self.is_full = False
 
-    def _forget(self) -> None:
-        """One revision after the other, as long as one of the bounds is broken."""
+    def _compact_history(self) -> None:
+        """Compact the oldest revisions until the history is within all its limits."""
         stamp = self._stamp
         too_old_ms = self.now_ms - stamp.history_age_s_max * 1000
         while self.compacted < self._begun_at and (
@@ -143,10 +143,10 @@ class PlainStore:
         ):
             self.compacted += 1
 
-    # --- commands ----------------------------------------------------------------------
+    # --- Commands ---
 
     def execute(self, command: Command) -> Status:
-        """Whatever it does, at ``now_ms``. Raises ``ValueError`` for what no client sends."""
+        """Execute a command at ``now_ms``. Raises ``ValueError`` if the model lacks it."""
         match command:
             case Put() | CompareAndSet() | Delete():
                 return self._change_key(command)
@@ -158,14 +158,14 @@ class PlainStore:
                 return self._compact(command.revision)
             case LeaseGrant() | LeaseKeepAlive() | LeaseRevoke():
                 return self._change_lease(command)
-            case Begin():  # a first revision at which nothing changed
+            case Begin():  # Creates an empty first revision.
                 if not self.events:
                     self.events, self._made_ms, self._made_bytes = [{}], [0], [0]
                 return Status.SUCCESS
             case _:
-                raise ValueError(f"nobody was to send {command}")
+                raise ValueError(f"the reference model does not support {command}")
 
-    # --- parts -------------------------------------------------------------------------
+    # --- Helpers ---
 
     def _change_key(self, command: Put | CompareAndSet | Delete) -> Status:
         if isinstance(command, Put):
@@ -184,14 +184,14 @@ class PlainStore:
         return lease in self.leases and self.leases[lease].deadline_ms > self.now_ms
 
     def _write(self, ops: Sequence[WriteOp], *, keeps_leases: bool = False) -> Status:
-        """All of them at one revision, if there is anything to do.
+        """Apply ``ops`` atomically, creating one revision if anything changes.
 
-        ``keeps_leases``: the keys are in theirs already, dead or alive.
+        With ``keeps_leases``, the keys already have their leases, which may have expired.
         """
         leases = [op.lease for op in ops if isinstance(op, PutOp) and op.lease]
         if not keeps_leases and not all(map(self._is_alive, leases)):
             return Status.LEASE_NOT_FOUND
-        if self._has_no_room_for(ops):
+        if self._exceeds_quota(ops):
             return Status.FULL
         revision, made, own = self.revision + 1, dict[bytes, Kept | None](), 0
         for op in ops:
@@ -209,8 +209,8 @@ class PlainStore:
         self._make(made)
         return Status.SUCCESS
 
-    def _has_no_room_for(self, ops: Sequence[WriteOp]) -> bool:
-        """Whether they would make the store larger than it may be, or larger while it is full."""
+    def _exceeds_quota(self, ops: Sequence[WriteOp]) -> bool:
+        """Return whether ``ops`` would exceed the quota, or grow a store that is already full."""
         after = dict(self._keys)
         for op in ops:
             if isinstance(op, PutOp):
@@ -223,7 +223,7 @@ class PlainStore:
         quota_bytes = self._stamp.quota_bytes
         if not quota_bytes or size_bytes <= self.size_bytes:
             return False
-        self._look_for_room()
+        self._recheck_quota()
         self.is_full = self.is_full or size_bytes > quota_bytes
         return self.is_full
 
@@ -262,7 +262,10 @@ class PlainStore:
         return Status.SUCCESS
 
     def _end(self, lease: str, keys_max: int) -> int:
-        """Delete its first keys; it is gone with the last one. Returns how many they were."""
+        """Delete up to ``keys_max`` keys of a lease, and return how many were deleted.
+
+        The lease itself is removed with its last key.
+        """
         keys = sorted(key for key, kept in self._keys.items() if kept.lease == lease)
         self._make(dict.fromkeys(keys[:keys_max]))
         if len(keys) <= keys_max:
@@ -279,7 +282,7 @@ class PlainStore:
 
 
 def _size_bytes(keys: Mapping[bytes, Kept]) -> int:
-    """Of keys and values, and roughly what they take beside: more if a lease is theirs alone."""
+    """Return the size of keys and values plus overhead, which is higher for keys with a TTL."""
     return sum(
         256 + len(key) + len(kept.value) + (320 if kept.lease.startswith("ttl-") else 0)
         for key, kept in keys.items()
@@ -295,13 +298,13 @@ def _deleted_by(op: DeleteOp, keys: Collection[bytes]) -> list[bytes]:
 
 def _holds(compare: Compare, keys: Mapping[bytes, Kept]) -> bool:
     if compare.end is None:
-        return _is_so(compare, keys.get(compare.key))
+        return _matches(compare, keys.get(compare.key))
     span = KeyRange(compare.key, compare.end or None)
-    return all(_is_so(compare, kept) for key, kept in keys.items() if key in span)
+    return all(_matches(compare, kept) for key, kept in keys.items() if key in span)
 
 
-def _is_so(compare: Compare, kept: Kept | None) -> bool:
-    """Only what simulated clients ask for: values and leases for being equal, numbers for all."""
+def _matches(compare: Compare, kept: Kept | None) -> bool:
+    """Evaluate a comparison for one key. Values and leases support only (in)equality."""
     if compare.field is Field.VALUE:
         is_equal = kept is not None and kept.value == compare.operand
         return is_equal is (compare.relation is Relation.EQUAL)
@@ -323,5 +326,5 @@ def _is_so(compare: Compare, kept: Kept | None) -> bool:
 
 
 def in_range(keys: Iterable[bytes], span: KeyRange) -> list[bytes]:
-    """Those of a range, in order."""
+    """Return the keys that lie in ``span``, sorted."""
     return sorted(key for key in keys if key in span)

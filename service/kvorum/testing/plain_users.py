@@ -1,4 +1,4 @@
-"""Who may do what, by the log alone: all that the simulator's users come to, in plain form."""
+"""A reference model of users and permissions, limited to what the simulator uses."""
 
 from bisect import bisect_left, bisect_right
 
@@ -28,7 +28,7 @@ from kvorum.mvcc.types import KeyRange, Status
 
 
 class _State(Struct):
-    """What roles allow, and which of them users have."""
+    """The permissions of each role and the roles of each user."""
 
     permissions: dict[str, dict[KeyRange, Access]] = {}
     roles: dict[str, frozenset[str]] = {}
@@ -50,22 +50,25 @@ class PlainUsers:
     def __init__(self) -> None:
         self._mode = Mode.OFF
         self._names: list[str] = []
-        self._tokens: dict[str, int] = {}  # how many a user has
-        self._narrowed_index = 0
+        self._tokens: dict[str, int] = {}  # The token count per user.
+        self._revoked_index = 0
         self._states = [_State()]
-        self._made_by = [0]  # the entry of each
+        self._made_by = [0]  # The log index that created each state.
 
     def is_outdated(self, batch: bytes) -> bool:
-        """It was allowed before the last right was taken away, so it is not to be done."""
-        return self._mode is not Mode.OFF and checked_index_of(batch) < self._narrowed_index
+        """Return whether a batch was authorized before the last revocation, so must be skipped."""
+        return self._mode is not Mode.OFF and checked_index_of(batch) < self._revoked_index
 
     def may(self, user: str, access: Access, key: bytes, index: int) -> bool:
-        """At that entry of the log: before it or, if it changes that itself, behind it."""
+        """Return whether a user has access to a key just before or after the entry ``index``."""
         first, last = bisect_left(self._made_by, index), bisect_right(self._made_by, index)
         return any(state.may(user, access, key) for state in self._states[first - 1 : last])
 
     def may_do(self, command: Command, index: int) -> bool:
-        """Whoever asked for it. Nodes may do everything; users were to change single keys."""
+        """Return whether the sender of a command was permitted to execute it at ``index``.
+
+        Nodes may execute anything. Simulated users only write single keys.
+        """
         owner, space, _ = command.request_id.partition(" ")
         if not space:
             return True
@@ -78,20 +81,20 @@ class PlainUsers:
         )
 
     def change(self, change: Change, index: int) -> Status:
-        """Raises ``ValueError`` for what nobody was to change."""
+        """Apply a user or role change. Raises ``ValueError`` if the model does not support it."""
         state = self._states[-1].copy()
         try:
-            narrows = self._change(state, change)
+            revokes = self._change(state, change)
         except KeyError:
             return Status.USERS_REFUSED
-        if narrows:
-            self._narrowed_index = index
+        if revokes:
+            self._revoked_index = index
         self._states.append(state)
         self._made_by.append(index)
         return Status.SUCCESS
 
     def _change(self, state: _State, change: Change) -> bool:
-        """Whether it takes something away. Raises ``KeyError`` if it is to be refused."""
+        """Apply a change and return whether it revokes access. Raises ``KeyError`` to reject it."""
         match change:
             case UseTokens():
                 return False
@@ -127,4 +130,4 @@ class PlainUsers:
             case AddRole() | AddUser():
                 raise KeyError(change.name)
             case _:
-                raise ValueError(f"nobody was to send {change}")
+                raise ValueError(f"the reference model does not support {change}")

@@ -1,4 +1,4 @@
-"""Somebody who makes backups all the time, at any node, and loads each of them."""
+"""A client that repeatedly takes backups from random nodes and loads them."""
 
 import asyncio
 from collections.abc import Sequence
@@ -22,7 +22,7 @@ _PIECE_BYTES = 1000
 
 
 class Saved(Struct, frozen=True):
-    """``least`` is a revision that was acknowledged before it was asked for."""
+    """A loaded backup. ``least`` is a revision acknowledged before the backup was requested."""
 
     machine: StateMachine
     least: int
@@ -34,7 +34,7 @@ class Saver(Actor):
         self.saved: list[Saved] = []
 
     async def run(self) -> None:
-        """Until told to stop."""
+        """Take backups until ``stopping`` is set."""
         while not self.stopping:
             await asyncio.sleep(self._random.random() * 4)
             await self._save()
@@ -64,7 +64,10 @@ async def _read(service: KvService) -> bytes:
 
 
 def check_saved(oracle: Oracle, saved: Sequence[Saved]) -> None:
-    """Each has all that was acknowledged before, and is what one entry left. Raises WrongAnswer."""
+    """Check that each backup matches the log at its revision and has all earlier writes.
+
+    Raises :class:`WrongAnswer`.
+    """
     for one in saved:
         machine = one.machine
         revision = machine.revision

@@ -1,4 +1,4 @@
-"""How a node comes up from a simulated disk: by what the process itself does."""
+"""Node start-up from a simulated disk, using the real recovery code."""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -22,14 +22,13 @@ from kvorum.testing.virtual_time import Gate
 DATA = Path("/data")
 WAL, SNAPSHOTS = DATA / "wal", DATA / "snapshots"
 SEGMENT_BYTES = 8 << 10
-"""Small, so that segments are made and released all the time."""
+"""A small WAL segment size, so that segments are created and released often."""
 
 
 class Tenant(Struct, frozen=True):
-    """Who is to live on a machine: its settings, and the id it was given, if it was.
+    """The configuration of the node on a machine, and the member ID assigned to it, if any.
 
-    ``members`` are those that it would form a cluster with, from its settings; all founders
-    have the same.
+    ``members`` is the configured initial membership, which is the same for all founding members.
     """
 
     name: str
@@ -40,7 +39,7 @@ class Tenant(Struct, frozen=True):
 
 
 class Booted(Struct, frozen=True):
-    """What a node starts from, and the disk's parts that it goes on with."""
+    """The identity, recovered state and open storage that a node starts with."""
 
     identity: Identity
     origin: Origin
@@ -49,7 +48,10 @@ class Booted(Struct, frozen=True):
 
 
 async def boot(disk: SimulatedDisk, gate: Gate, tenant: Tenant) -> Booted:
-    """Raises :class:`~kvorum.errors.StartError` or ``OSError`` if the node must not start."""
+    """Open the data directory on a simulated disk and recover the node's state.
+
+    Raises :class:`~kvorum.errors.StartError` or ``OSError`` if the node cannot start.
+    """
     fs = disk.boot()
     directory = DataDirectory.open(
         fs,
@@ -85,7 +87,7 @@ async def boot(disk: SimulatedDisk, gate: Gate, tenant: Tenant) -> Booted:
 
 
 def durable_on(disk: SimulatedDisk, cluster_id: str) -> Durable:
-    """What would be found if the power went now and nothing unsynced were kept."""
+    """Return the Raft state that would be recovered if all unsynced writes were lost now."""
     fs = disk.durable()
     kept = SnapshotFiles(fs, SNAPSHOTS, cluster_id).kept
     found = recover(fs, WAL, kept[-1].last if kept else ORIGIN)

@@ -1,7 +1,7 @@
-"""Clients that put, compare, delete and read all at once, and do not take an error for an answer.
+"""Simulated clients that concurrently put, compare-and-set, delete and read single keys.
 
-A write that got no answer is sent again under its request id, to another node as likely as not.
-Values are unique, so that a read tells which write it saw.
+A write without a response is retried under the same request ID at a random node. Values are unique,
+so each read identifies the write that it observed.
 """
 
 import asyncio
@@ -28,15 +28,15 @@ Ask = Callable[[KvService], Future[T]]
 
 
 class Unreachable(Rejected):
-    """Nobody listens there: the request was never taken."""
+    """The node is not running, so the request was never received."""
 
 
 class ConnectionLost(OutcomeUnknown):
-    """The node went away with the request, or the client's patience ended."""
+    """The node exited during the request, or the client timed out."""
 
 
 class Process(Protocol):
-    """A node that runs."""
+    """A running node, as clients see it."""
 
     @property
     def gate(self) -> Gate: ...
@@ -48,12 +48,12 @@ class Process(Protocol):
     def is_leader(self) -> bool: ...
 
     def when_gone(self, tell: Callable[[], None]) -> None:
-        """Call ``tell`` when the process ends."""
+        """Call ``tell`` when the process exits."""
         ...
 
 
 class Machine(Protocol):
-    """A place where a node may run."""
+    """A machine on which a node may be running."""
 
     @property
     def name(self) -> str: ...
@@ -62,36 +62,37 @@ class Machine(Protocol):
 
 
 class ClientOptions(Struct, frozen=True, kw_only=True):
-    """``pause_s`` is the mean time between two calls of one client."""
+    """The client workload. ``pause_s`` is the mean time between two calls of one client."""
 
     clients: int = 4
     coordinators: int = 2
     contenders: int = 0
-    guests: int = 0  # who all are one user
+    guests: int = 0  # Clients that share one authenticated user.
     keys: int = 4
     pause_s: float = 0.5
     patience_s: float = 2.5
     attempts_max: int = 5
-    value_bytes: int = 0  # values are made this long
-    stale: float = 0.1  # share of stale reads among all calls
-    probe: float = 0.5  # chance of a read right after a write was acknowledged
-    both: float = 0.05  # share of writes that are sent to two nodes at once
-    delay_s: tuple[float, float] = (0.0001, 0.002)  # one way, between client and node
+    value_bytes: int = 0  # Values are padded to this length.
+    stale: float = 0.1  # The fraction of calls that are stale reads.
+    probe: float = 0.5  # The probability of a read right after an acknowledged write.
+    both: float = 0.05  # The fraction of writes sent to two nodes at once.
+    delay_s: tuple[float, float] = (0.0001, 0.002)  # One-way latency between client and node.
 
 
 class Line:
-    """How requests get to nodes and answers back; nothing is lost while both sides live."""
+    """The connection between clients and nodes. It adds latency but loses no messages."""
 
     def __init__(self, loop: AbstractEventLoop, random: Random, options: ClientOptions) -> None:
         self._loop = loop
         self._random = random
         self._options = options
-        self._context = copy_context()  # outside of every node
+        self._context = copy_context()  # Belongs to no node's process.
 
     async def call(self, machine: Machine, ask: Ask[T]) -> T:
-        """What ``ask`` gets from the node's service.
+        """Call ``ask`` with the service of the node on ``machine``, and return its result.
 
-        Raises :class:`Rejected` if it certainly was not done, :class:`OutcomeUnknown` else.
+        Raises :class:`Rejected` if the request was definitely not applied, and
+        :class:`OutcomeUnknown` if it may have been.
         """
         await asyncio.sleep(self._delay_s())
         process = machine.node
@@ -107,7 +108,7 @@ class Line:
             raise _lost() from None
 
     def _serve(self, process: Process, ask: Ask[T], answer: "Future[T]") -> None:
-        """Runs as a part of the node."""
+        """Handle a request inside the node's process."""
         try:
             result = ask(process.service)
         except KvorumError as error:
@@ -132,7 +133,7 @@ class Line:
 
 
 def _lost() -> ConnectionLost:
-    return ConnectionLost("no answer", request_id="")
+    return ConnectionLost("no response", request_id="")
 
 
 def _succeed(answer: "Future[T]", value: T) -> None:
@@ -146,7 +147,7 @@ def _fail(answer: "Future[T]", error: BaseException) -> None:
 
 
 class Actor:
-    """One thread of control: its calls follow one another, now at this machine, now at that."""
+    """The base class of simulated clients, which make sequential calls to random machines."""
 
     def __init__(self, name: str, machines: Sequence[Machine], line: Line, random: Random) -> None:
         self.name = name
@@ -158,10 +159,10 @@ class Actor:
         self._count = 0
 
     async def run(self) -> None:
-        """Until told to stop."""
+        """Make calls until ``stopping`` is set."""
 
     async def _call(self, ask: Ask[T]) -> T:
-        """At any machine; raises what :meth:`Line.call` does."""
+        """Send a request to a random machine with :meth:`Line.call`."""
         return await self._line.call(self._random.choice(self._machines), ask)
 
     def _new_id(self) -> str:
@@ -170,7 +171,7 @@ class Actor:
 
 
 class Client(Actor):
-    """Puts, compares, deletes and reads single keys, and keeps what it was told."""
+    """A client that reads and writes single keys and records the results in a history."""
 
     def __init__(
         self,
@@ -190,7 +191,7 @@ class Client(Actor):
         self._last_seen: dict[str, bytes] = {}
 
     async def run(self) -> None:
-        """Until told to stop; the call under way then ends by itself."""
+        """Make random calls until ``stopping`` is set, then finish the current one."""
         while not self.stopping:
             await asyncio.sleep(self._random.expovariate(1 / self._options.pause_s))
             await self.call_once()
@@ -208,7 +209,7 @@ class Client(Actor):
         else:
             await self._write(kind, key)
 
-    # --- reads -------------------------------------------------------------------------
+    # --- Reads ---
 
     async def _get(self, key: str, machine: Machine | None = None) -> None:
         start = self._loop.time()
@@ -219,7 +220,7 @@ class Client(Actor):
                 machine, lambda service: service.get(request_id, key.encode())
             )
         except (Rejected, OutcomeUnknown) as error:
-            self._tell(machine, "get", key, type(error).__name__)
+            self._trace_call(machine, "get", key, type(error).__name__)
             return
         value = _value(result)
         found = Answer.MISSING if value is None else value
@@ -229,10 +230,10 @@ class Client(Actor):
         self._history.add_read(
             Operation(self.name, key, Kind.GET, (), found, start, end, result.revision)
         )
-        self._tell(machine, "get", key, found, result.revision)
+        self._trace_call(machine, "get", key, found, result.revision)
 
     def _some_leader(self) -> Machine | None:
-        """One of those that believe they lead: an old leader must not answer with old values."""
+        """Usually pick a node that claims to lead, to catch stale reads from a deposed leader."""
         leaders = [m for m in self._machines if m.node is not None and m.node.is_leader]
         return self._random.choice(leaders) if leaders and self._random.random() < 0.7 else None
 
@@ -251,13 +252,13 @@ class Client(Actor):
             return
         self._history.reads.append(Read(key, _value(result), result.revision))
 
-    # --- writes ------------------------------------------------------------------------
+    # --- Writes ---
 
     async def _write(self, kind: Kind, key: str) -> None:
         request_id, args = self._request_id(), self._args(kind, key)
         ask = _asker(request_id, kind, key.encode(), args)
         start = self._loop.time()
-        outcome, unsure = await self._insist(ask, kind, key, args)
+        outcome, unsure = await self._send_with_retries(ask, kind, key, args)
         if outcome is not None:
             end = self._loop.time()
             answer = ANSWERS[outcome.status]
@@ -273,10 +274,10 @@ class Client(Actor):
         else:
             self._history.refused.append(request_id)
 
-    async def _insist(
+    async def _send_with_retries(
         self, ask: Ask[Outcome], kind: Kind, key: str, args: tuple[bytes, ...]
     ) -> tuple[Outcome | None, bool]:
-        """The outcome if there was one, and whether it may yet come."""
+        """Send a write with retries. Return its outcome or None, and whether it is unknown."""
         random, unsure = self._random, False
         machine = random.choice(self._machines)
         for _ in range(self._options.attempts_max):
@@ -284,9 +285,9 @@ class Client(Actor):
                 outcome = await self._send(machine, ask)
             except (Rejected, OutcomeUnknown) as error:
                 unsure = unsure or isinstance(error, OutcomeUnknown)
-                self._tell(machine, kind, key, *args, type(error).__name__)
+                self._trace_call(machine, kind, key, *args, type(error).__name__)
             else:
-                self._tell(machine, kind, key, *args, outcome.status.name, outcome.revision)
+                self._trace_call(machine, kind, key, *args, outcome.status.name, outcome.revision)
                 return outcome, False
             if random.random() < 0.2:
                 break
@@ -295,7 +296,7 @@ class Client(Actor):
         return None, unsure
 
     async def _send(self, machine: Machine, ask: Ask[Outcome]) -> Outcome:
-        """To one node, or to two at once: then the answers must be the same."""
+        """Send a write to one node, or sometimes to two, whose outcomes must then be equal."""
         if self._random.random() >= self._options.both:
             return await self._line.call(machine, ask)
         other = self._random.choice(self._machines)
@@ -320,7 +321,7 @@ class Client(Actor):
     def _request_id(self) -> str:
         return f"{self.name}-{self._count}"
 
-    def _tell(self, machine: Machine, *facts: object) -> None:
+    def _trace_call(self, machine: Machine, *facts: object) -> None:
         if self._trace.is_on:
             self._trace.tell(self.name, f"at {machine.name}:", *facts)
 

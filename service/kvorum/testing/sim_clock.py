@@ -1,10 +1,10 @@
-"""Clocks that disagree: each node sees time pass at a rate of its own, and sometimes leap."""
+"""Simulated clocks that drift and jump independently on each node."""
 
 from asyncio import AbstractEventLoop
 
 
 class LoopClock:
-    """The time that the simulation itself goes by."""
+    """The true time of the simulation, taken from the event loop."""
 
     def __init__(self, loop: AbstractEventLoop) -> None:
         self._loop = loop
@@ -14,7 +14,7 @@ class LoopClock:
 
 
 class SkewedClock:
-    """Never goes back, like the clock of any kernel; what it shows means nothing elsewhere."""
+    """A node's monotonic clock, with its own offset and rate."""
 
     def __init__(self, true: LoopClock, offset_s: float) -> None:
         self._true = true
@@ -26,13 +26,13 @@ class SkewedClock:
         return self._shown_s + (self._true.monotonic_s() - self._since_s) * self._rate
 
     def drift(self, rate: float) -> None:
-        """From now on it shows ``rate`` seconds for each."""
+        """Advance by ``rate`` seconds per true second from now on."""
         assert rate > 0, "a monotonic clock does not go back"
         self.leap(0.0)
         self._rate = rate
 
     def leap(self, seconds: float) -> None:
-        """Go forward at once, as after a virtual machine was moved."""
+        """Jump forward, as after the migration of a virtual machine."""
         assert seconds >= 0, "a monotonic clock does not go back"
         self._shown_s = self.monotonic_s() + seconds
         self._since_s = self._true.monotonic_s()

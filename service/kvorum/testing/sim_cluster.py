@@ -1,4 +1,4 @@
-"""Machines, network, clients and observers, put together; and what an operator would do."""
+"""A simulated cluster with its machines, network, clients and invariant checks."""
 
 import asyncio
 from collections.abc import Callable, Sequence
@@ -25,7 +25,7 @@ from kvorum.testing.trace import Trace
 
 TICK_S = 0.025
 EXAMINED = 0.005
-"""Share of what nodes send before which their disk is looked at."""
+"""The fraction of outgoing batches for which the sender's disk contents are verified."""
 NODE_OPTIONS = NodeOptions(
     node_id="",
     cluster_id="simulated",
@@ -61,15 +61,15 @@ NODE_OPTIONS = NodeOptions(
 
 class ClusterOptions(Struct, frozen=True, kw_only=True):
     nodes: int = 3
-    spares: int = 0  # machines on which nobody lives at first
+    spares: int = 0  # Machines that start without a node.
     node: NodeOptions = NODE_OPTIONS
     network: NetworkOptions = NetworkOptions()
     clients: ClientOptions = ClientOptions()
-    homes: int = 0  # machines that have a watcher of their own
+    homes: int = 0  # The number of machines with a dedicated watcher.
 
 
 class SimulatedCluster:
-    """Create it inside a :class:`~kvorum.testing.virtual_time.VirtualTimeLoop`."""
+    """A simulated cluster, which must be created inside a ``VirtualTimeLoop``."""
 
     def __init__(self, options: ClusterOptions, random: Random, trace: Trace) -> None:
         loop = asyncio.get_running_loop()
@@ -96,7 +96,7 @@ class SimulatedCluster:
         self.saver = crowd.saver()
         self.newcomers = crowd.newcomers()
         self.watchers = crowd.watchers()
-        self.lost: list[NodeId] = []  # members whose disk is gone for ever
+        self.lost: list[NodeId] = []  # Members whose disk is permanently lost.
         self._decided: tuple[int, Membership] = (0, EMPTY_MEMBERSHIP)
         self._client_tasks: list[asyncio.Task[None]] = []
         self._watcher_tasks: list[asyncio.Task[None]] = []
@@ -104,7 +104,7 @@ class SimulatedCluster:
         self._failure: BaseException | None = None
 
     def _note(self, messages: Sequence[Message]) -> None:
-        """Now and then, what a node promises is compared with the bytes on its disk."""
+        """Check outgoing messages, and occasionally verify the sender's disk contents."""
         self.invariants.heard(messages)
         if self.random.random() >= EXAMINED:
             return
@@ -129,7 +129,7 @@ class SimulatedCluster:
     def new_uid(self) -> str:
         return f"{self.random.getrandbits(64):016x}"
 
-    # --- life --------------------------------------------------------------------------
+    # --- Lifecycle ---
 
     @property
     def _all_clients(self) -> list[Actor]:
@@ -148,14 +148,14 @@ class SimulatedCluster:
         self._watcher_tasks = [asyncio.ensure_future(each.run()) for each in self.watchers]
 
     async def stop_clients(self) -> None:
-        """Their last calls end by themselves."""
+        """Stop the clients and wait for their current calls to finish."""
         for client in self._all_clients:
             client.stopping = True
         for task in self._client_tasks:
             await task
 
     def start(self, machine: SimulatedMachine) -> None:
-        """Start a node that is off. It may refuse, and stop, only if its disk is not in order."""
+        """Start the node on a machine that is off. Only a disk fault may make it exit."""
         if machine.process is not None or machine.is_vacant:
             return
         machine.start(lambda process, task: self._ended(machine, process, task))
@@ -182,7 +182,7 @@ class SimulatedCluster:
         machine: SimulatedMachine,
         process: NodeProcess,
     ) -> None:
-        """Not while something of the process itself is still running."""
+        """Schedule ``do`` outside the process, after its current callback has returned."""
         asyncio.get_running_loop().call_soon(do, machine, process, context=self._context)
 
     def _lose_power(self, machine: SimulatedMachine, process: NodeProcess) -> None:
@@ -200,12 +200,12 @@ class SimulatedCluster:
             self.start(machine)
 
     def lose_disk(self, machine: SimulatedMachine) -> None:
-        """An empty one takes its place; the machine is off."""
+        """Replace the disk of a stopped machine with an empty one."""
         self.lost.append(machine.member)
         machine.wipe(self.new_uid())
 
     def check(self) -> None:
-        """Raise what ended a node, or a client, that had no reason to end."""
+        """Raise the error of any node or client that failed unexpectedly."""
         for task in (*self._client_tasks, *self._watcher_tasks):
             if task.done():
                 task.result()
@@ -213,7 +213,7 @@ class SimulatedCluster:
             raise self._failure
 
     async def until(self, condition: Callable[[], object], timeout_s: float, what: str) -> None:
-        """Wait for a condition, in steps of a tick. Raises ``InvariantBroken``."""
+        """Poll a condition once per tick. Raises ``InvariantBroken`` on timeout."""
         deadline_s = asyncio.get_running_loop().time() + timeout_s
         while not condition():
             self.check()
@@ -221,7 +221,7 @@ class SimulatedCluster:
             require(not late, f"{what} within {timeout_s} s")
             await asyncio.sleep(TICK_S)
 
-    # --- looking -----------------------------------------------------------------------
+    # --- Queries ---
 
     @property
     def running(self) -> list[RunningNode]:
@@ -229,13 +229,13 @@ class SimulatedCluster:
 
     @property
     def leader(self) -> SimulatedMachine | None:
-        """The one that leads in the latest term, as far as it knows itself."""
+        """The machine whose node claims leadership in the highest term, if any."""
         leaders = [m for m in self.machines if m.node is not None and m.node.is_leader]
         return max(leaders, key=_term, default=None)
 
     @property
     def membership(self) -> Membership:
-        """The latest that any running node knows, decided or not."""
+        """The latest membership on any running node, whether or not it is committed."""
         cores = [node.core for node in self.running]
         latest = max(
             cores,
@@ -246,7 +246,7 @@ class SimulatedCluster:
 
     @property
     def decided_membership(self) -> Membership:
-        """The latest that any node ever knew to be decided."""
+        """The latest membership that has been observed as committed."""
         for node in self.running:
             commit = node.core.state.log.commit
             if commit >= self._decided[0]:
@@ -254,7 +254,7 @@ class SimulatedCluster:
         return self._decided[1]
 
     def close(self) -> None:
-        """Let everything that was ever started come to its end."""
+        """Unblock all current and killed processes so that their tasks can be cancelled."""
         for machine in self.machines:
             machine.disk.bury()
             for process in (*machine.buried, machine.process):
@@ -267,7 +267,7 @@ def _term(machine: SimulatedMachine) -> int:
 
 
 def _leaf(error: BaseException) -> BaseException:
-    """The first of a group of errors."""
+    """Return the first exception in a possibly nested exception group."""
     while isinstance(error, BaseExceptionGroup):
         error = error.exceptions[0]
     return error

@@ -1,8 +1,7 @@
-"""Clients that want one lock, or to lead, again and again, and renew their lease meanwhile.
+"""Clients that repeatedly compete for one lock or election while renewing a lease.
 
-Some hold for a while and release; some revoke their lease, or stop renewing it, as if they had
-died. While they hold they write what the lock guards, each time under the condition that their
-claim still stands.
+They release the lock, revoke the lease, or stop renewing it to imitate a crash. A holder writes to
+a protected key in transactions that require its lock key to still exist.
 """
 
 import asyncio
@@ -24,12 +23,12 @@ from kvorum.testing.trace import Trace
 T = TypeVar("T")
 
 TTLS_MS: Final = (1000, 2000)
-_TURNS_MAX: Final = 5
+_ROUNDS_MAX: Final = 5
 _ATTEMPTS: Final = 6
 
 
 class Contender(Actor):
-    """It renews its lease beside its other calls."""
+    """A client that competes for a lock or election and renews its lease in the background."""
 
     def __init__(
         self,
@@ -43,17 +42,17 @@ class Contender(Actor):
         random: Random,
         trace: Trace,
     ) -> None:
-        """``wants`` is the lock's name, or, with ``leads``, the election's."""
+        """Compete for the lock named ``wants``, or for the election if ``leads`` is set."""
         super().__init__(name, machines, line, random)
         self.operations: list[Operation] = []
-        """For the order of revisions in real time only."""
+        """Used only to check the real-time order of revisions."""
         self._told = told
         self._wants = wants
         self._leads = leads
         self._trace = trace
 
     async def run(self) -> None:
-        """Until told to stop; then its lease ends by itself."""
+        """Compete until ``stopping`` is set, then let the lease expire."""
         while not self.stopping:
             await asyncio.sleep(self._random.random() * 0.5)
             request_id, ttl_ms = self._new_id(), self._random.choice(TTLS_MS)
@@ -72,9 +71,9 @@ class Contender(Actor):
                 renewing.result()
 
     async def _live(self, lease: str) -> None:
-        """With one lease, until it has ended, or nobody cares for it any more."""
-        for _ in range(self._random.randint(1, _TURNS_MAX)):
-            if self.stopping or not await self._turn(lease):
+        """Compete for a few rounds with one lease, then revoke or abandon it."""
+        for _ in range(self._random.randint(1, _ROUNDS_MAX)):
+            if self.stopping or not await self._round(lease):
                 return
         if self._random.random() < 0.5:
             request_id = self._new_id()
@@ -86,10 +85,10 @@ class Contender(Actor):
             request_id = self._new_id()
             await self._try(lambda service: service.keep_alive(request_id, lease))  # noqa: B023
 
-    # --- one turn --------------------------------------------------------------------------
+    # --- One round ---
 
-    async def _turn(self, lease: str) -> bool:
-        """Claim, wait, hold, and release; False if there is nothing left to hold by."""
+    async def _round(self, lease: str) -> bool:
+        """Acquire, hold and release the lock. Return False if the lease is to be abandoned."""
         claim = await self._acquired(lease)
         if claim is None:
             return False
@@ -100,22 +99,22 @@ class Contender(Actor):
             elif self._leads:
                 await self._proclaim(claim)
         if self._random.random() < 0.2:
-            return False  # as if it had died
+            return False  # Imitate a crash.
         for _ in range(_ATTEMPTS):
             if await self._ask(lambda claims: claims.release(self._wants, lease)) is not None:
                 break
         return True
 
     async def _acquired(self, lease: str) -> QueueEntry | None:
-        """The claim once it holds, or however it stands when patience ends."""
+        """Try to acquire the lock. Return the queue entry of the last attempt, held or not."""
         claim: QueueEntry | None = None
         for _ in range(_ATTEMPTS):
             wait_s, queue = self._random.random() * 1.4, self._random.random() < 0.9
-            claim = await self._tell_of(
+            claim = await self._record(
                 lambda claims: claims.acquire(
                     self._wants,
                     lease,
-                    wait_s=wait_s,  # noqa: B023 - called before the next turn
+                    wait_s=wait_s,  # noqa: B023 - called within this iteration
                     queue=queue,  # noqa: B023
                 )
             )
@@ -139,14 +138,14 @@ class Contender(Actor):
                 self._told.guarded.append(Guarded(stem, claim.lease, token, outcome.revision))
 
     async def _proclaim(self, claim: QueueEntry) -> None:
-        """Whoever waits is to be refused."""
+        """Publish a value as the leader. This must fail for a candidate that is still waiting."""
         value = b'"%d"' % self._count
-        await self._tell_of(lambda claims: claims.proclaim(self._wants, claim.lease, value))
+        await self._record(lambda claims: claims.proclaim(self._wants, claim.lease, value))
 
-    async def _tell_of(
+    async def _record(
         self, ask: Callable[[LockService], Awaitable[QueueEntry]]
     ) -> QueueEntry | None:
-        """The claim that it gives, if it does, noted down for being judged."""
+        """Make a lock request, and record and return its queue entry. Return None on failure."""
         start = self._loop.time()
         claim = await self._ask(ask)
         if claim is None:
@@ -161,7 +160,7 @@ class Contender(Actor):
             self._trace.tell(self.name, self._wants, "position", claim.position, claim.token)
         return claim
 
-    # --- parts -----------------------------------------------------------------------------
+    # --- Helpers ---
 
     async def _ask(self, ask: Callable[[LockService], Awaitable[T]]) -> T | None:
         def begin(service: KvService) -> "Future[T]":
@@ -170,7 +169,7 @@ class Contender(Actor):
         return await self._try(begin)
 
     async def _try(self, ask: Ask[T]) -> T | None:
-        """At one node; None if that fails, whatever may yet come of it."""
+        """Send a request to one node. Return None on an error or an unknown outcome."""
         try:
             return await self._call(ask)
         except (Rejected, OutcomeUnknown, InvalidRequest):
@@ -181,5 +180,5 @@ class Contender(Actor):
 
 
 def stem_of(wants: str, *, leads: bool) -> bytes:
-    """What all claims begin with; names here need no quoting."""
+    """Return the key prefix of a lock or election. The name must not need escaping."""
     return (b"_elections/" if leads else b"_locks/") + wants.encode() + b"/"

@@ -1,7 +1,7 @@
-"""Clients that use several keys at once, leases and locks, and keep what they were told.
+"""Clients that use transactions, range reads, leases and locks, and record the responses.
 
-They have keys of their own, beside those of :mod:`kvorum.testing.sim_clients`, whose history is
-judged key by key.
+Their keys are separate from those of :mod:`kvorum.testing.sim_clients`, whose history is checked
+key by key.
 """
 
 import asyncio
@@ -32,7 +32,7 @@ _KEYS: Final = tuple(PREFIX + b"%d" % number for number in range(5))
 
 
 class Coordinator(Actor):
-    """Transactions, ranges, leases and locks."""
+    """A client that uses transactions, range reads, leases and locks."""
 
     def __init__(
         self,
@@ -47,16 +47,16 @@ class Coordinator(Actor):
     ) -> None:
         super().__init__(name, machines, line, random)
         self.operations: list[Operation] = []
-        """For the order of revisions in real time only."""
+        """Used only to check the real-time order of revisions."""
         self._options = options
         self._told = told
         self._trace = trace
-        self._revision = 0  # the newest that it heard of
+        self._revision = 0  # The highest revision seen.
         self._seen: dict[bytes, Item] = {}
         self._leases: list[str] = []
 
     async def run(self) -> None:
-        """Until told to stop; the call under way then ends by itself."""
+        """Make random calls until ``stopping`` is set, then finish the current one."""
         acts: tuple[Callable[[], Awaitable[None]], ...] = (
             self._transact,
             self._transact,
@@ -73,10 +73,10 @@ class Coordinator(Actor):
             self._count += 1
             await self._random.choice(acts)()
 
-    # --- transactions and reads ----------------------------------------------------------
+    # --- Transactions and reads ---
 
     async def _transact(self) -> None:
-        """Comparisons with what it has seen, then writes and a read, or others."""
+        """Run a random transaction whose conditions are based on previously read values."""
         random, request_id = self._random, self._new_id()
         keys = random.sample(_KEYS, 3)
         compares = tuple(self._compare(key) for key in keys[: random.randrange(3)])
@@ -116,10 +116,13 @@ class Coordinator(Actor):
     def _delete_op(self, key: bytes) -> WriteOp:
         if self._random.random() < 0.7:
             return DeleteOp(key)
-        return DeleteOp(PREFIX + b"x", PREFIX + b"y")  # where leased keys are
+        return DeleteOp(PREFIX + b"x", PREFIX + b"y")  # The range of the leased keys.
 
     async def _read_range(self) -> None:
-        """Pages of one revision, from any nodes; the first may be stale, or of the past."""
+        """Read a range page by page from random nodes, all at one revision.
+
+        The first page may be a stale or historical read.
+        """
         random, stale = self._random, self._random.random() < 0.3
         revision = self._revision if random.random() < 0.2 else 0
         span, limit, reverse = EVERYTHING, random.choice((2, 100)), random.random() < 0.3
@@ -136,7 +139,7 @@ class Coordinator(Actor):
             if not page.more:
                 break
             stale, last = False, page.last
-            assert last is not None, "a page that is not the last one tells where it ended"
+            assert last is not None, "a partial page has a last key"
             span = KeyRange(span.start, last) if reverse else KeyRange(last + b"\0", span.end)
         items.sort()
         self._told.reads.append(RangeRead(EVERYTHING, revision, items))
@@ -157,7 +160,7 @@ class Coordinator(Actor):
                 ),
             )
         except (Rejected, OutcomeUnknown, InvalidRequest):
-            return None  # InvalidRequest: compacted, or a stale node has not got there
+            return None  # InvalidRequest: compacted, or a stale node lacks the revision.
         return read.page
 
     async def _compact(self) -> None:
@@ -166,7 +169,7 @@ class Coordinator(Actor):
         request_id, revision = self._new_id(), self._revision - 15
         await self._write(request_id, lambda service: service.compact(request_id, revision), _same)
 
-    # --- leases --------------------------------------------------------------------------
+    # --- Leases ---
 
     async def _put_with_a_lease(self) -> None:
         request_id = self._new_id()
@@ -185,7 +188,7 @@ class Coordinator(Actor):
         )
 
     async def _tend_lease(self) -> None:
-        """Renew it, mostly."""
+        """Renew a random lease a few times, or occasionally revoke it."""
         if not self._leases:
             return
         request_id, lease = self._new_id(), self._random.choice(self._leases)
@@ -203,10 +206,10 @@ class Coordinator(Actor):
         try:
             await self._call(lambda service: service.keep_alive(request_id, lease))
         except (Rejected, OutcomeUnknown):
-            return  # doing it again does no harm
+            return  # A missed renewal is harmless.
 
     async def _lock(self) -> None:
-        """Wait a little, hold it for a while, and release it, or forget to."""
+        """Try to acquire a lock, hold it for a while, and usually release it."""
         if not self._leases:
             return
         name, lease = self._random.choice(LOCKS), self._random.choice(self._leases)
@@ -235,9 +238,9 @@ class Coordinator(Actor):
                 lambda service: asyncio.ensure_future(service.locks.release(name, lease))
             )
         except (Rejected, OutcomeUnknown):
-            return  # the lease will end
+            return  # The lease will expire.
 
-    # --- parts ---------------------------------------------------------------------------
+    # --- Helpers ---
 
     async def _write(
         self,
@@ -245,13 +248,13 @@ class Coordinator(Actor):
         ask: Ask[T],
         outcome_of: Callable[[T], Outcome],
     ) -> T | None:
-        """Until there is an answer, or patience ends; what it said is kept."""
+        """Send a write with retries and record its outcome. Return None if there is no result."""
         unsure, start = False, self._loop.time()
         for _ in range(self._options.attempts_max):
             try:
                 answer = await self._call(ask)
             except InvalidRequest:
-                return None  # applied, but what it read is compacted
+                return None  # Applied, but the revision that it read has been compacted.
             except (Rejected, OutcomeUnknown) as error:
                 unsure = unsure or isinstance(error, OutcomeUnknown)
                 await asyncio.sleep(self._random.random() * 0.3)

@@ -1,4 +1,4 @@
-"""All who use a simulated cluster."""
+"""Construction of all clients of a simulated cluster."""
 
 import asyncio
 from collections.abc import Sequence
@@ -20,7 +20,7 @@ from kvorum.testing.visits import Visits
 
 
 class Crowd:
-    """Makes them; what most of them are told is in ``told``."""
+    """A factory for simulated clients. Most of them record their responses in ``told``."""
 
     def __init__(
         self,
@@ -30,7 +30,7 @@ class Crowd:
         random: Random,
         trace: Trace,
     ) -> None:
-        """``homes``: machines that have a watcher of their own."""
+        """Give each of the first ``homes`` machines a dedicated watcher."""
         self.told = Told()
         self.visits = Visits(USER)
         self._machines = machines
@@ -69,7 +69,7 @@ class Crowd:
         ]
 
     def contenders(self) -> list[Contender]:
-        """Two want the lock for each that wants to lead."""
+        """Create the contenders. Every third one joins an election; the others use a lock."""
         return [
             Contender(
                 f"e{number}",
@@ -85,7 +85,7 @@ class Crowd:
         ]
 
     def users(self) -> list[Warden | Guest]:
-        """One user, and whoever decides on their rights; what they get is in ``visits``."""
+        """Create the user's clients and their administrator, which record into ``visits``."""
         if not self._options.guests:
             return []
         warden = Warden(
@@ -115,7 +115,7 @@ class Crowd:
         return Saver(self._machines, self._line, self._random)
 
     def watchers(self) -> list[Watcher]:
-        """Of ranges, of one key, of one kind; some move about, some stay where they are."""
+        """Create watchers of prefixes, single keys and event types, some tied to one machine."""
         everything = Selector(prefix_range(b""))
         wanted: list[tuple[Selector, Machine | None]] = [
             (Selector(EVERYTHING), None),

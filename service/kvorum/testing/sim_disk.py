@@ -1,8 +1,8 @@
-"""A disk in virtual time: slow, full, broken, and cut off in the middle of its work.
+"""A simulated disk that can be slow, full or faulty, or lose power during a write.
 
-The file system is :class:`~kvorum.testing.memory_fs.MemoryFileSystem`: it knows which bytes a
-sync has made durable. A job of the storage is done all at once when its time is over; a crash
-before that does a random part of it, and then loses what was not synced.
+Its :class:`~kvorum.testing.memory_fs.MemoryFileSystem` tracks which bytes are durable. A storage
+job runs all at once when its latency has elapsed. A crash before then runs a random prefix of the
+job's operations, and a power loss also discards unsynced data.
 """
 
 import asyncio
@@ -25,20 +25,21 @@ T = TypeVar("T")
 USUAL_SYNC_S = (0.0002, 0.004)
 
 _OPERATIONS_MAX = 24
-"""Most jobs need fewer operations; a crash cuts them off before one of these."""
+"""A crash interrupts a job after fewer than this many operations. Most jobs are shorter."""
 _REFUSABLE = ("allocate", "write", "sync", "create", "rename", "mkdir", "sync_directory")
 _NEEDS_SPACE = ("allocate", "write", "create", "mkdir")
 
 
 class PowerCut(BaseException):
-    """Nothing further is done; no handler of errors may see this."""
+    """A simulated power loss. It is a ``BaseException`` so that error handlers do not catch it."""
 
 
 class SimulatedDisk:
-    """One machine's disk, which outlives every process on it.
+    """A machine's disk, which persists across process restarts.
 
-    ``sync_s``: how long a job takes. ``fails_with``: an errno, what operations fail with from
-    now on, each with ``failure_chance``. ``power_lasts``: for so many operations.
+    ``sync_s`` is the latency range of a job. If ``fails_with`` is an errno, each operation fails
+    with it with probability ``failure_chance``. ``power_lasts`` is the number of operations until a
+    power loss.
     """
 
     def __init__(self, name: str, random: Random, trace: Trace) -> None:
@@ -56,7 +57,7 @@ class SimulatedDisk:
         self._dead_workers: list[VirtualWorker] = []
 
     def worker(self, gate: Gate) -> "VirtualWorker":
-        """For one process on this machine."""
+        """Create a storage worker for the process behind ``gate``."""
         worker = VirtualWorker(self, gate)
         self._workers.append(worker)
         return worker
@@ -65,7 +66,7 @@ class SimulatedDisk:
         return max(0.0, self.stalled_until_s - now_s) + self._random.uniform(*self.sync_s)
 
     def boot(self) -> MemoryFileSystem:
-        """The file system as a starting process finds it."""
+        """Enable fault injection and return the file system for a starting process."""
         self.fs.fault = self._fault
         self.fs.half_done = lambda: self._random.random() < 0.5
         return self.fs
@@ -85,10 +86,10 @@ class SimulatedDisk:
             self._trace.fault(errno.errorcode[number], self.name, operation, path.name)
             raise OSError(number, os.strerror(number), str(path))
 
-    # --- crashes -----------------------------------------------------------------------
+    # --- Crashes ---
 
     def crash(self, *, power: bool) -> None:
-        """Whatever is under way stops somewhere; with ``power`` lost, caches are lost too."""
+        """Interrupt running jobs at a random point. With ``power``, also lose unsynced data."""
         self.power_lasts = None
         for worker in self._workers:
             job = worker.interrupt()
@@ -120,22 +121,22 @@ class SimulatedDisk:
             self.fs.fault = no_fault
 
     def wipe(self) -> None:
-        """An empty one takes its place."""
+        """Erase the disk."""
         self.fs = MemoryFileSystem()
 
     def durable(self) -> MemoryFileSystem:
-        """What would be left if the power went now and nothing unsynced were kept."""
+        """Return a copy of the file system without any unsynced changes."""
         return self.fs.after_crash(lambda: False)
 
     def bury(self) -> None:
-        """The simulation is over: nobody is left waiting."""
+        """Cancel all pending jobs at the end of the simulation."""
         for worker in (*self._dead_workers, *self._workers):
             worker.bury()
 
-    # --- damage ------------------------------------------------------------------------
+    # --- Corruption ---
 
     def flip_bit(self, directory: Path, wanted: Callable[[str], bool]) -> tuple[Path, bytes] | None:
-        """Change one bit in one of the files; which one, and its former contents."""
+        """Flip a random bit in a matching file. Return its path and old contents, or None."""
         if not self.fs.exists(directory):
             return None
         names = [name for name in sorted(self.fs.names(directory)) if wanted(name)]
@@ -153,12 +154,12 @@ class SimulatedDisk:
 
 
 def _used(content: bytes) -> int:
-    """Bytes up to the last that is not zero, and a little more."""
+    """Return the length up to the last nonzero byte, plus a small margin."""
     return min(len(content), len(content.rstrip(b"\0")) + 64)
 
 
 class VirtualWorker:
-    """``storage.worker.Worker`` in virtual time: one job after the other."""
+    """A ``storage.worker.Worker`` that runs its jobs sequentially in virtual time."""
 
     def __init__(self, disk: SimulatedDisk, gate: Gate) -> None:
         self._disk = disk
@@ -183,7 +184,7 @@ class VirtualWorker:
             await asyncio.shield(self._idle)
 
     def interrupt(self) -> Callable[[], object] | None:
-        """The process is gone; the job that was under way, if any."""
+        """Stop the worker after a crash, and return the job that was running, if any."""
         self._is_dead = True
         return self._jobs[0][0] if self._jobs else None
 
@@ -201,7 +202,7 @@ class VirtualWorker:
         job, future = self._jobs[0]
         try:
             result = job()
-        except (Exception, PowerCut) as error:  # noqa: BLE001 - for whoever submitted it
+        except (Exception, PowerCut) as error:  # noqa: BLE001 - passed to the submitter
             if not future.cancelled():
                 future.set_exception(error)
         else:

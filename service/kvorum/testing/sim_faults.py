@@ -1,7 +1,7 @@
-"""What goes wrong in a simulation: one thing after the other, and often several at once.
+"""Scheduling of random faults, which may overlap.
 
-Every seed draws the kinds of faults it uses (swarm testing: a run in which everything happens
-hides what a run with only some of it shows). Each fault ends by itself after a while.
+Each seed enables a random subset of the fault kinds. This is swarm testing: some bugs are hidden
+when every kind is enabled. Each fault is undone after a random time.
 """
 
 import asyncio
@@ -17,7 +17,7 @@ Action = Callable[[], None]
 
 
 class FaultOptions(Struct, frozen=True, kw_only=True):
-    """``pause_s`` is the mean time between two faults, ``lasting_s`` how long most last."""
+    """The fault mix. ``pause_s`` is the mean interval, and ``lasting_s`` the range of durations."""
 
     kinds: tuple[str, ...]
     pause_s: float = 1.5
@@ -25,18 +25,18 @@ class FaultOptions(Struct, frozen=True, kw_only=True):
 
 
 class Faults:
-    """What every kind of fault needs: whom to choose, and how to end."""
+    """The fault scheduler, with helpers that choose targets and undo faults."""
 
     def __init__(self, cluster: SimulatedCluster, random: Random) -> None:
         self.cluster = cluster
         self.random = random
         self.lasting_s = (0.05, 3.0)
         self._loop = asyncio.get_running_loop()
-        self._ends: dict[int, Action] = {}  # what undoes those under way
+        self._ends: dict[int, Action] = {}  # Functions that undo the active faults.
         self._count = 0
 
     async def run(self, kinds: Mapping[str, Action], options: FaultOptions, until_s: float) -> None:
-        """Until the loop's time ``until_s``. Raises what ended a node without a reason."""
+        """Inject faults until loop time ``until_s``. Re-raises unexpected node failures."""
         self.lasting_s = options.lasting_s
         chosen = [kinds[name] for name in options.kinds]
         while True:
@@ -53,7 +53,7 @@ class Faults:
         return self.random.uniform(*self.lasting_s)
 
     def later(self, end: Action) -> None:
-        """Undo a fault after a while, or when all are."""
+        """Call ``end`` to undo a fault after a random time, or on :meth:`heal` if earlier."""
         self._count += 1
         number = self._count
         self._ends[number] = end
@@ -65,12 +65,12 @@ class Faults:
         self._loop.call_later(self.duration_s(), undo)
 
     def heal(self) -> None:
-        """Undo everything, in the order in which it came."""
+        """Undo all active faults in the order in which they were injected."""
         while self._ends:
             number = next(iter(self._ends))
             self._ends.pop(number)()
 
-    # --- whom --------------------------------------------------------------------------
+    # --- Targets ---
 
     def running(self) -> list[SimulatedMachine]:
         return [machine for machine in self.cluster.machines if machine.process is not None]
@@ -87,10 +87,10 @@ class Faults:
         self.random.shuffle(names)
         return names
 
-    # --- crashes, of which there are many kinds --------------------------------------------
+    # --- Crashes ---
 
     def crash(self, machine: SimulatedMachine | None, *, power: bool) -> None:
-        """It starts again later."""
+        """Crash a machine's process and schedule its restart."""
         if machine is None or machine.process is None:
             return
         self.cluster.trace.fault("power cut" if power else "kill", machine.name)
@@ -99,7 +99,7 @@ class Faults:
 
 
 def draw(random: Random, kinds: Sequence[str]) -> FaultOptions:
-    """Which faults a seed uses, and how often."""
+    """Choose at random which faults a seed uses, how often and for how long."""
     share = random.choice((0.15, 0.4, 0.8))
     return FaultOptions(
         kinds=tuple(kind for kind in kinds if random.random() < share),

@@ -1,4 +1,4 @@
-"""Processes that are killed and stopped, disks and clocks that go wrong."""
+"""Process, disk and clock faults."""
 
 import asyncio
 import errno
@@ -41,7 +41,7 @@ class ProcessFaults(_MachineFaults):
             self._faults.crash(machine, power=power)
 
     def _cut_at_start(self) -> None:
-        """The power goes, comes, and goes again before the node is up."""
+        """Cut a machine's power, and cut it again while the node is starting."""
         machine = self._faults.victim()
         if machine is None or machine.process is None:
             return
@@ -56,7 +56,7 @@ class ProcessFaults(_MachineFaults):
         self._faults.later(begin)
 
     def _end(self, machine: SimulatedMachine | None) -> None:
-        """As by SIGTERM: leadership moves, then those who wait get answers, then it is gone."""
+        """Stop a node as SIGTERM does: transfer leadership, fail pending requests, then exit."""
         if machine is None or machine.node is None:
             return
         member, process, cluster = machine.node.member, machine.process, self._cluster
@@ -115,7 +115,7 @@ class DiskFaults(_MachineFaults):
         disk.stalled_until_s = asyncio.get_running_loop().time() + self._faults.duration_s()
 
     def _fail_with(self, number: int) -> None:
-        """It ends when somebody sees to the machine, who also starts the node again."""
+        """Make a disk fail with an errno for a while, then repair it and restart the node."""
         machine = self._faults.machine()
         disk = machine.disk
         disk.fails_with, disk.failure_chance = number, self._random.choice((0.05, 0.5, 1.0))
@@ -141,7 +141,7 @@ class ClockFaults(_MachineFaults):
 
     def _leap(self) -> None:
         machine = self._faults.machine()
-        # Together less than the age at which outcomes are forgotten: retries may come later.
+        # The jumps must total less than the retention of request outcomes, which retries need.
         seconds = self._random.choice((0.05, 0.5, 5.0, 20.0))
         self._cluster.trace.fault("leap", machine.name, seconds)
         machine.clock.leap(seconds)

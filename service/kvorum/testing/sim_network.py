@@ -1,7 +1,7 @@
-"""A network that loses, delays, repeats, overtakes and divides, as a seed decides.
+"""A simulated network that drops, delays, duplicates and reorders messages, and partitions.
 
-Messages are handed over as they are: they cannot be changed. A machine keeps its address when
-the member that lives there gets a new id, so everything here goes by addresses.
+Messages are passed by reference and never corrupted. Nodes are identified by address, because a
+machine keeps its address when its member gets a new ID.
 """
 
 from asyncio import AbstractEventLoop
@@ -19,18 +19,18 @@ from kvorum.testing.virtual_time import Gate
 
 
 class NetworkOptions(Struct, frozen=True, kw_only=True):
-    """Chances are per batch of messages from one node to another."""
+    """Network behaviour. Probabilities apply to each batch of messages between two nodes."""
 
     delay_s: tuple[float, float] = (0.0002, 0.004)
-    slow: float = 0.0  # chance of taking up to ``slow_s`` longer
+    slow: float = 0.0  # The probability of an extra delay of up to ``slow_s``.
     slow_s: float = 0.5
     loss: float = 0.0
     repeat: float = 0.0
-    overtakes: bool = False  # batches may arrive in any order, else in that of sending
+    overtakes: bool = False  # Whether batches may be reordered.
 
 
 class Place(Protocol):
-    """One incarnation of a node, as the network sees it."""
+    """A network endpoint, which belongs to one run of a node's process."""
 
     @property
     def address(self) -> str: ...
@@ -46,7 +46,7 @@ P = TypeVar("P", bound=Place)
 
 
 class SimulatedNetwork(Generic[P]):
-    """``heard`` is told every batch that a node sends, whether or not it arrives."""
+    """The network between nodes. ``heard`` observes every batch sent, even if it is lost."""
 
     def __init__(
         self,
@@ -67,7 +67,7 @@ class SimulatedNetwork(Generic[P]):
         self._context = copy_context()
         self.options = options
 
-    # --- nodes -------------------------------------------------------------------------
+    # --- Nodes ---
 
     def join(self, address: str, place: P) -> None:
         self._places[address] = place
@@ -77,30 +77,30 @@ class SimulatedNetwork(Generic[P]):
         if place is not None:
             place.close()
 
-    # --- faults ------------------------------------------------------------------------
+    # --- Faults ---
 
     def cut(self, senders: Collection[str], receivers: Collection[str]) -> None:
-        """What is sent in this direction is lost from now on."""
+        """Drop all messages from ``senders`` to ``receivers`` until the network is healed."""
         self._cut.update((s, r) for s in senders for r in receivers if s != r)
 
     def divide(self, some: Collection[str], others: Collection[str]) -> None:
-        """Nothing passes between the two groups."""
+        """Partition two groups from each other in both directions."""
         self.cut(some, others)
         self.cut(others, some)
 
     def lose(self, sender: str, receiver: str, chance: float) -> None:
-        """A bad cable: this much more of what is sent in this direction is lost."""
+        """Drop messages from ``sender`` to ``receiver`` with at least this probability."""
         self._lossy[sender, receiver] = chance
 
     def heal(self) -> None:
-        """All links are as good as ``options`` say."""
+        """Remove all partitions and lossy links. ``options`` still apply."""
         self._cut.clear()
         self._lossy.clear()
 
-    # --- delivery ----------------------------------------------------------------------
+    # --- Delivery ---
 
     def dial(self, caller: str, address: str, reach: Callable[[P], None]) -> None:
-        """Call ``reach`` with whoever is there then, if anybody is."""
+        """Call ``reach`` with the endpoint at ``address`` after a delay, if it is reachable."""
         if not self._is_lost(caller, address):
             delay_s = self._random.uniform(*self.options.delay_s)
             self._at(self._loop.time() + delay_s, self._reach, address, reach)
@@ -117,7 +117,7 @@ class SimulatedNetwork(Generic[P]):
     def carry(
         self, sender: P, to: P, batch: Sequence[Message], deliver: Callable[[], None]
     ) -> None:
-        """``deliver`` is called as a part of ``to``, if the batch arrives."""
+        """Send a batch. If it arrives, ``deliver`` runs inside the process of ``to``."""
         link = (sender.address, to.address)
         if self._is_lost(*link):
             if self._trace.is_on:
@@ -152,11 +152,11 @@ class SimulatedNetwork(Generic[P]):
 
     def _arrive(self, to: P, batch: Sequence[Message], deliver: Callable[[], None]) -> None:
         if self._places.get(to.address) is not to:
-            return  # lost with the connection
+            return  # The receiving process has exited.
         if self._trace.is_on:
             self._trace.tell(to.address, "hears", *batch)
         to.gate.call_soon(deliver)
 
     def _at(self, at_s: float, do: Callable[..., None], *args: object) -> None:
-        """Whatever happens on the way belongs to no node."""
+        """Schedule a network event outside the context of any node."""
         self._loop.call_at(at_s, do, *args, context=self._context)

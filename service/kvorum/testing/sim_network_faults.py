@@ -1,4 +1,4 @@
-"""Partitions of every shape, bad cables, storms."""
+"""Network faults: partitions of various shapes, lossy links and congestion."""
 
 from collections.abc import Mapping
 
@@ -63,7 +63,7 @@ class NetworkFaults:
         self._faults.later(self._heal)
 
     def _ring(self) -> None:
-        """Everyone reaches two neighbours only."""
+        """Partition the network so that each node reaches only its two neighbours."""
         names = self._faults.names()
         self._trace.fault("ring", "network", names)
         for at, name in enumerate(names):
@@ -72,7 +72,7 @@ class NetworkFaults:
         self._faults.later(self._heal)
 
     def _bridge(self) -> None:
-        """Two groups that only one node reaches both of."""
+        """Partition the network into two groups, with one node that reaches both."""
         [bridge, *names] = self._faults.names()
         cut = len(names) // 2
         self._trace.fault("bridge", "network", bridge, names[:cut], names[cut:])
@@ -87,7 +87,7 @@ class NetworkFaults:
         self._faults.later(self._heal)
 
     def _storm(self) -> None:
-        """For a while everything is slow and lossy."""
+        """Make all links slow and lossy for a while."""
         network, usual = self._network, self._faults.cluster.options.network
         self._trace.fault("storm", "network")
         network.options = replace(

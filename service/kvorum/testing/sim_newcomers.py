@@ -1,7 +1,7 @@
-"""Clients that take a lock without having a lease: the node grants one for them.
+"""Clients that acquire a lock without a lease, so that the node grants one for them.
 
-Some repeat a request under its id at other nodes, some ask only once. Whoever is refused for
-certain must not stand in the queue.
+Some retry under the same request ID at other nodes, and some send only once. A request that was
+definitely rejected must not leave an entry in the lock's queue.
 """
 
 import asyncio
@@ -29,7 +29,7 @@ class Newcomer(Actor):
         self._told = told
 
     async def run(self) -> None:
-        """Until told to stop; its leases end by themselves."""
+        """Acquire the lock repeatedly until ``stopping`` is set, then let the leases expire."""
         while not self.stopping:
             await asyncio.sleep(self._random.random() * 2)
             await self._claim()
@@ -67,7 +67,7 @@ class Newcomer(Actor):
             await asyncio.sleep(self._random.random() * 0.3)
 
     async def _look(self, key: bytes) -> None:
-        """A claim that was refused is not there from now on."""
+        """Record a revision at which the lock key of a rejected request must be absent."""
 
         def ask(service: KvService) -> "Future[ReadResult]":
             return service.get("", key)
@@ -81,7 +81,7 @@ class Newcomer(Actor):
     async def _leave(self, claim: QueueEntry) -> None:
         await asyncio.sleep(self._random.random())
         if self._random.random() < 0.5:
-            return  # as if it had died
+            return  # Imitate a crash.
         request_id = f"{self.name}-{self._count}-end"
         try:
             await self._call(lambda service: service.revoke_lease(request_id, claim.lease))

@@ -1,7 +1,7 @@
-"""One machine of a simulated cluster, and the node that runs on it: the real one.
+"""A simulated machine and the real node that runs on it.
 
-Everything but network, disk and clock is what the process runs: recovery, log, snapshot files
-and :class:`~kvorum.node.member.Member`.
+Only the network, disk and clock are simulated. Recovery, the log, snapshot files and
+:class:`~kvorum.node.member.Member` are the production code.
 """
 
 import asyncio
@@ -35,11 +35,11 @@ from kvorum.testing.virtual_time import Gate, VirtualTimeLoop
 from kvorum.transport.options import TransportOptions
 
 _STOPPING_S_MAX = 1.0
-"""A node that has to start anew ends its requests first."""
+"""The longest graceful shutdown of a node that restarts under a new member ID."""
 
 
 class WatchedLog:
-    """A log whose writes are noted once they are said to be durable."""
+    """A log store wrapper that records each write in a :class:`Durable`."""
 
     def __init__(self, log: LogStore, durable: Durable) -> None:
         self._log = log
@@ -60,27 +60,27 @@ class WatchedLog:
 
 
 class NodeProcess:
-    """One incarnation of a node, from its start until it is killed or stops by itself."""
+    """One run of a node's process, from start to exit."""
 
     def __init__(self, gate: Gate, disk_failures: int) -> None:
-        """``disk_failures``: how many the disk had had before."""
+        """Remember in ``disk_failures`` how many disk errors occurred before this start."""
         self.gate = gate
         self.disk_failures = disk_failures
         self.task: Task[None] | None = None
         self._on_exit: list[Callable[[], None]] = []
 
     def when_gone(self, tell: Callable[[], None]) -> None:
-        """``tell`` is called when the process ends."""
+        """Call ``tell`` when the process exits."""
         self._on_exit.append(tell)
 
     def gone(self) -> None:
-        mourners, self._on_exit = self._on_exit, []
-        for tell in mourners:
+        callbacks, self._on_exit = self._on_exit, []
+        for tell in callbacks:
             tell()
 
 
 class RunningNode:
-    """A node that has come up."""
+    """A node that has completed start-up."""
 
     def __init__(self, process: NodeProcess, member: Member, durable: Durable) -> None:
         self.process = process
@@ -91,7 +91,7 @@ class RunningNode:
         self.core: Core = member.core
         self.machine: StateMachine = member.machine
         self.guard: Authenticator = member.auth
-        self.service: KvService = member.auth.internal  # for all who are no users
+        self.service: KvService = member.auth.internal  # Bypasses authentication.
         self.when_gone = process.when_gone
 
     @property
@@ -100,7 +100,7 @@ class RunningNode:
 
 
 class SimulatedMachine:
-    """``process`` is None while the machine is off, ``node`` until it has come up."""
+    """A simulated machine. ``process`` is None while it is off, and ``node`` until it is up."""
 
     def __init__(
         self,
@@ -113,9 +113,9 @@ class SimulatedMachine:
         trace: Trace,
         restart: "Callable[[SimulatedMachine], None]",
     ) -> None:
-        """``restart`` is asked to start a node that has to begin anew under another id."""
+        """Create a machine. ``restart`` is called to start its node under a new member ID."""
         loop = asyncio.get_running_loop()
-        assert isinstance(loop, VirtualTimeLoop), "a simulation needs its own kind of time"
+        assert isinstance(loop, VirtualTimeLoop), "a simulation requires a VirtualTimeLoop"
         self.name = tenant.name
         self.tenant = tenant
         self.disk = SimulatedDisk(self.name, random, trace)
@@ -123,8 +123,8 @@ class SimulatedMachine:
         self.process: NodeProcess | None = None
         self.node: RunningNode | None = None
         self.buried: list[NodeProcess] = []
-        self.is_damaged = False  # somebody changed its files
-        self.is_vacant = False  # nobody lives there (any more)
+        self.is_damaged = False  # Whether its files were corrupted.
+        self.is_vacant = False  # Whether no node is meant to run here.
         self._loop = loop
         self._restart = restart
         self._context = copy_context()
@@ -133,19 +133,19 @@ class SimulatedMachine:
         self._invariants = invariants
         self._random = random
         self._trace = trace
-        self._durable: Durable | None = None  # what the last incarnation was told
+        self._durable: Durable | None = None  # What the previous process saw as durable.
 
-    # --- life --------------------------------------------------------------------------
+    # --- Lifecycle ---
 
     def start(self, ended: Callable[[NodeProcess, Task[None]], None]) -> None:
-        """``ended`` is called if the node stops, or refuses to start, by itself."""
+        """Start the node. ``ended`` is called when its main task finishes or fails."""
         assert self.process is None, f"{self.name} is on already"
         process = self.process = NodeProcess(Gate(self._loop, self.name), self.disk.failures)
         process.task = self._loop.create_task(self._live(process), context=process.gate.context)
         process.task.add_done_callback(lambda task: ended(process, task))
 
     async def _live(self, process: NodeProcess) -> None:
-        """The whole life of a process."""
+        """Recover the node from disk and run it."""
         booted = await boot(self.disk, process.gate, self.tenant)
         identity, durable = booted.identity, booted.durable
         member_id = NodeId(identity.member_id)
@@ -177,10 +177,10 @@ class SimulatedMachine:
         )
 
         def assigned(assignment: Assignment) -> None:
-            """The process ends gracefully, which takes a while."""
+            """Restart under the assigned ID after the delay of a graceful shutdown."""
             self._loop.call_later(
                 self._random.uniform(0, _STOPPING_S_MAX),
-                self._begin_anew,
+                self._restart_with_new_id,
                 process,
                 assignment,
                 context=self._context,
@@ -188,8 +188,8 @@ class SimulatedMachine:
 
         return SimulatedTransport(options, self._network, process.gate, self.clock, assigned)
 
-    def _begin_anew(self, process: NodeProcess, assignment: Assignment) -> None:
-        """The process ends, and starts again under the id that it was given."""
+    def _restart_with_new_id(self, process: NodeProcess, assignment: Assignment) -> None:
+        """Stop the process and restart it under its newly assigned member ID."""
         if self.process is not process:
             return
         self._trace.tell(self.name, "is assigned", assignment.member_id)
@@ -224,7 +224,7 @@ class SimulatedMachine:
         return Member(options, booted.origin, ports, MemberMetrics(CollectorRegistry()))
 
     def crash(self, *, power: bool) -> None:
-        """The process is killed; with ``power`` the whole machine goes down."""
+        """Kill the process. With ``power``, the machine also loses its unsynced data."""
         process, self.process, self.node = self.process, None, None
         if process is not None:
             process.gate.destroy()
@@ -234,7 +234,7 @@ class SimulatedMachine:
         self.disk.crash(power=power)
 
     def examine(self) -> None:
-        """Whether the bytes on the disk hold what the node was told. Raises InvariantBroken."""
+        """Raise ``InvariantBroken`` if the disk lacks anything that was reported as durable."""
         if self._durable is None or self.node is None or self.is_damaged:
             return
         self._durable.settle()
@@ -243,19 +243,19 @@ class SimulatedMachine:
 
     @property
     def member(self) -> NodeId:
-        """Who lives here, or did last."""
+        """The ID of the member that runs here, or ran here last."""
         assigned = self.tenant.assigned
         return NodeId(assigned.member_id if assigned is not None else self.name)
 
     def wipe(self, uid: str) -> None:
-        """An empty disk takes the place of the one there was; the settings stay."""
+        """Replace the disk with an empty one, keeping the node's configuration."""
         assert self.process is None, "a disk is changed while the machine is off"
         self._forget()
         self.disk.wipe()
         self.tenant = replace(self.tenant, uid=uid, assigned=None)
 
     def _forget(self) -> None:
-        """Nobody answers for what the member that lived here was told."""
+        """Stop requiring the previous member's durable state to be on this disk."""
         self._invariants.disk_lost(self.member)
         self._durable = None
         self.is_damaged = False

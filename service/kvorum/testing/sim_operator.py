@@ -1,6 +1,7 @@
-"""Who looks after the machines, and asks for what the cluster cannot do by itself.
+"""A simulated operator, and faults that change the membership or damage disks.
 
-A lost disk is noticed and replaced by the nodes; a node that was removed has to be cleared away.
+The nodes detect and replace a member with a lost disk by themselves. The operator starts added
+members and decommissions removed ones.
 """
 
 import asyncio
@@ -15,27 +16,27 @@ from kvorum.testing.sim_cluster import SimulatedCluster
 from kvorum.testing.sim_faults import Action, Faults
 from kvorum.testing.sim_node import RunningNode, SimulatedMachine
 
-_LOOK_EVERY_S = 0.2
+_POLL_INTERVAL_S = 0.2
 
 
 class Operator:
-    """Looks at everything now and then, and does one thing at a time about it."""
+    """An operator who periodically reconciles the machines with the committed membership."""
 
     def __init__(self, cluster: SimulatedCluster, random: Random) -> None:
         self._cluster = cluster
         self._random = random
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Reconcile the machines until cancelled."""
         while True:
-            await asyncio.sleep(_LOOK_EVERY_S)
+            await asyncio.sleep(_POLL_INTERVAL_S)
             decided = self._cluster.decided_membership
             for machine in self._cluster.machines:
                 if decided.voters:
-                    self._look_at(machine, decided)
+                    self._reconcile(machine, decided)
 
     def is_at_rest(self) -> bool:
-        """Every machine has its place, or none."""
+        """Return whether no change is pending and exactly the committed members are running."""
         decided = self._cluster.decided_membership
         present = [m.node.id for m in self._cluster.machines if m.node is not None]
         return (
@@ -44,7 +45,7 @@ class Operator:
             and sorted(present) == sorted(decided.members)
         )
 
-    def _look_at(self, machine: SimulatedMachine, decided: Membership) -> None:
+    def _reconcile(self, machine: SimulatedMachine, decided: Membership) -> None:
         node, assigned = machine.node, decided.at_address(machine.name)
         if machine.is_vacant and assigned is not None:
             machine.is_vacant = False
@@ -53,15 +54,15 @@ class Operator:
             self._clear(machine, node, assigned)
 
     def _clear(self, machine: SimulatedMachine, node: RunningNode, assigned: NodeId | None) -> None:
-        """A node that is no member: it was removed, or replaced, or has not joined yet."""
+        """Decommission or reset a node that was removed or replaced, or has not joined yet."""
         is_new = not node.core.state.log.last_index
         if is_new and assigned is not None:
-            return  # it will be told
-        # With an empty disk, whoever can found a cluster alone would do so again.
+            return  # The cluster will assign it an ID.
+        # With an empty disk, a sole founding member would bootstrap a new cluster.
         is_alone = len(machine.tenant.members) == 1
         keeps_disk = not is_new and (is_alone or self._random.random() < 0.5)
         if keeps_disk and assigned is not None:
-            return  # it will be told as well, and begin anew
+            return  # The cluster will assign it an ID, and it will reinitialize.
         self._cluster.trace.tell("operator", "clears", machine.name)
         machine.crash(power=False)
         if not keeps_disk:
@@ -72,7 +73,7 @@ class Operator:
             self._cluster.start(machine)
 
     def change(self, change: Change) -> None:
-        """Ask some node, and leave it at that: whoever wants more asks again."""
+        """Request a membership change from a random node, without waiting or retrying."""
         nodes = self._cluster.running
         if not nodes:
             return
@@ -91,9 +92,10 @@ class Operator:
         node.gate.call_soon(_begin, ask)
 
     def may_lose_disk(self, machine: SimulatedMachine) -> bool:
-        """Whether the cluster can do without: a majority of the voters goes on with its log.
+        """Return whether a majority of voters keeps its log if this machine loses its disk.
 
-        One whose log is empty still does not count: it elects nobody who has more.
+        A voter with an empty log does not count, because it does not vote for a candidate that has
+        entries.
         """
         if self._may_found_anew(machine):
             return False
@@ -106,16 +108,17 @@ class Operator:
         return 2 * len(left) > len(membership.voters) and self._is_known(machine.member, left)
 
     def _may_found_anew(self, machine: SimulatedMachine) -> bool:
-        """Whether first members with empty disks would be enough to form the cluster once more.
+        """Return whether wiping this disk could leave a majority of the founders without a log.
 
-        They would, if they reached only one another, and their clients could not tell.
+        If partitioned from the rest, they would bootstrap a second cluster, and their clients could
+        not detect it.
         """
         founders = [each for each in self._cluster.machines if each.tenant.is_founder]
         kept = [each for each in founders if each is not machine and _has_sound_log(each)]
         return 2 * (len(founders) - len(kept)) > len(founders)
 
     def _is_known(self, member: NodeId, others: Sequence[NodeId]) -> bool:
-        """Whether somebody tells a stranger in its place from it."""
+        """Return whether one of ``others`` has the member's UID, so can detect a replaced disk."""
         running = self._cluster.running
         return any(node.id in others and member in node.machine.members for node in running)
 
@@ -126,21 +129,21 @@ def _has_sound_log(machine: SimulatedMachine) -> bool:
 
 
 def _begin(ask: Callable[[], object]) -> None:
-    """As a task of the node: what becomes of it is seen in the membership."""
+    """Start a request as a task of the node. Its result shows in the membership."""
     coroutine = ask()
     assert asyncio.iscoroutine(coroutine), "changes are coroutines"
     task = asyncio.ensure_future(coroutine)
-    task.add_done_callback(_forgive)
+    task.add_done_callback(_ignore_expected_error)
 
 
-def _forgive(task: "asyncio.Future[object]") -> None:
+def _ignore_expected_error(task: "asyncio.Future[object]") -> None:
     error = None if task.cancelled() else task.exception()
     if error is not None and not isinstance(error, KvorumError):
         raise error
 
 
 class MemberFaults:
-    """Changes of the membership, and disks that are lost or damaged."""
+    """Faults that change the membership, or lose or corrupt disks."""
 
     def __init__(self, faults: Faults, operator: Operator) -> None:
         self._faults = faults
@@ -170,8 +173,8 @@ class MemberFaults:
         machine = self._random.choice(vacant)
         self._cluster.trace.fault("add", machine.name)
         self._operator.change(AddLearner(machine.name))
-        # Else it is started once it is a member. One that formed the cluster must not come back
-        # with an empty disk before: enough of those would form a cluster of their own.
+        # Otherwise the operator starts it once it is a member. A founding member must not start
+        # earlier with an empty disk, because enough of those would bootstrap a second cluster.
         if self._random.random() < 0.5 and not machine.tenant.is_founder:
             machine.is_vacant = False
             self._cluster.start(machine)
@@ -181,7 +184,7 @@ class MemberFaults:
         if not learners:
             return
         learner = self._random.choice(learners)
-        # Its disk will be given up: a voter more that the cluster may not be able to do without.
+        # A learner with a corrupted disk may be lost, and as a voter it could cost the quorum.
         if not any(m.is_damaged and m.member == learner for m in self._cluster.machines):
             self._cluster.trace.fault("promote", "operator")
             self._operator.change(Promote(learner))
@@ -203,7 +206,7 @@ class MemberFaults:
             self._faults.later(lambda: self._cluster.start(machine))
 
     def _flip(self, where: str) -> None:
-        """The node may go on as if nothing were, or refuse: then its disk is given up."""
+        """Corrupt a log or snapshot file. If the node then fails, its disk is replaced."""
         machine = self._faults.machine()
         if not self._operator.may_lose_disk(machine):
             return

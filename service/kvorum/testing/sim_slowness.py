@@ -27,7 +27,7 @@ RECOVERY_TIMEOUTS_MAX: Final = 100
 
 
 class Slowness:
-    """Each method slows one resource down and returns the function that restores it."""
+    """Resource slowdowns. Each method starts one and returns a function that undoes it."""
 
     def __init__(self, cluster: SimulatedCluster, random: Random) -> None:
         self._cluster = cluster
@@ -64,7 +64,7 @@ class Slowness:
         return restore
 
     def cpus(self) -> Action:
-        """Like a cgroup quota: a process runs for a part of each period, then is paused."""
+        """Throttle processes like a cgroup CPU quota, pausing them for most of each period."""
         period_s = self._random.choice((0.15, 0.5, 1.5)) * self._timeout_s
         machines = self._machines()
         self._cluster.trace.fault("slow CPUs", "all", [each.name for each in machines], period_s)
@@ -90,7 +90,7 @@ class Slowness:
                 gate.open()
 
     def _machines(self) -> Sequence[SimulatedMachine]:
-        """Usually all of them, sometimes a random subset."""
+        """Return all machines, or sometimes a random subset."""
         machines = self._cluster.machines
         if self._random.random() < 0.6:
             return machines

@@ -1,8 +1,8 @@
-"""How simulated nodes meet: by the real rules of the handshake, over the simulated network.
+"""The simulated peer transport, which runs the real handshake over the simulated network.
 
-A link is dialled, judged by :class:`~kvorum.transport.handshake.Handshake` on both sides,
-and carries messages until one side is gone or judged anew. A lost disk, an assigned id and a
-removal are noticed here, as they are by the real transport.
+Both ends validate a new connection with :class:`~kvorum.transport.handshake.Handshake`. It then
+carries messages until one end exits or fails revalidation. Lost disks, assigned IDs and removals
+are detected here, as in the real transport.
 """
 
 from collections.abc import Callable, Sequence
@@ -21,12 +21,12 @@ from kvorum.transport.hello import Hello, HelloReply, Rejection
 from kvorum.transport.options import TransportOptions
 
 _SWEEP_S = 0.2
-_ANSWER_S = 0.3
-_REFUSED_S = 0.5
+_REPLY_TIMEOUT_S = 0.3
+_REJECTED_BACKOFF_S = 0.5
 
 
 class Connection:
-    """A stream from ``caller`` to ``callee``; either side may end it."""
+    """A stream from ``caller`` to ``callee``. Either end may close it."""
 
     def __init__(self, hello: Hello, caller: "SimulatedTransport", callee: "SimulatedTransport"):
         self.hello = hello
@@ -39,18 +39,18 @@ class Connection:
 
 
 class Link:
-    """To one peer: closed, being dialled, or open."""
+    """The outgoing link to one peer, which is closed, connecting or open."""
 
     def __init__(self, peer: NodeId) -> None:
         self.peer = peer
         self.address = address_of(peer)
         self.connection: Connection | None = None
-        self.uid = ""  # of whoever answered
-        self.level_max = 0  # of its program
+        self.uid = ""  # The UID from the peer's reply.
+        self.level_max = 0  # The highest format version that the peer supports.
         self.release = ""
         self.attempt = 0
-        self.again_s = 0.0  # no attempt before
-        self.reply_s = 0.0  # when the reply to the last attempt is due
+        self.again_s = 0.0  # The earliest time of the next attempt.
+        self.reply_s = 0.0  # When the reply to the last attempt is due.
 
     @property
     def is_open(self) -> bool:
@@ -64,7 +64,7 @@ class Link:
 
 
 class SimulatedTransport:
-    """``node.ports.Peers`` on the simulated network."""
+    """An implementation of ``node.ports.Peers`` on the simulated network."""
 
     def __init__(
         self,
@@ -74,7 +74,10 @@ class SimulatedTransport:
         clock: Clock,
         assigned: Callable[[Assignment], None],
     ) -> None:
-        """``assigned``: this node has to begin anew under another id. ``attach`` comes next."""
+        """Create a transport, which is inactive until :meth:`attach` is called.
+
+        ``assigned`` is called when the node must restart under a new member ID.
+        """
         self.member_id = options.member_id
         self.address = options.self_address
         self.gate = gate
@@ -87,20 +90,20 @@ class SimulatedTransport:
         self._callers: dict[str, Connection] = {}
 
     def attach(self, member: Member) -> None:
-        """From now on it can be called."""
+        """Join the network and start delivering messages to ``member``."""
         self._own_node.member = member
         self._deliver = member.deliver
         self._network.join(self.address, self)
         self._sweep()
 
     def close(self) -> None:
-        """The process is gone: the other sides notice at once."""
+        """Close all connections. Peers notice immediately."""
         for link in self._links.values():
             link.close()
         for connection in self._callers.values():
             connection.close()
 
-    # --- for the member ----------------------------------------------------------------
+    # --- The Peers interface ---
 
     def send(self, messages: Sequence[Message]) -> None:
         self._network.note(messages)
@@ -132,7 +135,7 @@ class SimulatedTransport:
         if connection.is_open and not self._known.exclusion:
             self._deliver(batch)
 
-    # --- links -------------------------------------------------------------------------
+    # --- Links ---
 
     def _sweep(self) -> None:
         self._review()
@@ -162,14 +165,14 @@ class SimulatedTransport:
             if peer not in self._links:
                 self._links[peer] = Link(peer)
 
-    # --- dialling ----------------------------------------------------------------------
+    # --- Connecting ---
 
     def _dial(self, link: Link) -> None:
         now_s = self._clock.monotonic_s()
         if link.is_open or now_s < link.again_s:
             return
         link.reply_s = now_s + 2 * self._network.options.delay_s[1]
-        link.again_s = link.reply_s + _ANSWER_S
+        link.again_s = link.reply_s + _REPLY_TIMEOUT_S
         link.attempt += 1
         hello = self._handshake.hello(link.peer, link.address)
         answer = partial(self._call, hello, link, link.attempt)
@@ -179,7 +182,7 @@ class SimulatedTransport:
         callee.gate.call_soon(callee.answer, hello, self, link, attempt)
 
     def answer(self, hello: Hello, caller: "SimulatedTransport", link: Link, attempt: int) -> None:
-        """A node calls this one."""
+        """Handle a handshake from another node."""
         rejection = self._check(hello)
         reply = self._handshake.reply(rejection)
         connection = None
@@ -203,14 +206,14 @@ class SimulatedTransport:
         connection = self._callers[hello.sender_address] = Connection(hello, caller, self)
         self._keep_links()
         link = self._links[hello.member]
-        link.again_s = link.reply_s  # a peer that calls can be called
+        link.again_s = link.reply_s  # The peer is reachable, so skip the backoff.
         self._dial(link)
         return connection
 
     def conclude(
         self, link: Link, attempt: int, reply: HelloReply, connection: Connection | None
     ) -> None:
-        """The answer to a call of this node."""
+        """Handle the reply to this node's handshake."""
         is_late = attempt != link.attempt or self._links.get(link.peer) is not link
         rejection = None if is_late else self._handshake.check_reply(link.peer, reply)
         if is_late or rejection is not None or connection is None:
@@ -218,7 +221,7 @@ class SimulatedTransport:
                 connection.close()
             if rejection is not None:
                 self._network.tell_refused(self.address, link.peer, rejection.text)
-                link.again_s = self._clock.monotonic_s() + _REFUSED_S
+                link.again_s = self._clock.monotonic_s() + _REJECTED_BACKOFF_S
             return
         self._names.learn(link.peer, reply.node_id)
         link.connection, link.uid, link.level_max = connection, reply.uid, reply.level_max

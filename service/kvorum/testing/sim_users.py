@@ -1,4 +1,4 @@
-"""A user whose rights come and go, and who tries all the time what they may do."""
+"""Clients of a user whose permissions are repeatedly revoked and granted."""
 
 import asyncio
 from asyncio import Future
@@ -49,26 +49,26 @@ _ROLE: Final = "guests"
 _KEYS: Final = prefix_range(b"visited/")
 _ALLOWED: Final = GrantPermission(_ROLE, Permission(Access.BOTH, _KEYS))
 _PREFIX: Final = prefix_of(2)
-"""Of the guest's requests in the log: ``root`` was the first user."""
-_LOOKS: Final = 5
-_LOOK_S: Final = 0.3
+"""The request ID prefix of the guest, who is the second user after ``root``."""
+_POLLS: Final = 5
+_POLL_S: Final = 0.3
 
 
 class _Caller(Actor):
-    """Whoever calls methods of a node's auth."""
+    """The base class of clients that call a node's authenticator."""
 
     async def _ask(self, ask: Callable[[Authenticator], Coroutine[object, object, T]]) -> T:
         machine = self._random.choice(self._machines)
 
         def begin(_service: KvService) -> "Future[T]":
-            assert machine.node is not None, "a node that serves is there"
+            assert machine.node is not None, "only a running node serves requests"
             return asyncio.ensure_future(ask(machine.node.guard))
 
         return await self._line.call(machine, begin)
 
 
 class Warden(_Caller):
-    """Makes the user, then takes rights away and gives them back, in several ways."""
+    """An administrator who creates the user, then repeatedly revokes and restores its access."""
 
     def __init__(
         self,
@@ -81,12 +81,12 @@ class Warden(_Caller):
     ) -> None:
         super().__init__("warden", machines, line, random)
         self.token = b""
-        """By which the user comes; empty until there is one."""
+        """The user's current API token. It is empty until the first one is created."""
         self._visits = visits
         self._trace = trace
 
     async def run(self) -> None:
-        """Until told to stop."""
+        """Enable authentication, then revoke and restore access until ``stopping`` is set."""
         for change in (
             AddUser("root", "", ("root",)),
             AddRole(_ROLE),
@@ -94,22 +94,25 @@ class Warden(_Caller):
             AddUser(USER, "", (_ROLE,)),
             SetMode(Mode.ON),
         ):
-            await self._insist(change)
+            await self._apply_change(change)
         await self._give_token()
         while not self.stopping:
             await asyncio.sleep(self._random.random() * 4)
             await self._ban()
 
     async def _ban(self) -> None:
-        """For a while, in one of three ways."""
+        """Revoke the user's permission, role or tokens for a while."""
         take: Change = RevokePermission(_ROLE, _KEYS)
-        give: Callable[[], Coroutine[object, object, int]] = partial(self._insist, _ALLOWED)
+        give: Callable[[], Coroutine[object, object, int]] = partial(self._apply_change, _ALLOWED)
         way = self._random.randrange(3)
         if way == 1:
-            take, give = RevokeRole(USER, _ROLE), partial(self._insist, GrantRole(USER, _ROLE))
+            take, give = (
+                RevokeRole(USER, _ROLE),
+                partial(self._apply_change, GrantRole(USER, _ROLE)),
+            )
         elif way == 2:
             take, give = RevokeAllTokens(USER), self._give_token
-        if not await self._insist(take):
+        if not await self._apply_change(take):
             return
         ban = Ban(self._loop.time())
         self._visits.bans.append(ban)
@@ -120,20 +123,20 @@ class Warden(_Caller):
     async def _give_token(self) -> int:
         token_id = self._random.randbytes(ID_BYTES).hex()
         secret = self._random.randbytes(SECRET_BYTES)
-        index = await self._insist(AddToken(token_id, USER, digest_of(secret), token_id))
+        index = await self._apply_change(AddToken(token_id, USER, digest_of(secret), token_id))
         if index:
             self.token = token_text(token_id, index, secret).encode()
         return index
 
-    async def _insist(self, change: Change) -> int:
-        """Until it is known to be done; an entry of the log that has it, 0 if told to stop."""
+    async def _apply_change(self, change: Change) -> int:
+        """Retry a change until it is applied. Return a nonzero log index, or 0 if stopped."""
         request_id = self._new_id()
         while not self.stopping:
             try:
                 index = await self._ask(partial(_changed, change, request_id))
-            except UserChangeRefused:  # an earlier attempt did it, under another id
+            except UserChangeRefused:  # An earlier attempt applied it under another ID.
                 index = 1
-            except Conflict:  # no users yet, or nobody knows what became of that id
+            except Conflict:  # Users are not supported yet, or that ID's outcome is unknown.
                 request_id = self._new_id()
             except (Rejected, OutcomeUnknown):
                 pass
@@ -145,7 +148,7 @@ class Warden(_Caller):
 
 
 class Guest(_Caller):
-    """The user, putting, reading and watching whether or not they may."""
+    """A client that writes, reads and watches as the user, with or without permission."""
 
     def __init__(
         self,
@@ -164,7 +167,7 @@ class Guest(_Caller):
         self._told = told
 
     async def run(self) -> None:
-        """Until told to stop."""
+        """Make random requests until ``stopping`` is set."""
         while not self.stopping:
             await asyncio.sleep(self._random.expovariate(2))
             if self._warden.token:
@@ -189,7 +192,7 @@ class Guest(_Caller):
             self._visits.successes.append(visit)
 
 
-# --- at the node -----------------------------------------------------------------------
+# --- Functions that run inside the node ---
 
 
 async def _changed(change: Change, request_id: str, auth: Authenticator) -> int:
@@ -210,12 +213,12 @@ async def _get(caller: Caller, request_id: str, key: bytes, auth: Authenticator)
 async def _watch(
     caller: Caller, _request_id: str, _key: bytes, auth: Authenticator
 ) -> list[tuple[int, bytes]]:
-    """From now on, for a while or as long as it is allowed."""
+    """Watch briefly, or until access is revoked. Return the revisions and keys received."""
     watch = (await auth.service_for(caller)).watch(_KEYS)
     told: list[tuple[int, bytes]] = []
     try:
-        for _ in range(_LOOKS):
-            for change in await watch.next(_LOOK_S):
+        for _ in range(_POLLS):
+            for change in await watch.next(_POLL_S):
                 told += [(change.revision, event.key) for event in change.events]
     except WatchEnded:
         pass

@@ -1,8 +1,7 @@
-"""Watchers: they keep what they saw, and go on at another node from where they were.
+"""Simulated watchers, which record their events and resume on other nodes.
 
-The session with a node belongs to that node's process and ends with it. What was on its way to
-the watcher then may be lost, as with a connection; so the watcher asks again from the revision
-behind the last one that reached it.
+A session ends with the node's process, and events in flight may then be lost, as on a real
+connection. The watcher resumes from the revision after the last one that it received.
 """
 
 import asyncio
@@ -20,13 +19,13 @@ from kvorum.testing.told import Seen
 from kvorum.testing.trace import Trace
 
 AWAY_S_MAX = 8.0
-"""Between two sessions, now and then."""
+"""The longest pause between two sessions."""
 
 _DELAY_S = (0.0001, 0.002)
 
 
 class Watcher:
-    """Watches from its first session's revision on, for as long as the simulation lasts."""
+    """A client that watches from revision 1 until the simulation ends."""
 
     def __init__(
         self,
@@ -39,14 +38,14 @@ class Watcher:
         random: Random,
         trace: Trace,
     ) -> None:
-        """``home`` is preferred while it runs; ``session_s`` is the mean length of a session."""
+        """Create a watcher that prefers the ``home`` machine. Sessions average ``session_s``."""
         self.name = name
         self.wanted = wanted
         self.seen: list[Seen] = []
         self.gaps: list[tuple[int, int]] = []
         self.endings: Counter[str] = Counter()
         self.progress = 0
-        """Everything up to here reached it, or is in a gap."""
+        """Every revision up to this one was received or is recorded in ``gaps``."""
         self._machines = machines
         self._home = home
         self._session_s = session_s
@@ -57,7 +56,7 @@ class Watcher:
         self._session = 0
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Open one watch session after another until cancelled."""
         while True:
             await asyncio.sleep(self._random.uniform(*_DELAY_S))
             machine = self._machine()
@@ -73,7 +72,7 @@ class Watcher:
         return self._random.choice(self._machines)
 
     async def _watch_at(self, process: Process) -> None:
-        """One session; ends with the process, the watch, or after a random time."""
+        """Run one session until the process exits, the watch ends or a random time passes."""
         self._session += 1
         ended = self._loop.create_future()
 
@@ -87,9 +86,9 @@ class Watcher:
         self._session += 1
 
     def _serve(self, service: KvService, session: int, end: Callable[[], None]) -> None:
-        """Runs as a part of the node."""
+        """Start the watch inside the node's process."""
         task = self._loop.create_task(self._pump(service, session))
-        # Not before what it said last has arrived.
+        # Delay the end of the session until its last events have arrived.
         task.add_done_callback(
             lambda _: self._loop.call_later(2 * _DELAY_S[1], end, context=self._context)
         )
@@ -122,7 +121,7 @@ class Watcher:
                 await asyncio.sleep(self._random.random() * 2)
 
     def _later(self, do: Callable[..., None], *args: object) -> None:
-        # One delay for all: what a connection carries stays in order.
+        # A constant delay keeps the messages of a connection in order.
         self._loop.call_later(_DELAY_S[1], do, *args, context=self._context)
 
     def _take(self, session: int, changes: Sequence[Change], progress: int) -> None:
@@ -134,7 +133,7 @@ class Watcher:
         self.progress = max(self.progress, progress)
 
     def _miss(self, session: int, oldest: int) -> None:
-        """Revisions before ``oldest`` are not to be had any more."""
+        """Record a gap for the compacted revisions before ``oldest``."""
         if session == self._session and oldest > self.progress + 1:
             self.gaps.append((self.progress + 1, oldest))
             self.progress = oldest - 1

@@ -1,6 +1,6 @@
-"""``python -m kvorum.testing.simulate``: fresh seeds until stopped, or one seed and its story.
+"""Run simulation seeds until stopped, or replay one seed with a trace.
 
-Ends with 1, the seed and what was violated as soon as a property does not hold.
+On the first violation, prints the seed and the violated property, and exits with status 1.
 """
 
 import argparse
@@ -28,9 +28,9 @@ _HOUR_S = 3600.0
 def run_seeds(
     seeds: Iterator[int], *, seconds: float, jobs: int | None = None
 ) -> Iterator[Report | str]:
-    """Reports in the order in which they are done; a string tells of a broken property."""
+    """Run seeds in parallel. Yield each one's report, or its error message, as it finishes."""
     context = multiprocessing.get_context("spawn")
-    # Ctrl-C is for this process alone: it ends the others.
+    # The workers ignore Ctrl-C, because this process terminates them.
     with context.Pool(jobs, signal.signal, (signal.SIGINT, signal.SIG_IGN)) as pool:
         while some := list(islice(seeds, _SEEDS_AT_ONCE)):
             yield from pool.imap_unordered(partial(_try, seconds=seconds), some)
@@ -44,7 +44,7 @@ def _try(seed: int, *, seconds: float) -> Report | str:
 
 
 class Progress:
-    """What was done so far, as one line."""
+    """Totals over the completed seeds, printable as one line."""
 
     def __init__(self) -> None:
         self.seeds = 0
@@ -70,19 +70,19 @@ def main(arguments: Sequence[str] | None = None) -> int:
     out = sys.stdout
     options = _parse(arguments)
     if options.seed is not None:
-        return _tell(options.seed, options.seconds, lambda line: _write(out, line))
+        return _replay(options.seed, options.seconds, lambda line: _write(out, line))
     first = secrets.randbits(32) if options.first is None else options.first
     seeds = count(first) if options.seeds is None else islice(count(first), options.seeds)
     _write(out, f"seeds from {first} on")
-    progress, told_s = Progress(), time.monotonic()
+    progress, printed_s = Progress(), time.monotonic()
     try:
         for report in run_seeds(seeds, seconds=options.seconds, jobs=options.jobs):
             if isinstance(report, str):
                 _write(out, f"{progress}\n{report}\nmake sim SEED=… replays it")
                 return 1
             progress.add(report)
-            if time.monotonic() - told_s >= _LINE_EVERY_S:
-                told_s = time.monotonic()
+            if time.monotonic() - printed_s >= _LINE_EVERY_S:
+                printed_s = time.monotonic()
                 _write(out, str(progress))
     except KeyboardInterrupt:
         _write(out, "stopped")
@@ -90,7 +90,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     return 0
 
 
-def _tell(seed: int, seconds: float, write: Callable[[str], None]) -> int:
+def _replay(seed: int, seconds: float, write: Callable[[str], None]) -> int:
     try:
         write(str(run_seed(seed, seconds=seconds, write=write)))
     except Failed as failure:
@@ -101,11 +101,13 @@ def _tell(seed: int, seconds: float, write: Callable[[str], None]) -> int:
 
 def _parse(arguments: Sequence[str] | None) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m kvorum.testing.simulate", description=__doc__)
-    parser.add_argument("--seed", type=int, help="replay this one and tell its story")
+    parser.add_argument("--seed", type=int, help="replay this seed and print its trace")
     parser.add_argument("--first", type=int, help="the first seed (default: a random one)")
-    parser.add_argument("--seeds", type=int, help="stop after so many (default: never)")
-    parser.add_argument("--seconds", type=float, default=60.0, help="virtual time of each seed")
-    parser.add_argument("--jobs", type=int, default=os.cpu_count(), help="processes")
+    parser.add_argument("--seeds", type=int, help="stop after this many seeds (default: never)")
+    parser.add_argument("--seconds", type=float, default=60.0, help="virtual seconds per seed")
+    parser.add_argument(
+        "--jobs", type=int, default=os.cpu_count(), help="number of worker processes"
+    )
     return parser.parse_args(arguments)
 
 

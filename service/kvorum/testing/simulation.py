@@ -1,6 +1,6 @@
-"""A whole cluster in virtual time with everything that can go wrong: one seed, one story.
+"""The simulation of a whole cluster with random faults in virtual time.
 
-Everything in it is decided by the seed, so the same seed tells the same story, byte by byte.
+The seed determines everything, so the same seed produces the same trace, byte for byte.
 """
 
 import asyncio
@@ -34,11 +34,11 @@ from kvorum.testing.virtual_time import VirtualTimeLoop
 from kvorum.testing.visits import check_visits
 
 ELECTION_TIMEOUTS_MAX = 40
-"""With everything healed a leader and progress come within so many."""
+"""Once all faults are healed, the cluster must recover within this many election timeouts."""
 
 
 class Report(Struct, frozen=True):
-    """What a seed went through without breaking a property."""
+    """Statistics of a seed that passed."""
 
     seed: int
     seconds: float
@@ -50,14 +50,14 @@ class Report(Struct, frozen=True):
     steps: int
     faults: dict[str, int]
     told: dict[str, int]
-    """How often clients were told what, to see that there was something to check."""
+    """Counts of client responses by kind, which show that the checks had input."""
 
 
 class Failed(Exception):
-    """A seed broke a property; the cause says where it was noticed."""
+    """A seed violated a property. ``__cause__`` is the original exception."""
 
     def __init__(self, seed: int, what: str) -> None:
-        super().__init__(seed, what)  # as they are: it travels between processes
+        super().__init__(seed, what)  # Pass both arguments so that the exception can be pickled.
         self.seed = seed
         self.what = what
 
@@ -66,7 +66,10 @@ class Failed(Exception):
 
 
 def run_seed(seed: int, *, seconds: float = 60.0, write: WriteLine | None = None) -> Report:
-    """Run one seed for so much virtual time; ``write`` gets its story. Raises :class:`Failed`."""
+    """Run one seed for ``seconds`` of virtual time. Raises :class:`Failed` on a violation.
+
+    ``write``, if given, receives each line of the trace.
+    """
     loop = VirtualTimeLoop()
     trace = Trace(LoopClock(loop), write)
     simulation = _Simulation(seed, seconds, trace)
@@ -82,7 +85,7 @@ def run_seed(seed: int, *, seconds: float = 60.0, write: WriteLine | None = None
 
 
 def _end_all_tasks(loop: VirtualTimeLoop, simulation: "_Simulation") -> None:
-    """End what is left of all that was started."""
+    """Cancel all remaining tasks and close the loop."""
     loop.set_exception_handler(lambda _loop, _context: None)
     simulation.close()
     tasks = [task for task in asyncio.all_tasks(loop) if not task.done()]
@@ -101,11 +104,11 @@ class _Simulation:
         self._seed = seed
         self._seconds = seconds
         self._trace = trace
-        self._random = Random(seed)  # noqa: S311 - a story has to be repeatable
+        self._random = Random(seed)  # noqa: S311 - runs must be reproducible
         self._cluster: SimulatedCluster | None = None
 
     def on_loop_error(self, _loop: asyncio.AbstractEventLoop, context: dict[str, object]) -> None:
-        """A callback failed; what nobody retrieved before it was collected does not count."""
+        """Re-raise the exception of a failed callback. Ignore exceptions never retrieved."""
         error = context.get("exception")
         if "handle" in context and isinstance(error, BaseException):
             raise error
@@ -125,19 +128,19 @@ class _Simulation:
         chosen = draw(random, list(kinds))
         self._trace.tell("all", "options", cluster.options, chosen)
         until_s = asyncio.get_running_loop().time() + self._seconds
-        looking = asyncio.ensure_future(operator.run())
+        reconciling = asyncio.ensure_future(operator.run())
         for machine in cluster.machines:
             cluster.start(machine)
         cluster.start_clients()
         await faults.run(kinds, chosen, until_s)
         faults.heal()
         await self._recover(cluster, operator)
-        looking.cancel()
-        self._judge(cluster)
+        reconciling.cancel()
+        self._check_results(cluster)
         return self._report(cluster)
 
     async def _recover(self, cluster: SimulatedCluster, operator: Operator) -> None:
-        """With everything healed and restarted, the cluster serves again, and soon."""
+        """Restart all nodes without faults, and require the cluster to recover in time."""
         await cluster.stop_clients()
         cluster.network.options = NetworkOptions()
         timeout_s = ELECTION_TIMEOUTS_MAX * NODE_OPTIONS.election_timeout_s_max
@@ -147,19 +150,19 @@ class _Simulation:
                 machine.crash(power=True)
             cluster.start(machine)
         await cluster.until(lambda: cluster.leader is not None, timeout_s, "a leader")
-        await cluster.until(operator.is_at_rest, 2 * timeout_s, "every machine has its place")
-        await cluster.until(lambda: _is_level(cluster), timeout_s, "all level")
+        await cluster.until(operator.is_at_rest, 2 * timeout_s, "a stable membership")
+        await cluster.until(lambda: _is_caught_up(cluster), timeout_s, "all nodes caught up")
         for node in cluster.running:
             await self._progress(node)
         await check_slow_cluster_serves(cluster, self._random)
-        lease_s = 2 * TTL_MS_MAX / 1000  # clocks may still be slow
-        await cluster.until(lambda: _has_no_leases(cluster), timeout_s + lease_s, "leases end")
-        await cluster.until(lambda: _is_level(cluster), timeout_s, "all level again")
-        back_s = 4 * AWAY_S_MAX  # they may go away once more
-        await cluster.until(lambda: _all_seen(cluster), timeout_s + back_s, "watchers saw it all")
+        lease_s = 2 * TTL_MS_MAX / 1000  # Clocks may still be slow.
+        await cluster.until(lambda: _has_no_leases(cluster), timeout_s + lease_s, "leases expire")
+        await cluster.until(lambda: _is_caught_up(cluster), timeout_s, "all nodes caught up again")
+        back_s = 4 * AWAY_S_MAX  # Watchers may disconnect again.
+        await cluster.until(lambda: _all_seen(cluster), timeout_s + back_s, "watchers caught up")
 
     async def _progress(self, node: RunningNode) -> None:
-        """Every node takes a write and gives it back."""
+        """Check that a node accepts a write and reads it back."""
         key, service = f"last-{node.id}".encode(), node.service
         async with asyncio.timeout(ELECTION_TIMEOUTS_MAX * NODE_OPTIONS.election_timeout_s_max):
             outcome = await service.put(f"last-{node.id}", key, b"1")
@@ -167,9 +170,9 @@ class _Simulation:
                 return
             result = await service.get(f"last-get-{node.id}", key)
         if result.record is None or result.record.value != b"1":
-            raise WrongAnswer(f"{node.id} does not give back what it acknowledged: {result}")
+            raise WrongAnswer(f"{node.id} did not return an acknowledged write: {result}")
 
-    def _judge(self, cluster: SimulatedCluster) -> None:
+    def _check_results(self, cluster: SimulatedCluster) -> None:
         history = cluster.history
         violation = check(history.operations)
         if violation is not None:
@@ -204,12 +207,12 @@ class _Simulation:
             elections=len(cluster.invariants.leaders),
             steps=cluster.invariants.steps,
             faults=dict(sorted(cluster.trace.faults.items())),
-            told=_told(cluster),
+            told=_response_counts(cluster),
         )
 
 
 def _options(random: Random) -> ClusterOptions:
-    """The world of a seed."""
+    """Draw the cluster configuration for a seed."""
     network = NetworkOptions(
         delay_s=random.choice(((0.0002, 0.004), (0.001, 0.02))),
         loss=random.choice((0.0, 0.0, 0.01, 0.05)),
@@ -230,7 +233,7 @@ def _options(random: Random) -> ClusterOptions:
     )
     contenders = random.choice((0, 3, 3, 6))
     clients = ClientOptions(pause_s=random.choice((0.5, 0.5, 0.2)), contenders=contenders)
-    if random.random() < 0.08:  # so large that snapshots go in several chunks
+    if random.random() < 0.08:  # Values large enough for multi-chunk snapshots.
         clients = ClientOptions(keys=12, value_bytes=40_000)
     elif random.random() < 0.2:
         node = replace(node, quota_bytes=random.choice((2000, 3500, 5000)))
@@ -245,7 +248,7 @@ def _options(random: Random) -> ClusterOptions:
     )
 
 
-def _told(cluster: SimulatedCluster) -> dict[str, int]:
+def _response_counts(cluster: SimulatedCluster) -> dict[str, int]:
     told, watchers = cluster.told, cluster.watchers
     fulls = [write for write in told.writes if write.status is Status.FULL]
     claimed = [each for each in told.claimed if not each.position]
@@ -268,7 +271,7 @@ def _told(cluster: SimulatedCluster) -> dict[str, int]:
 
 
 def _kinds(faults: Faults, operator: Operator) -> dict[str, Action]:
-    """All kinds of faults, by name, in a fixed order."""
+    """Return all fault kinds by name, in a fixed order."""
     return {
         **ProcessFaults(faults).kinds(),
         **NetworkFaults(faults).kinds(),
@@ -279,8 +282,8 @@ def _kinds(faults: Faults, operator: Operator) -> dict[str, Action]:
     }
 
 
-def _is_level(cluster: SimulatedCluster) -> bool:
-    """A leader leads everyone, and all have applied its whole log."""
+def _is_caught_up(cluster: SimulatedCluster) -> bool:
+    """Return whether all nodes follow one leader and have applied its whole log."""
     leader, running = cluster.leader, cluster.running
     at_home = [machine for machine in cluster.machines if not machine.is_vacant]
     if leader is None or leader.node is None or len(running) < len(at_home):

@@ -1,8 +1,8 @@
-"""What clients were told about several keys at once, leases and locks, and whether it is true.
+"""Recorded responses to transactions, range reads, locks and watches, and their checks.
 
-Every answer names a revision, and the log says what the store was at each. So these answers are
-judged one by one, and their order in real time by their revisions: together that is strict
-serialisability.
+Every response has a revision, and the log determines the store's state at each revision. Each
+response is checked against that state, and the revisions are checked against real-time order.
+Together, the two checks establish strict serializability.
 """
 
 from collections.abc import Sequence
@@ -17,11 +17,11 @@ from kvorum.testing.oracle import Oracle
 from kvorum.testing.plain_store import in_range
 
 Item = tuple[bytes, bytes, int]
-"""A key, its value, and the revision of its last change."""
+"""A key, its value and its modification revision."""
 
 
 class Write(Struct, frozen=True):
-    """A write of any kind was answered."""
+    """The response to a write of any kind."""
 
     request_id: str
     status: Status
@@ -29,7 +29,7 @@ class Write(Struct, frozen=True):
 
 
 class RangeRead(Struct, frozen=True):
-    """All keys of a range, as they were at a revision."""
+    """The result of reading a whole range at one revision."""
 
     span: KeyRange
     revision: int
@@ -37,7 +37,7 @@ class RangeRead(Struct, frozen=True):
 
 
 class Claimed(Struct, frozen=True):
-    """At ``revision`` the claim of ``lease`` was at this position of its queue; 0 holds."""
+    """The queue position of ``lease`` for a lock at ``revision``. Position 0 holds the lock."""
 
     prefix: bytes
     lease: str
@@ -47,7 +47,7 @@ class Claimed(Struct, frozen=True):
 
 
 class Guarded(Struct, frozen=True):
-    """At ``revision`` a holder wrote what its lock guards; to be refused if it held no more."""
+    """A write at ``revision`` that was conditional on holding a lock, and succeeded."""
 
     prefix: bytes
     lease: str
@@ -56,14 +56,14 @@ class Guarded(Struct, frozen=True):
 
 
 class Seen(Struct, frozen=True):
-    """What a watcher saw of one revision: keys with their new values, None for deleted."""
+    """The watch events of one revision: keys and their new values, with None for a delete."""
 
     revision: int
     changes: Sequence[tuple[bytes, bytes | None]]
 
 
 class Absent(Struct, frozen=True):
-    """Nobody may have this key at that revision."""
+    """A key that must not exist at ``revision``."""
 
     key: bytes
     revision: int
@@ -80,16 +80,16 @@ class Told:
 
 
 def check_told(oracle: Oracle, told: Told) -> None:
-    """Raises :class:`WrongAnswer`."""
+    """Raise :class:`WrongAnswer` unless every recorded response agrees with the log."""
     for write in told.writes:
         result = oracle.results.get(write.request_id)
         if result is None:
             raise WrongAnswer(f"acknowledged, but not in the log: {write}")
         if (write.status, write.revision) != (result.status, result.revision):
-            raise WrongAnswer(f"the log says {result}, the client was told {write}")
+            raise WrongAnswer(f"the log says {result}, the client received {write}")
     for request_id in told.refused:
         if request_id in oracle.results:
-            raise WrongAnswer(f"{request_id} was refused, but executed")
+            raise WrongAnswer(f"{request_id} was rejected, but executed")
     for read in sorted(told.reads, key=_revision):
         _check_read(oracle, read)
     for claimed in sorted(told.claimed, key=_revision):
@@ -103,7 +103,7 @@ def check_told(oracle: Oracle, told: Told) -> None:
 def _check_absent(oracle: Oracle, refused: Sequence[Absent]) -> None:
     for absent in refused:
         if oracle.store.key_at(absent.key, absent.revision) is not None:
-            raise WrongAnswer(f"a claim that was refused stands in the queue: {absent}")
+            raise WrongAnswer(f"a rejected lock request is in the queue: {absent}")
 
 
 def _check_read(oracle: Oracle, read: RangeRead) -> None:
@@ -114,7 +114,7 @@ def _check_read(oracle: Oracle, read: RangeRead) -> None:
 
 
 def _queue(oracle: Oracle, prefix: bytes, revision: int) -> list[tuple[int, bytes]]:
-    """Tokens and leases of the claims at that revision: whose key was made first comes first."""
+    """Return a lock's queue at a revision as ``(token, lease)`` pairs, oldest first."""
     keys = oracle.store.at(revision)
     return sorted(
         (kept.create_revision, key.removeprefix(prefix))
@@ -127,17 +127,17 @@ def _check_claimed(oracle: Oracle, claimed: Claimed) -> None:
     queue = _queue(oracle, claimed.prefix, claimed.revision)
     place = (claimed.token, claimed.lease.encode())
     if queue[claimed.position : claimed.position + 1] != [place]:
-        raise WrongAnswer(f"{claimed}, but the claims were {queue}")
+        raise WrongAnswer(f"{claimed}, but the queue was {queue}")
 
 
 def _check_guarded(oracle: Oracle, guarded: Guarded) -> None:
     queue = _queue(oracle, guarded.prefix, guarded.revision - 1)
     if queue[:1] != [(guarded.token, guarded.lease.encode())]:
-        raise WrongAnswer(f"{guarded} was let through, but the claims were {queue}")
+        raise WrongAnswer(f"{guarded} succeeded, but the queue was {queue}")
 
 
 def _check_tokens(told: Told) -> None:
-    """A later holder has a greater token, and whoever held before writes no more."""
+    """Check that fencing tokens never decrease across a lock's holders and their writes."""
     acts: list[Claimed | Guarded] = [each for each in told.claimed if each.position == 0]
     acts += told.guarded
     before: dict[bytes, Claimed | Guarded] = {}
@@ -154,9 +154,10 @@ def check_seen(
     seen: Sequence[Seen],
     gaps: Sequence[tuple[int, int]],
 ) -> None:
-    """A watcher saw everything from revision 1 on, in order, but for what it was told to miss.
+    """Check that a watcher received every matching event from revision 1, in order.
 
-    ``gaps``: revisions from, and up to but without. Raises :class:`WrongAnswer`.
+    ``gaps`` lists half-open revision ranges that were reported as compacted. Raises
+    :class:`WrongAnswer`.
     """
     span, is_wanted = wanted.keys, {True: wanted.puts, False: wanted.deletes}
     expected = []

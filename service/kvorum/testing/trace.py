@@ -1,4 +1,4 @@
-"""What happened in a simulation: lines for people, and counts."""
+"""The event trace and fault counters of a simulation."""
 
 import logging
 from collections import Counter
@@ -15,9 +15,9 @@ WriteLine = Callable[[str], None]
 
 
 class Trace:
-    """One line for each event, in the order of time. Free of cost while nobody listens.
+    """A chronological trace with one line per event. It is disabled without ``write``.
 
-    ``faults`` counts what was injected, by kind.
+    ``faults`` counts the injected faults by kind.
     """
 
     def __init__(self, clock: Clock, write: WriteLine | None = None) -> None:
@@ -28,7 +28,7 @@ class Trace:
         self.faults: Counter[str] = Counter()
 
     def tell(self, who: str, what: str, *facts: object) -> None:
-        """Callers on busy paths ask ``is_on`` first, so that they need not make the facts."""
+        """Write a trace line. Hot paths should check ``is_on`` before building the arguments."""
         if self.is_on and self._write is not None:
             now_s = self._clock.monotonic_s() - self._begin_s
             line = f"{now_s:11.6f} {who:<8} {what} {' '.join(map(str, facts))}".rstrip()
@@ -40,7 +40,7 @@ class Trace:
 
     @contextmanager
     def with_logs(self) -> Iterator[None]:
-        """Let what the nodes log be a part of the story; without a listener, nobody hears it."""
+        """Redirect the nodes' logs to the trace, or suppress them if the trace is disabled."""
         logger = logging.getLogger("kvorum")
         handler = _LogsToTrace(self)
         level, propagate = logger.level, logger.propagate

@@ -1,11 +1,11 @@
-"""An event loop whose clock jumps instead of waiting: hours in seconds, the same every time.
+"""A deterministic event loop whose clock jumps forward instead of waiting.
 
-Whenever nothing can run, time moves to the next timer. Nothing here depends on how busy the
-machine is, so timings are exact and a seed replays.
+When nothing is runnable, time advances to the next timer. Nothing depends on the machine's load, so
+timings are exact and a seed can be replayed.
 
-Callbacks that belong to one simulated process pass its :class:`Gate`: it can be shut, as
-SIGSTOP does, or destroyed, as kill -9 does, between any two of them. Whatever a task or callback
-starts belongs to the same process, because contexts are inherited.
+The callbacks of a simulated process pass through its :class:`Gate`. Between any two callbacks, the
+gate can be shut, like SIGSTOP, or destroyed, like SIGKILL. Tasks and callbacks inherit the context
+of their creator, so they belong to the same process.
 """
 
 import asyncio
@@ -21,7 +21,7 @@ Ts = TypeVarTuple("Ts")
 
 
 class _Call(asyncio.TimerHandle):
-    """A callback that is due some time, or now."""
+    """A scheduled callback."""
 
     __slots__ = ("args", "callback", "context", "gone", "when_s")
 
@@ -32,7 +32,7 @@ class _Call(asyncio.TimerHandle):
         args: tuple[*Ts],
         context: Context,
     ) -> None:
-        # Not the superclass's: that one registers with the loop it was made for.
+        # Skip the superclass's constructor, which ties the handle to a loop.
         self.when_s = when_s
         self.callback: Callable[..., object] = callback
         self.args: tuple[object, ...] = args
@@ -61,9 +61,9 @@ def _nothing() -> None:
 
 
 class Gate:
-    """Where the callbacks of one process pass, or wait, or end.
+    """A switch that runs, pauses or kills the callbacks of one simulated process.
 
-    ``after`` is called whenever one of them has run.
+    ``after`` is called after each of those callbacks.
     """
 
     def __init__(self, loop: "VirtualTimeLoop", name: str) -> None:
@@ -71,14 +71,14 @@ class Gate:
         self.is_open = True
         self.after: Callable[[], None] = _nothing
         self.context = copy_context()
-        """Run what the process does first in here; all that follows from it belongs to it."""
+        """The context in which to start the process. Everything that it spawns inherits it."""
         self.context.run(_gate.set, self)
         self._loop = loop
         self._held: list[_Call] = []
         self._is_destroyed = False
 
     def call_soon(self, callback: Callable[[Unpack[Ts]], object], *args: *Ts) -> None:
-        """Something reaches the process from outside."""
+        """Schedule a callback inside the process."""
         self._loop.call_soon(callback, *args, context=self.context)
 
     def call_later(
@@ -87,14 +87,14 @@ class Gate:
         self._loop.call_later(delay_s, callback, *args, context=self.context)
 
     def hold(self, call: _Call) -> None:
-        """It is due while the gate is shut."""
+        """Defer a callback that became due while the gate is shut."""
         self._held.append(call)
 
     def shut(self) -> None:
         self.is_open = False
 
     def open(self) -> None:
-        """All that has become due meanwhile runs now, in order."""
+        """Resume the process, running the deferred callbacks first and in order."""
         if self._is_destroyed:
             return
         self.is_open = True
@@ -102,11 +102,11 @@ class Gate:
         self._loop.put_first(held)
 
     def destroy(self) -> None:
-        """Nothing of the process runs any more, not even what cleans up."""
+        """Kill the process. None of its callbacks run again, including cleanup code."""
         self.is_open, self._is_destroyed = False, True
 
     def bury(self) -> None:
-        """The simulation is over: let the process's tasks be cancelled like all others."""
+        """Reopen the gate at the end of the simulation, so that its tasks can be cancelled."""
         self._is_destroyed, self.after = False, _nothing
         self.open()
 
@@ -115,12 +115,12 @@ _gate: ContextVar[Gate | None] = ContextVar("gate", default=None)
 
 
 def present_gate() -> Gate | None:
-    """Of the process that is running now."""
+    """Return the gate of the currently running process, if any."""
     return _gate.get()
 
 
 class VirtualTimeLoop(asyncio.BaseEventLoop):
-    """Timers, callbacks, tasks and futures; no sockets, no signals, no threads."""
+    """An event loop in virtual time. It has no sockets, signals or threads."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -143,7 +143,7 @@ class VirtualTimeLoop(asyncio.BaseEventLoop):
         return call
 
     call_soon_threadsafe = call_soon
-    """There are no threads; asyncio wakes the loop by it when a signal arrives."""
+    """There are no threads, but asyncio calls this to wake the loop on a signal."""
 
     def call_later(
         self,
@@ -162,14 +162,14 @@ class VirtualTimeLoop(asyncio.BaseEventLoop):
         context: Context | None = None,
     ) -> asyncio.TimerHandle:
         call = _Call(when, callback, args, copy_context() if context is None else context)
-        self._timer_count += 1  # equal times keep their order
+        self._timer_count += 1  # Keeps timers with equal times in order.
         heapq.heappush(self._timers, (when, self._timer_count, call))
         return call
 
     def run_in_executor(
         self, _executor: Executor | None, func: Callable[[Unpack[Ts]], T], *args: *Ts
     ) -> "asyncio.Future[T]":
-        """No time passes while a thread would work, however busy the machine is."""
+        """Run ``func`` as a task instead of in a thread, so that it takes no virtual time."""
 
         async def work() -> T:
             return func(*args)
@@ -177,11 +177,11 @@ class VirtualTimeLoop(asyncio.BaseEventLoop):
         return self.create_task(work())
 
     def put_first(self, calls: Sequence[_Call]) -> None:
-        """These were due before everything else that is."""
+        """Queue callbacks ahead of all others that are ready."""
         self._due.extendleft(reversed(calls))
 
     def _run_once(self) -> None:
-        """What the superclass calls again and again: everything that is due now."""
+        """Run all callbacks that are due, first advancing the clock if there are none."""
         due, timers = self._due, self._timers
         if not due:
             self._advance()
@@ -207,7 +207,7 @@ class VirtualTimeLoop(asyncio.BaseEventLoop):
         if timers:
             self._now_s = max(self._now_s, timers[0][0])
         elif not self._stopping:  # type: ignore[attr-defined]  # the superclass's own flag
-            raise RuntimeError("everyone waits and no timer is set: this would hang for ever")
+            raise RuntimeError("deadlock: all tasks are waiting and no timer is set")
 
     def _run(self, call: _Call) -> None:
         try:
@@ -220,4 +220,4 @@ class VirtualTimeLoop(asyncio.BaseEventLoop):
             )
 
     def _process_events(self, event_list: object) -> None:
-        """There are none: nothing comes from outside."""
+        """Do nothing, because there are no I/O events."""

@@ -1,4 +1,4 @@
-"""What a user got at which time, and when they were to get nothing."""
+"""Records of a user's requests and revocations, and the check that revocations take effect."""
 
 from collections.abc import Sequence
 from math import inf
@@ -11,14 +11,14 @@ from kvorum.testing.oracle import Oracle
 
 
 class Ban(Struct):
-    """From the moment when it was acknowledged until somebody began to give the right back."""
+    """A period without access, from the acknowledged revocation until the next grant is sent."""
 
     begin_s: float
     end_s: float = inf
 
 
 class Visit(Struct, frozen=True):
-    """A write or linearizable read that a user was told to have succeeded."""
+    """A user's successful write or linearizable read."""
 
     what: str
     start_s: float
@@ -26,7 +26,7 @@ class Visit(Struct, frozen=True):
 
 
 class Visits:
-    """Of one user; ``watched``: revisions of which watches told events, and their keys."""
+    """One user's recorded activity. ``watched`` holds the revision and key of each watch event."""
 
     def __init__(self, user: str) -> None:
         self.user = user
@@ -37,18 +37,18 @@ class Visits:
 
 
 def check_visits(oracle: Oracle, visits: Visits) -> None:
-    """A right that was taken away counts from then on, everywhere. Raises :class:`WrongAnswer`."""
+    """Raise :class:`WrongAnswer` if any node served the user while access was revoked."""
     for visit in visits.successes:
         if ban := _ban_of(visit, visits.bans):
-            raise WrongAnswer(f"{visits.user} was banned in {ban}, and yet got {visit}")
+            raise WrongAnswer(f"{visits.user} was banned during {ban}, but {visit} succeeded")
     for revision, key in visits.watched:
         if not oracle.users.may(visits.user, Access.READ, key, oracle.made_by[revision]):
             raise WrongAnswer(
-                f"{visits.user} was told of revision {revision}, but could not read {key!r} then"
+                f"{visits.user} received revision {revision}, but could not read {key!r} then"
             )
 
 
 def _ban_of(visit: Visit, bans: Sequence[Ban]) -> Ban | None:
-    """The one that lasted during all of it."""
+    """Return the ban that covers the whole request, if any."""
     lasting = (ban for ban in bans if ban.begin_s <= visit.start_s and visit.end_s <= ban.end_s)
     return next(lasting, None)

@@ -38,7 +38,7 @@ def test_a_write_that_is_not_there() -> None:
     witness = _witness()
     witness.applied(1, _entry(2, Write(1, 1, 1)), may_split=True)
     witness.acknowledged(1, 1)
-    with pytest.raises(Violation, match="key 1: version 2 was acknowledged, 1 left"):
+    with pytest.raises(Violation, match="key 1: version 2 was acknowledged, found 1"):
         witness.acknowledged(1, 2)
 
 
@@ -52,12 +52,12 @@ def test_a_write_that_a_merge_forgets() -> None:
 
 
 def test_a_merge_with_a_range_that_still_serves() -> None:
-    with pytest.raises(Violation, match="while it served"):
+    with pytest.raises(Violation, match="without being sealed"):
         _witness().applied(1, _entry(2, Absorb(2, Span(10, 20), {}, 1)), may_split=True)
 
 
 def test_a_group_that_is_made_twice() -> None:
-    with pytest.raises(Violation, match="made twice"):
+    with pytest.raises(Violation, match="created twice"):
         _witness().applied(1, _entry(2, Split(5, 2, 1)), may_split=True)
 
 

@@ -1,12 +1,12 @@
-"""Many Raft groups instead of one, simulated: what a larger kvorum would be and cost.
+"""A multi-Raft simulation that estimates the cost of sharding kvorum.
 
-Each range of keys has a group of its own, which runs the consensus core of :mod:`kvorum.raft`; a
-directory group knows which group holds which range. docs/internals/scaling.md describes the design.
+Each key range has its own group, which runs the consensus core of :mod:`kvorum.raft`. A directory
+group maps ranges to groups. docs/internals/scaling.md describes the design. The modules are::
 
-    ranges, directory, machines     what groups replicate: keys with their borders, and the map
-    replica, host, network          a group's member, a node with many of them, their messages
-    placement, keeper               what ought to change, and how it is carried out
-    clients, witness                who writes, and what must hold at every step
-    world                           all of it, in turns of 10 ms
-    measure, trial                  a story with figures; stories with faults by chance
+    ranges, directory, machines     the replicated state: key ranges and the range map
+    replica, host, network          a group member, a node with many members, their messages
+    placement, keeper               placement decisions, and the controller that applies them
+    clients, witness                the write load and the invariant checks
+    world                           the whole simulation, in steps of 10 ms
+    measure, trial                  the measured scenario; trials with random faults
 """

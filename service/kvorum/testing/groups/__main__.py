@@ -1,16 +1,15 @@
-"""``python -m kvorum.testing.groups``: what many Raft groups cost, and whether they hold.
+"""Measure the cost of running many Raft groups, and check their invariants.
 
-Simulates ranges of keys on many nodes, each range replicated by a Raft group of its own that
-runs kvorum's consensus core, in virtual time. Prints a table:
+Simulates key ranges on many nodes in virtual time. Each range is replicated by its own Raft group,
+which runs kvorum's consensus core. Prints a table with these scenarios:
 
-  idle            messages that the groups exchange when nobody writes, in three ways of
-                  sending heartbeats, and the memory that consensus takes
-  writes to …     a hot spot: ranges are split until none has too much, and merged afterwards
-  a node is lost  new leaders, new replicas, and balance again, while clients write
-  a node joins    until it has its share of replicas and leaders
+    idle            message rates under three heartbeat strategies, and memory per replica
+    hot spot        overloaded ranges are split, then merged after their keys are deleted
+    a node is lost  time to elect leaders, replace replicas and rebalance under load
+    a node joins    time until it has its share of replicas and leaders
 
-At every step each key must belong to exactly one range, no acknowledged write may be missing, and
-no group may have two leaders in a term. The same seed gives the same table.
+At every step, each key must belong to exactly one range, no acknowledged write may be lost, and no
+group may have two leaders in a term. The same seed gives the same table.
 """
 
 import argparse
@@ -25,11 +24,11 @@ from kvorum.testing.groups.world import REPLICAS, WorldOptions
 
 EXAMPLES = """
 examples:
-  python -m kvorum.testing.groups                            a small store, in seconds
+  python -m kvorum.testing.groups                            a small cluster; takes seconds
   python -m kvorum.testing.groups --groups 300 --nodes 20    takes about a minute
-  python -m kvorum.testing.groups --trials 100               small stores with faults by chance
+  python -m kvorum.testing.groups --trials 100               small clusters with random faults
 
-exit codes: 0 all held, 1 a property was violated (the seed is named), 2 wrong usage
+exit codes: 0 success, 1 an invariant was violated (the seed is printed), 2 usage error
 """
 
 
@@ -76,7 +75,7 @@ def _table(rows: list[Row]) -> None:
 
 
 def _progress(what: str) -> None:
-    """On a terminal: what is being simulated now."""
+    """Show the current scenario if stderr is a terminal."""
     if sys.stderr.isatty():
         sys.stderr.write(f"\r\033[K{what} …\r")
         sys.stderr.flush()
@@ -99,18 +98,20 @@ def _parse(arguments: Sequence[str] | None) -> argparse.Namespace:
         def checked(text: str) -> int:
             value = int(text)
             if value < least:
-                raise argparse.ArgumentTypeError(f"{value} is too few: at least {least}")
+                raise argparse.ArgumentTypeError(f"must be at least {least}, got {value}")
             return value
 
-        parser.add_argument(name, type=checked, default=default, help=f"{what} ({default})")
+        parser.add_argument(
+            name, type=checked, default=default, help=f"{what} (default: {default})"
+        )
 
-    number("--groups", 30, 1, "ranges in the beginning, each with a Raft group")
-    number("--nodes", 6, REPLICAS + 1, "nodes that share them")
-    number("--seed", 1, 0, "decides everything that is left to chance")
-    number("--range-mib", 64, 1, "a larger range is split; they begin half full")
-    number("--line-mib", 64, 1, "a node sends so much per second to new replicas")
-    number("--patience-s", 5, 1, "a node that is silent for longer is replaced")
-    number("--trials", 0, 0, "play so many small stores with faults by chance instead")
+    number("--groups", 30, 1, "initial number of ranges, each with a Raft group")
+    number("--nodes", 6, REPLICAS + 1, "number of nodes")
+    number("--seed", 1, 0, "random seed")
+    number("--range-mib", 64, 1, "size at which a range is split; ranges start half full")
+    number("--line-mib", 64, 1, "snapshot bandwidth of each node, in MiB/s")
+    number("--patience-s", 5, 1, "seconds of silence after which a node is replaced")
+    number("--trials", 0, 0, "run this many trials with random faults instead of measuring")
     return parser.parse_args(arguments)
 
 

@@ -1,4 +1,4 @@
-"""Clients that write without end: each write is repeated until somebody says that it is safe."""
+"""Simulated clients that retry each write until it is acknowledged."""
 
 from bisect import bisect_right
 from random import Random
@@ -15,19 +15,19 @@ from kvorum.testing.groups.replica import Replica
 from kvorum.testing.groups.witness import Witness
 
 RETRY_TURNS: Final = 500 // TURN_MS
-"""Without any answer a client asks again."""
+"""A client retries after this many turns without a response."""
 LOOKS_TURNS: Final = 3
-"""Between two tries if somebody said no."""
+"""The retry delay after a rejection, in turns."""
 
 
 class Load(Struct, frozen=True):
-    """Writes to keys in ``span``; each put makes its key ``size_kib`` large."""
+    """A write load on the keys in ``span``. Each put stores a value of ``size_kib``."""
 
     writes_per_s: float
     span: Span
     size_kib: int = 64
     deletes: float = 0.0
-    """Share of the writes that delete."""
+    """The fraction of writes that are deletes."""
 
 
 class _Open(Struct):
@@ -44,7 +44,7 @@ class Crowd:
         self.load: Load | None = None
         self.acknowledged = 0
         self.longest_turns = 0
-        """That a write took."""
+        """The highest write latency so far, in turns."""
         self._hosts = hosts
         self._keeper = keeper
         self._witness = witness
@@ -53,12 +53,12 @@ class Crowd:
         self._versions: dict[Key, int] = {}
         self._owed = 0.0
         self._now = 0
-        self._places: list[tuple[Key, Group, Place]] = []  # as they were when last looked up
+        self._places: list[tuple[Key, Group, Place]] = []  # Cached from the directory.
         self._leaders: dict[Group, str] = {}
 
     @property
     def open(self) -> int:
-        """Writes without an answer so far."""
+        """The number of unacknowledged writes."""
         return len(self._open)
 
     def turn(self, now: int) -> None:
@@ -74,7 +74,7 @@ class Crowd:
     def _begin(self, load: Load, now: int) -> None:
         key = self._random.randrange(load.span.start, load.span.end)
         if key in self._open:
-            return  # one write of a key at a time
+            return  # At most one write per key is in flight.
         version = self._versions[key] = self._versions.get(key, 0) + 1
         size_kib = 0 if self._random.random() < load.deletes else load.size_kib
         self._open[key] = _Open(Write(key, version, size_kib), now, now)
@@ -90,7 +90,7 @@ class Crowd:
         _, group, place = self._places[at]
 
         def answer(outcome: Outcome | None) -> None:
-            self._on_answer(one, now, outcome)
+            self._on_response(one, now, outcome)
 
         def ask(replica: Replica) -> None:
             hint = replica.leader_address
@@ -103,7 +103,7 @@ class Crowd:
             self._leaders.pop(group, None)
             one.due = now + LOOKS_TURNS
 
-    def _on_answer(self, one: _Open, tried: int, outcome: Outcome | None) -> None:
+    def _on_response(self, one: _Open, tried: int, outcome: Outcome | None) -> None:
         key, version = one.write.key, one.write.version
         if outcome is not Outcome.DONE:
             one.due = min(one.due, tried + LOOKS_TURNS)

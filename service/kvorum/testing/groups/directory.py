@@ -1,8 +1,8 @@
-"""Which group holds which range, on which nodes it belongs, and what is being changed there.
+"""The directory, which maps ranges to groups and nodes and tracks pending splits and merges.
 
-The directory's state machine is replicated by a group of its own. The groups are the truth: they
-change their borders in their own logs, and the directory hears of it afterwards. Whoever asks it
-too early is sent to a group that has given the key away, and asks again.
+The directory is replicated by its own Raft group. The range groups are authoritative: they change
+their boundaries in their own logs, and the directory is updated afterwards. A client that reads a
+stale mapping is rejected by the former owner of the key, and retries.
 """
 
 from typing import assert_never
@@ -14,28 +14,28 @@ from msgspec.structs import replace
 from kvorum.testing.groups.ranges import Group, Key, Outcome, Span
 
 DIRECTORY: Group = 0
-"""The group that holds it."""
+"""The ID of the group that replicates the directory."""
 
 
 class Splitting(Struct, frozen=True, tag="splitting"):
-    """Until the group says that it has done so."""
+    """A pending split at key ``at``, which creates ``group``."""
 
     at: Key
     group: Group
 
 
 class Merging(Struct, frozen=True, tag="merging"):
-    """``right`` is to go over into this range."""
+    """A pending merge of the group ``right`` into this range."""
 
     right: Group
 
 
 class Ending(Struct, frozen=True, tag="ending"):
-    """This range goes over into its left neighbour."""
+    """A pending merge of this range into its left neighbour."""
 
 
 class Place(Struct, frozen=True):
-    """One range."""
+    """The directory's record of one range."""
 
     span: Span
     generation: int
@@ -44,7 +44,7 @@ class Place(Struct, frozen=True):
 
 
 class Assign(Struct, frozen=True, tag="assign"):
-    """Where the replicas of a group belong."""
+    """A command that sets the nodes on which a group's replicas belong."""
 
     group: Group
     nodes: tuple[str, ...]
@@ -62,7 +62,7 @@ class OrderMerge(Struct, frozen=True, tag="order-merge"):
 
 
 class Changed(Struct, frozen=True, tag="changed"):
-    """The group has carried out its order, and is at this generation now."""
+    """A command that records a completed split or merge and the group's new generation."""
 
     group: Group
     generation: int
@@ -74,11 +74,11 @@ DirectoryCommand = Assign | OrderSplit | OrderMerge | Changed
 class Directory(Struct):
     places: dict[Group, Place]
     next_group: Group
-    """The ids from here on were never used."""
+    """The lowest group ID that has never been used."""
 
     @property
     def known(self) -> set[Group]:
-        """Groups that exist or are being made; others below ``next_group`` are gone for good."""
+        """The groups that exist or are being created. Other IDs below ``next_group`` are gone."""
         made = (p.order.group for p in self.places.values() if isinstance(p.order, Splitting))
         return {*self.places, *made, DIRECTORY}
 
@@ -96,7 +96,7 @@ class Directory(Struct):
                 assert_never(command)
 
     def _change(self, group: Group, **changes: object) -> Outcome:
-        """Only what is at rest is changed."""
+        """Update a range's record, unless it is unknown or has a pending split or merge."""
         place = self.places.get(group)
         if place is None or place.order is not None:
             return Outcome.REFUSED

@@ -1,4 +1,4 @@
-"""A node with its replicas: it gives them time and messages, makes new ones and buries old ones."""
+"""A simulated node that hosts many replicas: it ticks them, routes messages and manages them."""
 
 import sys
 from collections import defaultdict
@@ -26,9 +26,9 @@ from kvorum.testing.groups.witness import Witness
 TICK_TURNS: Final = HEARTBEAT_MS // TURN_MS
 SILENCE_TURNS: Final = ELECTION_TICKS[0] * TICK_TURNS
 REST_TICKS: Final = 10
-"""Without anything new a group rests after a second."""
+"""A group quiesces after this many idle ticks (one second)."""
 CAMPAIGN_TURNS: Final = TICK_TURNS + 3
-"""After a split: the other replicas have made theirs by then."""
+"""The delay of the first election after a split, which lets the other replicas be created."""
 
 
 class HostOptions(Struct, frozen=True):
@@ -48,7 +48,7 @@ class Host:
         random: Random,
     ) -> None:
         self.name = name
-        self._everybody = everybody  # grows as nodes join
+        self._all_nodes = everybody  # Shared; grows as nodes join.
         self.options = options
         self.is_lost = False
         self.is_paused = False
@@ -57,11 +57,11 @@ class Host:
         self._witness = witness
         self._random = random
         self._phase = random.randrange(TICK_TURNS)
-        self._busy: dict[Group, None] = {}  # in the order in which they became so
-        self._buried: dict[Group, int] = {}  # the birth of the last member here
+        self._busy: dict[Group, None] = {}  # An ordered set of groups with work to do.
+        self._tombstones: dict[Group, int] = {}  # The index that added the last removed member.
         self._heard: dict[str, int] = {}
         self._out: defaultdict[str, list[Parcel]] = defaultdict(list)
-        self._campaigns: dict[Group, int] = {}  # when a new group's first leader is to stand
+        self._campaigns: dict[Group, int] = {}  # The turn of a new group's first election.
         self._line_free_turn = 0
         self._sending: dict[tuple[Group, NodeId], int] = {}
 
@@ -71,12 +71,12 @@ class Host:
 
     @property
     def others(self) -> list[str]:
-        return [name for name in self._everybody if name != self.name]
+        return [name for name in self._all_nodes if name != self.name]
 
-    # --- replicas ----------------------------------------------------------------------
+    # --- Replicas ---
 
     def found(self, group: Group, founding: Founding) -> Replica:
-        """The beginning of a group, as on its other nodes."""
+        """Create an initial replica of a new group."""
         return self._make(group, NodeId(self.name), founding)
 
     def _make(self, group: Group, node: NodeId, founding: Founding | None) -> Replica:
@@ -86,17 +86,17 @@ class Host:
         return replica
 
     def bury(self, group: Group) -> None:
-        """This member is none any more, and never will be again."""
+        """Delete this node's replica of a group, and never recreate it under the same member ID."""
         replica = self.replicas.pop(group)
-        self._buried[group] = added_at_index(replica.node)
+        self._tombstones[group] = added_at_index(replica.node)
 
     def dissolve(self, group: Group) -> None:
-        """The group exists no more."""
+        """Delete the replica of a group that no longer exists, and never recreate it."""
         del self.replicas[group]
-        self._buried[group] = sys.maxsize
+        self._tombstones[group] = sys.maxsize
 
     def drop_removed(self, group: Group, decided: Membership, index: Index) -> None:
-        """The replica here goes if the group has decided on members without it."""
+        """Delete the local replica if the membership committed at ``index`` has removed it."""
         replica = self.replicas.get(group)
         if replica is None or replica.node in decided.members:
             return
@@ -104,7 +104,7 @@ class Host:
             self.bury(group)
 
     def ask(self, group: Group, ask: Callable[[Replica], None]) -> bool:
-        """Let somebody propose something to a replica; false if there is none here."""
+        """Call ``ask`` with the group's replica. Return False if there is no running replica."""
         replica = self.replicas.get(group)
         if not self.runs or replica is None:
             return False
@@ -112,7 +112,7 @@ class Host:
         self._busy[group] = None
         return True
 
-    # --- one turn ------------------------------------------------------------------------
+    # --- Simulation step ---
 
     def turn(self, now: int, frames: list[Frame]) -> None:
         for frame in frames:
@@ -150,7 +150,10 @@ class Host:
         self._busy[group] = None
 
     def _addressee(self, group: Group, here: Replica | None, message: Message) -> Replica | None:
-        """The replica that is meant; a later member has to wait until the one here is buried."""
+        """Return the replica that a message is for, creating it if necessary.
+
+        Return None for a removed member, or for a newer member while an older one is still here.
+        """
         birth = added_at_index(message.to)
         if here is not None and here.node != message.to:
             if birth > added_at_index(here.node) or not _was_never_added(here, message):
@@ -158,7 +161,7 @@ class Host:
             del self.replicas[group]
         elif here is not None:
             return here
-        is_gone = birth <= self._buried.get(group, -1)
+        is_gone = birth <= self._tombstones.get(group, -1)
         return None if is_gone else self._make(group, message.to, None)
 
     def _tick(self, now: int) -> None:
@@ -178,7 +181,7 @@ class Host:
             other for other in self.others if now - self._heard.get(other, 0) > SILENCE_TURNS
         )
 
-    # --- a replica's work ------------------------------------------------------------------
+    # --- Replica processing ---
 
     def _work(self, replica: Replica, now: int) -> None:
         for message in replica.work():
@@ -188,14 +191,16 @@ class Host:
                 self._out[address_of(message.to)].append(Parcel(replica.group, self.name, message))
         births, replica.births = replica.births, []
         for born, membership in births:
-            self._bear(born, membership, now, leads=replica.leads)
+            self._create_split_replica(born, membership, now, leads=replica.leads)
         if replica.has_work:
             self._busy[replica.group] = None
 
-    def _bear(self, born: Born, parents: Membership, now: int, *, leads: bool) -> None:
-        """The right half of a split, unless its other members have brought it here already."""
+    def _create_split_replica(
+        self, born: Born, parents: Membership, now: int, *, leads: bool
+    ) -> None:
+        """Create the right half of a split, unless its other members already created it here."""
         here = self.replicas.get(born.group)
-        if born.group in self._buried or (here is not None and not here.is_pristine):
+        if born.group in self._tombstones or (here is not None and not here.is_pristine):
             return
         nodes = tuple(address_of(voter) for voter in parents.voters)
 
@@ -207,7 +212,7 @@ class Host:
             self._campaigns[born.group] = now + CAMPAIGN_TURNS
 
     def _campaign(self, group: Group) -> None:
-        """The leader of the left half leads the right one, too, without an election timeout."""
+        """Start an election at once, so that the left half's leader also leads the right half."""
         replica = self.replicas.get(group)
         if replica is None or replica.core.state.leader is not None:
             return
@@ -215,7 +220,7 @@ class Host:
         replica.core.step(TimeoutNow(to=node, sender=node, term=term))
         self._busy[group] = None
 
-    # --- resting -----------------------------------------------------------------------------
+    # --- Quiescing ---
 
     def _let_rest(self, replica: Replica) -> None:
         replica.is_resting = True
@@ -224,10 +229,10 @@ class Host:
         for peer in state.progress:
             self._out[address_of(peer)].append(Parcel(replica.group, self.name, rest))
 
-    # --- sending -------------------------------------------------------------------------------
+    # --- Sending ---
 
     def _send_snapshot(self, replica: Replica, message: InstallSnapshot, now: int) -> None:
-        """One after the other; consensus asks again for what is not sent here."""
+        """Queue a snapshot behind this node's other snapshots. Raft retries any that is skipped."""
         way, to = (replica.group, message.to), address_of(message.to)
         if self._sending.get(way, 0) > now or to in self._silent(now) or replica.machine is None:
             return
@@ -249,16 +254,17 @@ class Host:
 
 
 def _was_never_added(here: Replica, message: Message) -> bool:
-    """A later leader knows an earlier member at this address: the entry that added ours is lost.
+    """Return whether the entry that added the local replica was lost.
 
-    So it has never voted. Had that entry been decided, the later leader would have it.
+    This is the case if a leader of a later term addresses an earlier member on this node: had the
+    entry been committed, that leader would have it. The replica has therefore never voted.
     """
     is_leaders = isinstance(message, AppendEntries | InstallSnapshot)
     return is_leaders and message.term > here.core.state.term
 
 
 def _may_rest(replica: Replica) -> bool:
-    """The leader of a group in which everybody has and knows everything."""
+    """Return whether the replica leads an idle group whose members are all up to date."""
     state = replica.core.state
     log = state.log
     if (
@@ -276,8 +282,8 @@ def _may_rest(replica: Replica) -> bool:
 
 
 def _rest(replica: Replica, sender: str, rest: Rest) -> None:
-    """A follower that lacks anything stays awake, and wakes its leader by campaigning."""
+    """Quiesce a follower if it is up to date. Otherwise it campaigns, which wakes the leader."""
     state = replica.core.state
-    is_level = state.log.commit == state.log.last_index == rest.commit
-    if state.term == rest.term and replica.leader_address == sender and is_level:
+    is_caught_up = state.log.commit == state.log.last_index == rest.commit
+    if state.term == rest.term and replica.leader_address == sender and is_caught_up:
         replica.is_resting = True

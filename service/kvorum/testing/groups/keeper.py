@@ -1,8 +1,8 @@
-"""The directory's leader at work: it hears of all groups, decides, and carries orders out.
+"""The placement controller, which runs at the directory's leader.
 
-Whatever it asks for may be lost, late or repeated: it looks again every 200 ms, and asks for what
-is still missing. Its orders and the leaders' reports go without the simulated network: one message
-for each node and look.
+Every 200 ms it collects reports from the group leaders and proposes the changes that are still
+missing, so proposals may be lost, delayed or duplicated. Reports and commands bypass the simulated
+network. They would cost one message per node and round.
 """
 
 from collections import Counter
@@ -54,7 +54,7 @@ RATE_TURNS: Final = 2000 // TURN_MS
 
 
 class _Rate(Struct):
-    """Writes between the same borders, counted by the same leader."""
+    """A write rate, valid for one leader and one generation of a range."""
 
     counter: tuple[str, int]
     since: int
@@ -64,18 +64,18 @@ class _Rate(Struct):
 
 class Keeper:
     def __init__(self, hosts: Mapping[str, Host], limits: Limits, *, patience_turns: int) -> None:
-        """A node that is silent for longer than ``patience_turns`` is taken for lost."""
+        """Treat a node as lost once it has been silent for more than ``patience_turns``."""
         self.limits = limits
         self.live: list[str] = []
         self.seen: dict[Group, Seen] = {}
         self._hosts = hosts
-        self._patience_turns = patience_turns
+        self._timeout_turns = patience_turns
         self._heard: dict[str, int] = {}
         self._rates: dict[Group, _Rate] = {}
 
     @property
     def directory(self) -> Directory | None:
-        """As its leader knows it; None while nobody is sure to."""
+        """The directory's state at its leader, or None if there is no up-to-date leader."""
         replica = self._directory_leader
         if replica is None or not isinstance(replica.machine, DirectoryMachine):
             return None
@@ -97,7 +97,7 @@ class Keeper:
 
     @property
     def directory_change(self) -> Change | None:
-        """What is left to be done for the directory's own replicas."""
+        """The next membership change that the directory's own group needs, if any."""
         leader = self._directory_leader
         if leader is None:
             return None
@@ -105,12 +105,12 @@ class Keeper:
         return next_step(membership, directory_nodes(membership, self.live), address, self.live)
 
     def look(self, now: int, running: Sequence[Host]) -> None:
-        """Hear those that run, and ask for what is missing."""
+        """Collect reports from the running nodes, and propose the changes that are needed."""
         self._heard |= {host.name: now for host in running}
-        self.live = [n for n, turn in self._heard.items() if now - turn <= self._patience_turns]
+        self.live = [n for n, turn in self._heard.items() if now - turn <= self._timeout_turns]
         leaders = _leaders(running)
         self.seen = {
-            group: self._see(group, replica, now)
+            group: self._report(group, replica, now)
             for group, replica in leaders.items()
             if isinstance(replica.machine, RangeMachine)
         }
@@ -132,10 +132,10 @@ class Keeper:
         for group, target in hand_overs(self.seen, [host.name for host in running]):
             self._transfer(leaders[group], target)
 
-    # --- reports -------------------------------------------------------------------------
+    # --- Reports ---
 
-    def _see(self, group: Group, replica: Replica, now: int) -> Seen:
-        assert isinstance(replica.machine, RangeMachine), "the others are not looked at"
+    def _report(self, group: Group, replica: Replica, now: int) -> Seen:
+        assert isinstance(replica.machine, RangeMachine), "only range groups report"
         leader, state = address_of(replica.node), replica.machine.state
         per_s = self._writes_per_s(group, (leader, state.generation), replica.applied_count, now)
         return Seen(
@@ -151,7 +151,7 @@ class Keeper:
     def _writes_per_s(
         self, group: Group, counter: tuple[str, int], count: int, now: int
     ) -> float | None:
-        """Over the last two seconds or more; None: not known yet."""
+        """Return a group's write rate over at least two seconds, or None if not yet known."""
         rate = self._rates.get(group)
         if rate is None or rate.counter != counter:
             rate = self._rates[group] = _Rate(counter, now, count)
@@ -161,7 +161,10 @@ class Keeper:
         return rate.per_s
 
     def _middle(self, replica: Replica, state: Range, writes_per_s: float) -> Key | None:
-        """The key that halves what is too much; None if nothing is, or one key is all of it."""
+        """Return the key that halves an overloaded range by write load or by size.
+
+        Return None if the range is within its limits or cannot be split.
+        """
         if writes_per_s > self.limits.writes_per_s:
             writes = map(decode_command.decode, replica.recent)
             keys = Counter(each.key for each in writes if isinstance(each, Write))
@@ -172,12 +175,12 @@ class Keeper:
             return None
         return found if found is not None and state.span.start < found < state.span.end else None
 
-    # --- orders --------------------------------------------------------------------------
+    # --- Commands ---
 
     def _carry_out(
         self, group: Group, place: Place, leaders: Mapping[Group, Replica]
     ) -> Iterator[DirectoryCommand]:
-        """Ask a group for its next step; once it has done what was ordered, the directory hears."""
+        """Propose a group's next step, or yield the directory update for a completed one."""
         seen, replica = self.seen[group], leaders[group]
         if seen.generation > place.generation:
             yield Changed(group, seen.generation)
@@ -197,7 +200,7 @@ class Keeper:
     def _merge(
         self, left: Replica, place: Place, group: Group, leaders: Mapping[Group, Replica]
     ) -> None:
-        """The right range is sealed, which ends its changes; then its keys go into the left log."""
+        """Seal the right range to stop its writes, then propose its keys to the left range."""
         right = leaders.get(group)
         if right is None or not isinstance(right.machine, RangeMachine):
             return
@@ -212,7 +215,7 @@ class Keeper:
 
     def _ask(self, replica: Replica, data: bytes, kind: EntryKind = EntryKind.COMMANDS) -> None:
         def ask(asked: Replica) -> None:
-            asked.propose(data, _see_later, kind)
+            asked.propose(data, _ignore_outcome, kind)
 
         self._hosts[address_of(replica.node)].ask(replica.group, ask)
 
@@ -223,12 +226,12 @@ class Keeper:
 
         self._hosts[address_of(replica.node)].ask(replica.group, ask)
 
-    # --- what is left over -----------------------------------------------------------------
+    # --- Garbage collection ---
 
     def _drop(
         self, directory: Directory, leaders: Mapping[Group, Replica], running: Sequence[Host]
     ) -> None:
-        """Replicas that missed the end of their membership, or of their group."""
+        """Delete replicas that missed their own removal or the removal of their group."""
         known = directory.known
         for host in running:
             for group in list(host.replicas):
@@ -241,7 +244,7 @@ class Keeper:
 
 
 def middle(weights: Mapping[Key, int]) -> Key | None:
-    """The first key with half of the weight before it; None if there is none."""
+    """Return the first key that has at least half of the total weight before it, or None."""
     half, before = sum(weights.values()) / 2, 0
     for key in sorted(weights):
         if before >= half:
@@ -251,7 +254,7 @@ def middle(weights: Mapping[Key, int]) -> Key | None:
 
 
 def _leaders(running: Sequence[Host]) -> dict[Group, Replica]:
-    """Of the latest term, if two believe that they lead."""
+    """Return each group's leader. If two replicas claim to lead, the higher term wins."""
     found: dict[Group, Replica] = {}
     for host in running:
         for group, replica in host.replicas.items():
@@ -261,5 +264,5 @@ def _leaders(running: Sequence[Host]) -> dict[Group, Replica]:
     return found
 
 
-def _see_later(_outcome: Outcome | None) -> None:
-    """The next look shows what became of it."""
+def _ignore_outcome(_outcome: Outcome | None) -> None:
+    """Ignore the outcome, because the next round observes the result."""

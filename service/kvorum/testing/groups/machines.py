@@ -1,4 +1,4 @@
-"""What a replica needs of its state machine, whether it holds a range or the directory."""
+"""A common interface for the state machines of ranges and of the directory."""
 
 from typing import Protocol
 
@@ -10,7 +10,7 @@ from kvorum.testing.groups.ranges import Group, Outcome, Range, Split, decode_co
 
 
 class Born(Struct, frozen=True):
-    """A split made this group, here and on every other replica."""
+    """A new group that a split created on every replica of the parent group."""
 
     group: Group
     state: Range
@@ -23,14 +23,14 @@ class Applied(Struct, frozen=True):
 
 class Machine(Protocol):
     def apply(self, data: bytes, *, may_split: bool) -> Applied:
-        """One entry; ``may_split`` is the same on all replicas."""
+        """Apply one entry. ``may_split`` must be the same on all replicas."""
         ...
 
     def dump(self) -> bytes: ...
 
     @property
     def size_kib(self) -> int:
-        """Of the data that a snapshot stands for."""
+        """The simulated size of a snapshot."""
         ...
 
 
@@ -60,7 +60,7 @@ class DirectoryMachine:
         self.state = state
 
     def apply(self, data: bytes, *, may_split: bool) -> Applied:
-        del may_split  # the directory is one group
+        del may_split  # The directory is never split.
         return Applied(self.state.apply(decode_directory_command.decode(data)))
 
     def dump(self) -> bytes:
@@ -68,7 +68,7 @@ class DirectoryMachine:
 
     @property
     def size_kib(self) -> int:
-        return len(self.state.places) // 8  # some 128 bytes each
+        return len(self.state.places) // 8  # About 128 bytes per range.
 
 
 _ranges = msgspec.msgpack.Decoder(Range)
@@ -76,7 +76,7 @@ _directories = msgspec.msgpack.Decoder(Directory)
 
 
 def load(group: Group, data: bytes) -> Machine:
-    """From what ``dump`` gave."""
+    """Restore a group's state machine from the output of ``dump``."""
     if group == DIRECTORY:
         return DirectoryMachine(_directories.decode(data))
     return RangeMachine(_ranges.decode(data))

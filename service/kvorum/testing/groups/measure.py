@@ -1,4 +1,4 @@
-"""One world through rest, load, a loss and growth: what many groups cost, as rows of a table."""
+"""Measurements of one simulated cluster when idle, under load, losing a node and growing."""
 
 from collections.abc import Callable, Iterator
 from typing import Final
@@ -14,11 +14,11 @@ IDLE_S: Final = 5.0
 PATIENCE_S: Final = 600.0
 HOT_KEYS: Final = KEYS_PER_GROUP
 HOT_WRITES_PER_S: Final = 1000.0
-"""Ten times of what a range takes before it is split."""
+"""Ten times the write rate at which a range is split."""
 
 
 class Row(Struct, frozen=True):
-    """``what`` was found, and when: rows of one ``part`` belong together."""
+    """A table row: the metric ``what`` has the value ``found`` in the scenario ``part``."""
 
     part: str
     what: str
@@ -26,24 +26,27 @@ class Row(Struct, frozen=True):
 
 
 def measure(options: WorldOptions, tell: Callable[[str], None]) -> Iterator[Row]:
-    """Raises :class:`~kvorum.testing.groups.witness.Violation` if a property does not hold."""
+    """Run all scenarios and yield their results. ``tell`` receives each scenario's name.
+
+    Raises :class:`~kvorum.testing.groups.witness.Violation` if an invariant is violated.
+    """
     world = World(options)
     tell("elections")
-    world.until(lambda: world.is_balanced, PATIENCE_S, "every range is led, and leaders are spread")
+    world.until(lambda: world.is_balanced, PATIENCE_S, "the cluster is balanced")
     yield from _rest(world, tell)
     yield from _hot_spot(world, tell)
     yield from _deletes(world, tell)
     yield from _loss(world, tell)
     yield from _growth(world, tell)
     world.crowd.load = None
-    world.until(lambda: not world.crowd.open, PATIENCE_S, "every write is answered")
+    world.until(lambda: not world.crowd.open, PATIENCE_S, "every write is acknowledged")
     keys = world.check_all()
     part = "all the time"
     yield Row(part, "writes acknowledged, and lost", f"{world.crowd.acknowledged:,}, 0")
     yield Row(part, "keys compared at the end", f"{keys:,}")
 
 
-# --- rest ------------------------------------------------------------------------------
+# --- Idle groups ---
 
 
 def _rest(world: World, tell: Callable[[str], None]) -> Iterator[Row]:
@@ -60,14 +63,14 @@ def _rest(world: World, tell: Callable[[str], None]) -> Iterator[Row]:
 
 
 def _rates(world: World) -> tuple[float, float]:
-    """Messages and frames per second."""
+    """Run the simulation and return the messages and frames sent per second."""
     before = world.network.counts
     world.run(IDLE_S)
     after = world.network.counts
     return (after.messages - before.messages) / IDLE_S, (after.frames - before.frames) / IDLE_S
 
 
-# --- borders ---------------------------------------------------------------------------
+# --- Splits and merges ---
 
 
 def _hot_spot(world: World, tell: Callable[[str], None]) -> Iterator[Row]:
@@ -75,7 +78,7 @@ def _hot_spot(world: World, tell: Callable[[str], None]) -> Iterator[Row]:
     before = world.witness.splits
     world.crowd.load = Load(HOT_WRITES_PER_S, Span(0, HOT_KEYS), size_kib=64)
     world.run(5.0)
-    took_s = 5.0 + world.until(lambda: world.is_settled, PATIENCE_S, "no range has too much")
+    took_s = 5.0 + world.until(lambda: world.is_settled, PATIENCE_S, "no range is overloaded")
     part = f"{HOT_WRITES_PER_S:,.0f} writes/s to the keys of one range"
     yield Row(part, "splits", f"{world.witness.splits - before}")
     yield Row(part, "until no range has too much", f"{took_s:.1f} s")
@@ -94,7 +97,7 @@ def _deletes(world: World, tell: Callable[[str], None]) -> Iterator[Row]:
     yield Row(part, "until no two neighbours are small", f"{took_s:.1f} s")
 
 
-# --- nodes -----------------------------------------------------------------------------
+# --- Node loss and growth ---
 
 
 def _loss(world: World, tell: Callable[[str], None]) -> Iterator[Row]:
@@ -109,9 +112,11 @@ def _loss(world: World, tell: Callable[[str], None]) -> Iterator[Row]:
     led_s += world.until(lambda: world.is_led, PATIENCE_S, "every range has a leader")
     yield Row("a node is lost", "its replicas", f"{replicas}")
     yield Row("a node is lost", "until every range has a leader", f"{led_s:.1f} s")
-    whole_s = led_s + world.until(lambda: world.is_whole, PATIENCE_S, "all replicas are there")
+    whole_s = led_s + world.until(lambda: world.is_whole, PATIENCE_S, "all replicas are restored")
     yield Row("a node is lost", "until every range has three replicas", f"{whole_s:.1f} s")
-    balanced_s = whole_s + world.until(lambda: world.is_balanced, PATIENCE_S, "all is in place")
+    balanced_s = whole_s + world.until(
+        lambda: world.is_balanced, PATIENCE_S, "the cluster is balanced"
+    )
     yield Row("a node is lost", "until replicas and leaders are balanced", f"{balanced_s:.1f} s")
     yield Row("a node is lost", "longest write", f"{world.crowd.longest_turns / 100:.2f} s")
 

@@ -1,4 +1,4 @@
-"""What consensus itself takes for each replica, measured on groups without work."""
+"""Measurement of the consensus core's memory use per replica."""
 
 import tracemalloc
 
@@ -8,7 +8,7 @@ _GROUPS = 50
 
 
 def replica_bytes() -> int:
-    """What :mod:`kvorum.raft` keeps for one replica of an idle group, leader or not."""
+    """Return the mean memory that :mod:`kvorum.raft` allocates per replica of an idle group."""
     tracemalloc.start()
     try:
         world = World(WorldOptions(groups=_GROUPS, nodes=REPLICAS))

@@ -1,7 +1,7 @@
-"""Frames between nodes: what one node has for another in one turn travels together.
+"""A simulated network that batches a turn's messages between two nodes into one frame.
 
-Counts both the messages and the frames that they travelled in. A node sends its snapshots one
-after the other, as fast as its line allows.
+It counts both messages and frames. A node sends its snapshots one at a time, limited by its
+bandwidth.
 """
 
 from collections import defaultdict
@@ -15,18 +15,18 @@ from kvorum.raft.types import Index, Term
 from kvorum.testing.groups.ranges import Group
 
 TURN_MS: Final = 10
-"""A message takes at least so long, and so does a sync of the disk."""
+"""The length of a simulation step, which is also the minimum network and fsync latency."""
 
 
 class Rest(Struct, frozen=True):
-    """Leader → follower: all is decided and known; no heartbeats until something is new."""
+    """A leader's notice that the group is quiescing: heartbeats stop until there is new work."""
 
     term: Term
     commit: Index
 
 
 class Parcel(Struct, frozen=True):
-    """One message of one group."""
+    """A message, tagged with its group and sending node."""
 
     group: Group
     sender: str
@@ -34,7 +34,7 @@ class Parcel(Struct, frozen=True):
 
 
 class Frame(Struct, frozen=True):
-    """Without parcels it only says that its sender is alive."""
+    """A batch of messages between two nodes. An empty frame is a node heartbeat."""
 
     sender: str
     parcels: tuple[Parcel, ...]
@@ -59,7 +59,7 @@ class Network:
         return Counts(self._messages, self._frames)
 
     def send(self, to: str, frame: Frame, turn: int, *, takes_turns: int = 0) -> None:
-        """It arrives in a later turn, or never."""
+        """Schedule a frame for delivery in a later turn, or drop it at random."""
         self._frames += 1
         self._messages += len(frame.parcels) or 1
         if self._loss and self._random.random() < self._loss:
@@ -68,7 +68,7 @@ class Network:
         self._due[turn + takes_turns + delay].append((to, frame))
 
     def arrived(self, turn: int) -> dict[str, list[Frame]]:
-        """By receiver."""
+        """Remove and return the frames that are due in this turn, grouped by receiver."""
         found: defaultdict[str, list[Frame]] = defaultdict(list)
         for to, frame in self._due.pop(turn, ()):
             found[to].append(frame)

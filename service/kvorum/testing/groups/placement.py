@@ -1,7 +1,7 @@
-"""What ought to change: which ranges to split and to merge, where replicas and leaders belong.
+"""Placement decisions: which ranges to split or merge, and where replicas and leaders belong.
 
-Pure functions of what the directory says and the groups' leaders report. They decide a few steps
-at a time; the next ones follow from what these have led to.
+These are pure functions of the directory and the leaders' reports. Each call plans only a few
+steps, and later calls continue from the results.
 """
 
 from collections import Counter
@@ -29,40 +29,40 @@ from kvorum.testing.groups.directory import (
 from kvorum.testing.groups.ranges import Group, Key
 
 DIRECTORY_REPLICAS: Final = 5
-"""Two may be lost at once: without the directory nothing is repaired."""
+"""Five replicas tolerate two simultaneous losses. No repair is possible without the directory."""
 MOVES_PER_NODE: Final = 2
-"""Replicas that may be on their way to one node."""
+"""The maximum number of replicas being moved to one node at a time."""
 SMALL: Final = 4
-"""Neighbours are merged if they reach only a quarter of each limit together."""
+"""Adjacent ranges are merged if together they use at most a quarter of each limit."""
 
 
 class Limits(Struct, frozen=True):
-    """Beyond one of them a range is split."""
+    """The size and write rate above which a range is split."""
 
     size_kib: int
     writes_per_s: float
 
 
 class Seen(Struct, frozen=True):
-    """What a group's leader reports."""
+    """A group leader's report on its range."""
 
     leader: str
     generation: int
     size_kib: int
     writes_per_s: float | None
-    """None: not known yet."""
+    """None until the rate has been measured."""
     membership: Membership
     is_level: bool
-    """All members answer and get the log entry by entry: a split finds its data everywhere."""
+    """Whether all members respond and replicate from the log, so that each can apply a split."""
     middle: Key | None
-    """Where to split, if it is beyond a limit."""
+    """The split key, if the range exceeds a limit."""
 
     @property
     def voters(self) -> tuple[str, ...]:
         return tuple(map(address_of, self.membership.voters))
 
     def is_placed(self, place: Place) -> bool:
-        """Its replicas are where they belong."""
+        """Return whether the replicas are up to date and on their assigned nodes."""
         membership = self.membership
         is_changing = membership.is_joint or membership.learners
         is_there = set(self.voters) == set(place.nodes)
@@ -72,7 +72,7 @@ class Seen(Struct, frozen=True):
 def decide(
     directory: Directory, seen: Mapping[Group, Seen], live: Iterable[str], limits: Limits
 ) -> Iterator[DirectoryCommand]:
-    """Orders for the directory, the most urgent first."""
+    """Yield directory commands: splits and merges, then repairs, then rebalancing moves."""
     live = list(live)
     at_rest = {
         group: place
@@ -86,7 +86,7 @@ def decide(
     yield from _moves(placed, nodes)
 
 
-# --- borders --------------------------------------------------------------------------
+# --- Splits and merges ---
 
 
 def _borders(
@@ -122,11 +122,11 @@ def _are_small(
     )
 
 
-# --- replicas --------------------------------------------------------------------------
+# --- Replicas ---
 
 
 class _Nodes:
-    """How many replicas belong to each node, and how many of them are still to come."""
+    """The number of replicas assigned to each node, and how many are still being moved there."""
 
     def __init__(
         self, directory: Directory, seen: Mapping[Group, Seen], live: Sequence[str]
@@ -141,7 +141,7 @@ class _Nodes:
         )
 
     def emptiest(self, place: Place) -> str | None:
-        """That could take a replica now."""
+        """Return the least loaded node that can take a replica of this range now, if any."""
         able = [
             node
             for node in self.live
@@ -157,7 +157,7 @@ class _Nodes:
 
 
 def _repairs(at_rest: Mapping[Group, Place], nodes: _Nodes) -> Iterator[Assign]:
-    """A lost node's replicas are made anew on those that have the fewest."""
+    """Reassign the replicas of lost nodes to the least loaded nodes."""
     for group, place in at_rest.items():
         lost = next((node for node in place.nodes if node not in nodes.live), None)
         new = None if lost is None else nodes.emptiest(place)
@@ -166,7 +166,7 @@ def _repairs(at_rest: Mapping[Group, Place], nodes: _Nodes) -> Iterator[Assign]:
 
 
 def _moves(placed: Mapping[Group, Place], nodes: _Nodes) -> Iterator[Assign]:
-    """From the fullest node to the emptiest, until they differ by one at most."""
+    """Move replicas to less loaded nodes until the counts differ by at most one."""
     for group, place in placed.items():
         if any(node not in nodes.live for node in place.nodes):
             continue
@@ -177,7 +177,7 @@ def _moves(placed: Mapping[Group, Place], nodes: _Nodes) -> Iterator[Assign]:
 
 
 def directory_nodes(membership: Membership, live: Iterable[str]) -> tuple[str, ...]:
-    """The directory stays where it is, and others take the place of its lost nodes."""
+    """Return the nodes for the directory's replicas, replacing only those that are lost."""
     live = sorted(live)
     here = [address_of(member) for member in membership.members]
     found = [node for node in here if node in live]
@@ -188,10 +188,10 @@ def directory_nodes(membership: Membership, live: Iterable[str]) -> tuple[str, .
 def next_step(
     membership: Membership, wanted: tuple[str, ...], leader: str, live: Iterable[str]
 ) -> Change | None:
-    """One step from the members that a group has to those that it should have.
+    """Return the next membership change towards the nodes in ``wanted``, if any.
 
-    First the new ones come, then the others leave: never is there one replica less. The leader
-    leaves last.
+    New members are added before old ones are removed, so the replica count never drops. The leader
+    is removed last.
     """
     if membership.is_joint:
         return None
@@ -206,11 +206,11 @@ def next_step(
     return Remove(voters[leaving[0]]) if leaving else None
 
 
-# --- leaders ---------------------------------------------------------------------------
+# --- Leaders ---
 
 
 def hand_overs(seen: Mapping[Group, Seen], live: Iterable[str]) -> Iterator[tuple[Group, str]]:
-    """Groups whose leader has more to lead than another of their voters, and that voter."""
+    """Yield ``(group, target)`` for the leadership transfers that balance leaders across nodes."""
     live = set(live)
     load = Counter(one.leader for one in seen.values())
     for group, one in seen.items():

@@ -1,8 +1,8 @@
-"""What one group holds: a range of keys, and what its log can do to it.
+"""The state machine of a key range, and its commands.
 
-A key is a number here, and its record a version and a size: as much as is needed to see whether
-a write was lost. Every change of the borders raises the range's ``generation``, and every order to
-change them names the one that it was made for: a late or repeated order changes nothing.
+Keys are integers, and a record is only a version and a size, which is enough to detect lost writes.
+Each split or merge increments the range's ``generation``. Commands that change boundaries name the
+generation they expect, so a late or duplicate command has no effect.
 """
 
 from enum import StrEnum
@@ -14,11 +14,11 @@ from msgspec import Struct, field
 Group = int
 Key = int
 Record = tuple[int, int]
-"""Version, which only grows, and KiB; 0 KiB: deleted."""
+"""A key's version, which only increases, and its size in KiB. Size 0 means deleted."""
 
 
 class Span(Struct, frozen=True, order=True):
-    """Keys from ``start`` on, without ``end``."""
+    """The half-open key range ``[start, end)``."""
 
     start: Key
     end: Key
@@ -28,7 +28,7 @@ class Span(Struct, frozen=True, order=True):
 
 
 class Write(Struct, frozen=True, tag="write"):
-    """Put a key, or delete it (0 KiB); an older version than the one here changes nothing."""
+    """A put, or a delete if the size is 0. It is ignored unless its version is newer."""
 
     key: Key
     version: int
@@ -36,7 +36,7 @@ class Write(Struct, frozen=True, tag="write"):
 
 
 class Split(Struct, frozen=True, tag="split"):
-    """Keys from ``at`` on become the range of the new ``group``."""
+    """A command that moves the keys from ``at`` onwards to the new ``group``."""
 
     at: Key
     group: Group
@@ -44,13 +44,13 @@ class Split(Struct, frozen=True, tag="split"):
 
 
 class Seal(Struct, frozen=True, tag="seal"):
-    """Nothing is read or written here any more: the left neighbour takes the keys over."""
+    """A command that stops a range from serving, so that its left neighbour can absorb it."""
 
     generation: int
 
 
 class Absorb(Struct, frozen=True, tag="absorb"):
-    """The keys of the sealed right neighbour, as they are from now on."""
+    """A command that takes over the final contents of the sealed right neighbour."""
 
     group: Group
     span: Span
@@ -68,7 +68,7 @@ class Outcome(StrEnum):
 
 
 class Range(Struct):
-    """The state machine of a group; equal on all its replicas at the same entry."""
+    """The replicated state of one key range."""
 
     span: Span
     generation: int = 1
@@ -77,7 +77,7 @@ class Range(Struct):
     size_kib: int = 0
 
     def apply(self, command: Command) -> "tuple[Outcome, Range | None]":
-        """With a split also the range that it made."""
+        """Apply a command. Return its outcome and, after a split, the new right half."""
         match command:
             case Write():
                 return self._write(command), None
@@ -126,7 +126,7 @@ class Range(Struct):
         return Outcome.DONE
 
     def take(self, records: dict[Key, Record]) -> None:
-        """Records that are not here yet."""
+        """Add records whose keys are not in this range yet."""
         self.records.update(records)
         self.size_kib += sum(size_kib for _, size_kib in records.values())
 

@@ -1,6 +1,6 @@
-"""One member of one group: the core that kvorum's nodes run, and a small state machine.
+"""A member of one group: kvorum's consensus core with a small state machine.
 
-A save is durable one turn after it was handed out, and a snapshot travels as a single message.
+A write to storage becomes durable after one turn. A snapshot is sent as a single message.
 """
 
 import zlib
@@ -41,21 +41,21 @@ from kvorum.testing.groups.witness import Witness
 
 HEARTBEAT_MS: Final = 100
 ELECTION_TICKS: Final = (5, 10)
-"""Heartbeats without which a follower campaigns, from and to: 0.5 to 1 s."""
+"""The minimum and maximum election timeout in heartbeats (0.5 to 1 s)."""
 
 FIRST = EntryId(Term(1), Index(1))
-"""Stands for the state that a group begins with: its log goes on behind it."""
+"""The entry that represents a group's initial state. The log starts after it."""
 
 LOG_ENTRIES_MAX = 64
-"""So many are in memory before a snapshot stands for them, but for the last few."""
+"""A snapshot is taken when the log has more applied entries than this."""
 LOG_ENTRIES_KEPT = 16
 
 Answer = Callable[[Outcome | None], None]
-"""Called once with what became of a proposal; None: perhaps nothing, ask again."""
+"""A callback that receives a proposal's outcome once. None means unknown: retry."""
 
 
 class Founding(Struct, frozen=True):
-    """A group's beginning: the same on each of its first nodes."""
+    """A group's initial members and state, which are the same on each of those members."""
 
     nodes: tuple[str, ...]
     machine: Callable[[], Machine]
@@ -70,13 +70,13 @@ class Replica:
         witness: Witness,
         random_ticks: RandomTicks,
     ) -> None:
-        """Without a ``founding`` it waits for a leader's snapshot."""
+        """Create a replica. Without ``founding``, it waits for a snapshot from the leader."""
         self.group = group
         self.machine = founding.machine() if founding else None
         self.is_resting = False
         self.idle_ticks = 0
         self.births: list[tuple[Born, Membership]] = []
-        self.recent: deque[bytes] = deque(maxlen=64)  # writes, to find the middle of the load
+        self.recent: deque[bytes] = deque(maxlen=64)  # Used to choose a split key.
         self.applied_count = 0
         self._witness = witness
         self._saving: Save | None = None
@@ -105,7 +105,7 @@ class Replica:
 
     @property
     def is_followed(self) -> bool:
-        """As a leader: every member answers, and lacks no more than entries that are here."""
+        """Whether every follower of this leader responds and can catch up from the log."""
         return all(
             one.state is ProgressState.REPLICATE and one.silent_ticks < ELECTION_TICKS[0]
             for one in self.core.state.progress.values()
@@ -118,7 +118,7 @@ class Replica:
 
     @property
     def is_pristine(self) -> bool:
-        """It knows nothing and has promised nothing."""
+        """Whether the replica has no state, no term and no pending write."""
         state = self.core.state
         return self.machine is None and not state.term and self._saving is None
 
@@ -126,7 +126,7 @@ class Replica:
     def has_work(self) -> bool:
         return self._saving is not None or self.core.has_more()
 
-    # --- what comes in ---------------------------------------------------------------
+    # --- Inputs ---
 
     def tick(self) -> None:
         self.idle_ticks += 1
@@ -139,7 +139,7 @@ class Replica:
         self.idle_ticks = 0
 
     def propose(self, data: bytes, answer: Answer, kind: EntryKind = EntryKind.COMMANDS) -> None:
-        """To a leader; others are asked in vain."""
+        """Propose an entry. If this replica is not the leader, call ``answer(None)`` at once."""
         if not self.leads:
             answer(None)
             return
@@ -148,10 +148,10 @@ class Replica:
         self._asked[Ticket(self._tickets)] = answer
         self.core.propose(Ticket(self._tickets), data, kind)
 
-    # --- what is to be done ------------------------------------------------------------
+    # --- Outputs ---
 
     def work(self) -> list[Message]:
-        """One turn: what was saved counts, what is decided is applied; messages to send."""
+        """Complete the last storage write, apply committed entries and return messages to send."""
         core = self.core
         if self._saving is not None:
             core.advance(self._saving)
@@ -178,7 +178,7 @@ class Replica:
             self._pending[receipt.entry.index] = receipt.entry.term, answer
 
     def _apply(self, entry: Entry) -> None:
-        assert self.machine is not None, "a log begins behind a state"
+        assert self.machine is not None, "a replica has a state before it applies entries"
         membership = self.core.membership_at(entry.index)
         may_split = not membership.is_joint and not membership.learners
         self._witness.applied(self.group, entry, may_split=may_split)
@@ -193,7 +193,7 @@ class Replica:
         if answer is not None:
             answer(applied.outcome if term == entry.term else None)
 
-    # --- snapshots -----------------------------------------------------------------------
+    # --- Snapshots ---
 
     def _take_snapshot(self) -> None:
         core, machine = self.core, self.machine
@@ -201,7 +201,7 @@ class Replica:
             return
         log = core.state.log
         term = log.term_at(log.applied)
-        assert term is not None, "what is applied last is known"
+        assert term is not None, "the term of the last applied entry is known"
         data = machine.dump()
         last = EntryId(term, log.applied)
         snapshot = Snapshot(last, core.membership_at(last.index), len(data), zlib.crc32(data))
@@ -209,7 +209,7 @@ class Replica:
         core.offer(snapshot, Index(last.index + 1 - LOG_ENTRIES_KEPT))
 
     def _keep(self, snapshot: Snapshot, data: bytes) -> None:
-        """The newest, and those that are on their way."""
+        """Store a new snapshot, and drop older ones that are not being sent."""
         sending = self.core.sending
         self._files = {one: kept for one, kept in self._files.items() if one in sending}
         self._files[snapshot] = data

@@ -1,4 +1,4 @@
-"""A few groups on a few nodes, and everything that can go wrong: one seed, one story."""
+"""Reproducible trials of a small multi-Raft cluster with random faults."""
 
 from random import Random
 
@@ -13,7 +13,7 @@ PATIENCE_S = 60.0
 
 
 class TrialReport(Struct, frozen=True):
-    """What a seed went through without breaking a property."""
+    """Statistics of a trial that passed."""
 
     seed: int
     seconds: float
@@ -25,8 +25,11 @@ class TrialReport(Struct, frozen=True):
 
 
 def run_trial(seed: int) -> TrialReport:
-    """Raises :class:`~kvorum.testing.groups.witness.Violation`."""
-    random = Random(seed)  # noqa: S311 - a story has to be repeatable
+    """Run the trial for one seed.
+
+    Raises :class:`~kvorum.testing.groups.witness.Violation` if an invariant is violated.
+    """
+    random = Random(seed)  # noqa: S311 - runs must be reproducible
     options = WorldOptions(
         groups=random.randint(1, 8),
         nodes=random.randint(REPLICAS + 1, 8),
@@ -46,10 +49,10 @@ def run_trial(seed: int) -> TrialReport:
         world.run(random.uniform(0.2, 4.0))
         paused.is_paused = False
         if random.random() < 0.2:
-            lost += _lose_one(world, random)
+            lost += _replace_node(world, random)
     world.crowd.load = None
-    world.until(lambda: not world.crowd.open, PATIENCE_S, "every write is answered")
-    world.until(lambda: world.is_balanced, PATIENCE_S, "everything is in its place")
+    world.until(lambda: not world.crowd.open, PATIENCE_S, "every write is acknowledged")
+    world.until(lambda: world.is_balanced, PATIENCE_S, "the cluster is balanced")
     world.run(2.0)
     world.check_all()
     witness = world.witness
@@ -69,8 +72,8 @@ def _load(world: World, random: Random) -> Load:
     )
 
 
-def _lose_one(world: World, random: Random) -> int:
-    """For ever, once everything has all its replicas; a new node comes for it."""
+def _replace_node(world: World, random: Random) -> int:
+    """Wait for full replication, then permanently replace a random node with an empty one."""
     world.until(lambda: world.is_whole, PATIENCE_S, "every range has its replicas")
     world.hosts[random.choice([host.name for host in world.running])].is_lost = True
     world.join()

@@ -1,4 +1,4 @@
-"""Nodes, groups, directory and clients together, turn by turn of virtual time."""
+"""The multi-Raft simulation, which steps nodes, directory and clients through virtual time."""
 
 from collections import Counter
 from collections.abc import Callable
@@ -23,7 +23,7 @@ from kvorum.testing.groups.witness import Violation, Witness
 KEYS_PER_GROUP: Final = 1000
 REPLICAS: Final = 3
 FILLED_KEYS: Final = 16
-"""Each range begins with so many keys, which stand for all of its data."""
+"""The number of keys that carry a range's initial data."""
 
 
 class WorldOptions(Struct, frozen=True, kw_only=True):
@@ -31,17 +31,17 @@ class WorldOptions(Struct, frozen=True, kw_only=True):
     nodes: int
     seed: int = 1
     range_kib: int = 64 << 10
-    """A larger range is split; they begin half full."""
+    """A larger range is split. Ranges start at half this size."""
     range_writes_per_s: float = 100.0
-    """A range with more writes is split."""
+    """A range with a higher write rate is split."""
     snapshot_kib_per_s: int = 64 << 10
-    """What a node sends to new replicas, all together."""
+    """Each node's total bandwidth for sending snapshots."""
     patience_s: float = 5.0
     """A node that is silent for longer is replaced."""
     loss: float = 0.0
-    """Share of the frames that get lost."""
+    """The fraction of frames that are dropped."""
     delay_turns_max: int = 1
-    """A frame takes 10 ms up to so many times 10 ms."""
+    """The maximum latency of a frame, in turns of 10 ms."""
 
 
 class World:
@@ -50,7 +50,7 @@ class World:
         self.now = 0
         self.everything = Span(0, options.groups * KEYS_PER_GROUP)
         self.witness = Witness(self.everything)
-        self._random = Random(options.seed)  # noqa: S311 - a story has to be repeatable
+        self._random = Random(options.seed)  # noqa: S311 - runs must be reproducible
         self.network = Network(
             self._random, loss=options.loss, delay_turns_max=options.delay_turns_max
         )
@@ -63,7 +63,7 @@ class World:
         self._found(tuple(self.join() for _ in range(options.nodes)))
 
     def join(self) -> str:
-        """A new node without replicas; its name."""
+        """Add an empty node and return its name."""
         name = f"n{len(self._names) + 1:02}"
         self._names.append(name)
         per_turn = max(1, self.options.snapshot_kib_per_s * TURN_MS // 1000)
@@ -78,14 +78,14 @@ class World:
         return name
 
     def let_rest(self, rests: bool) -> None:
-        """Whether groups without work do without heartbeats."""
+        """Set whether idle groups quiesce and stop sending heartbeats."""
         for host in self.hosts.values():
             host.options = replace(host.options, rests=rests)
 
-    # --- the beginning -----------------------------------------------------------------
+    # --- Setup ---
 
     def _found(self, names: tuple[str, ...]) -> None:
-        """Equal ranges on nodes by chance; the directory on the first ones."""
+        """Spread equal ranges evenly over random nodes. Put the directory on the first nodes."""
         load: Counter[str] = Counter()
         places: dict[Group, Place] = {}
         for group in range(1, self.options.groups + 1):
@@ -123,7 +123,7 @@ class World:
         state.take({span.start + i * step: (0, size_kib) for i in range(FILLED_KEYS)})
         return state
 
-    # --- time ----------------------------------------------------------------------------
+    # --- Time ---
 
     @property
     def running(self) -> list[Host]:
@@ -134,7 +134,7 @@ class World:
         return self.now * TURN_MS / 1000
 
     def turn(self) -> None:
-        """10 ms. Raises :class:`Violation` as soon as a property does not hold."""
+        """Advance by 10 ms. Raises :class:`Violation` if an invariant is violated."""
         self.now += 1
         frames = self.network.arrived(self.now)
         for host in self.running:
@@ -148,25 +148,28 @@ class World:
             self.turn()
 
     def until(self, holds: Callable[[], bool], limit_s: float, what: str) -> float:
-        """Seconds until it does; looked at after each look of the keeper."""
+        """Run until ``holds`` returns True, and return the elapsed virtual seconds.
+
+        The condition is checked once per placement round. Raises :class:`Violation` on timeout.
+        """
         began_s = self.now_s
         while not holds():
             if self.now_s - began_s > limit_s:
-                raise Violation(f"not within {limit_s:g} s: {what}")
+                raise Violation(f"timed out after {limit_s:g} s waiting until {what}")
             for _ in range(LOOK_TURNS):
                 self.turn()
         return self.now_s - began_s
 
-    # --- how it is -------------------------------------------------------------------------
+    # --- Status ---
 
     @property
     def is_led(self) -> bool:
-        """Every range has a leader."""
+        """Whether every range has a leader."""
         return self.witness.owners.keys() <= self.keeper.seen.keys()
 
     @property
     def is_whole(self) -> bool:
-        """Every range has all its replicas, on nodes that are not lost."""
+        """Whether every range is fully replicated on nodes that are not lost."""
         if self.keeper.directory is None or self.keeper.directory_change is not None:
             return False
         seen = self.keeper.seen
@@ -183,7 +186,7 @@ class World:
 
     @property
     def is_placed(self) -> bool:
-        """All orders are carried out, and every replica is where it belongs."""
+        """Whether no split or merge is pending and every replica is on its assigned node."""
         directory, seen = self.keeper.directory, self.keeper.seen
         return directory is not None and all(
             place.order is None and group in seen and seen[group].is_placed(place)
@@ -192,7 +195,7 @@ class World:
 
     @property
     def is_balanced(self) -> bool:
-        """Nothing is left to be improved."""
+        """Whether the placement controller has nothing left to do."""
         keeper, directory = self.keeper, self.keeper.directory
         if directory is None or not self.is_whole or not self.is_placed:
             return False
@@ -201,13 +204,13 @@ class World:
 
     @property
     def is_settled(self) -> bool:
-        """Also for the load as it is now, which takes a while to be seen."""
+        """Whether the cluster is balanced and every range's write rate has been measured."""
         return self.is_balanced and all(
             seen.writes_per_s is not None for seen in self.keeper.seen.values()
         )
 
     def check_all(self) -> int:
-        """Everything that was acknowledged, and every replica that is up to date."""
+        """Check all acknowledged writes and up-to-date replicas. Return the number of keys."""
         for host in self.hosts.values():
             for group, replica in host.replicas.items():
                 if isinstance(replica.machine, RangeMachine) and not host.is_lost:
