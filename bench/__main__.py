@@ -30,11 +30,13 @@ from bench.programs import ensure_programs
 from bench.progress import Progress, minutes
 from bench.results import Results, Row, from_json, to_json
 from bench.stage import Effort, Stage, Step, open_stage
-from bench.tables import PICTURE, for_terminal, replace_figures
+from bench.tables import PICTURE, for_report, for_terminal, replace_figures
 from tools.ensure_programs import ROOT, MissingError
 
 RESULTS = ROOT / "bench" / "results"
 DOCUMENT = ROOT / "docs" / "internals" / "performance.md"
+IMAGES = ROOT / "docs" / "images"
+REPORT = RESULTS / "shown.md"
 DISTURBED_MAX = 3
 FAILURES = (
     *(WrongDataError, RuntimeError, OSError, ValueError, ExceptionGroup),
@@ -135,7 +137,9 @@ def report(arguments: argparse.Namespace) -> None:
     results = from_json(arguments.file.read_bytes())
     if arguments.write:
         DOCUMENT.write_text(replace_figures(DOCUMENT.read_text(), results))
-        draw(results, DOCUMENT.parent / "images" / PICTURE)
+        REPORT.write_text(for_report(results))
+        keep(results, REPORT.with_suffix(".json"))
+        draw(results, IMAGES / PICTURE)
     else:
         print(for_terminal(results))
 
@@ -168,7 +172,7 @@ def parse(words: Sequence[str] | None = None) -> argparse.Namespace:
     reporting.set_defaults(call=report)
     reporting.add_argument("file", type=Path)
     reporting.add_argument(
-        "--write", action="store_true", help="into docs/internals/performance.md instead"
+        "--write", action="store_true", help="update performance.md and bench/results/shown.md"
     )
     plotting = commands.add_parser("plot", help="draw a run")
     plotting.set_defaults(call=plot)

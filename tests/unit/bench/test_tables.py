@@ -6,14 +6,19 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from bench.__main__ import DOCUMENT, IMAGES, REPORT
 from bench.plots import draw
 from bench.progress import Progress
 from bench.results import Results, Row
 from bench.tables import (
     BEGIN,
     END,
+    PICTURE,
+    SUMMARY_ROWS,
     for_document,
+    for_report,
     for_terminal,
+    name_of,
     number,
     replace_figures,
     spread,
@@ -54,8 +59,14 @@ def test_a_terminal_shows_medians_ratios_and_verdicts() -> None:
     assert "targets were not measured" in shown
 
 
-def test_the_document_has_what_was_found_and_no_targets() -> None:
+def test_the_document_summarises_rows_measured_for_both_systems() -> None:
     written = for_document(FULL)
+    assert "| put, 256 connections | per second | 8,500 | 3,500 | 2.50 (2.00–3.00) |" in written
+    assert "pause of writes" not in written
+
+
+def test_the_report_has_results_and_no_targets() -> None:
+    written = for_report(FULL)
     assert "| put, 256 connections: rate | 2.50 × | 2.00–3.00 |" in written
     assert "MISSED" not in written
     assert "not measured" not in written
@@ -72,7 +83,7 @@ def test_the_quick_form_says_so() -> None:
 
 
 def test_a_markdown_table_has_as_many_cells_in_every_line() -> None:
-    lines = [line for line in for_document(FULL).splitlines() if line.startswith("|")]
+    lines = [line for line in for_report(FULL).splitlines() if line.startswith("|")]
     assert [cells for cells, _ in groupby(line.count("|") for line in lines)] == [4, 8, 6]
 
 
@@ -90,9 +101,16 @@ def test_a_document_without_markers_is_refused() -> None:
         replace_figures("nothing", FULL)
 
 
-def test_the_document_can_take_figures() -> None:
-    text = Path("docs/internals/performance.md").read_text(encoding="utf-8")
+def test_the_published_pages_can_take_new_figures() -> None:
+    text = DOCUMENT.read_text(encoding="utf-8")
     assert replace_figures(text, FULL) != text
+    assert (IMAGES / f"{PICTURE}.svg").exists()
+
+
+def test_every_summary_row_names_a_published_load() -> None:
+    report = REPORT.read_text(encoding="utf-8")
+    for load, at, measure in SUMMARY_ROWS:
+        assert f"| {name_of(Row(load, at, measure, {}))} |" in report
 
 
 @pytest.mark.parametrize("results", [FULL, replace(FULL, rows=[])], ids=["some", "none"])
