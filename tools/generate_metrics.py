@@ -33,7 +33,7 @@ adds about twenty. What only the leader knows has no series on the other nodes. 
 may be missing until there is something to count.
 
 With `ETCD_ADDRESS` there are also `etcd_*` and `grpc_server_*`, about 160 series by the [names that
-etcd's dashboards know](etcd.md#dashboards-and-alerts-made-for-etcd).
+etcd's dashboards know](../how-to/migrate-from-etcd.md#dashboards-and-alerts).
 
 Prometheus' client adds `process_*` (memory, processor time, open files, start time) and `python_*`
 (interpreter, objects freed by the garbage collector).

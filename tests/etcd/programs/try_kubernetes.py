@@ -33,7 +33,7 @@ def kubernetes(
 def test_certificate_authentication(
     cluster: EtcdCluster, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
-    """The setup in docs/reference/etcd.md works, including compaction. This test must run first."""
+    """The setup in docs/how-to/migrate-from-etcd.md works, with compaction. Must run first."""
     directory = tmp_path_factory.mktemp("closed")
     files = cluster.authority.user("kube")
     with cluster.closed():

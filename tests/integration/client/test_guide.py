@@ -3,6 +3,7 @@
 import os
 import re
 import shlex
+import ssl
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -112,6 +113,46 @@ def test_the_page_is_true(page: str, tmp_path: Path, monkeypatch: pytest.MonkeyP
         node.close()
 
 
+@pytest.mark.long
+def test_an_application_connects_as_documented(tmp_path: Path) -> None:
+    """Run all blocks in one shell. A node on a free port replaces the first one, `kvorum dev`."""
+    secured = tmp_path / "secured"
+    node = NodeProcess(tmp_path)
+    page = (DOCS / "how-to/connect-an-application.md").read_text(encoding="utf-8")
+    page = page.replace("localhost:8081", node.environ["REST_ADDRESS"])
+    page = page.replace("rotate ID", "rotate $(kvorum token list | awk '/production/ {print $1}')")
+    script, program = f"set -e; cd {shlex.quote(str(tmp_path))}\n", ""
+    for kind, block in re.findall(r"^```(\w+)\n(.*?)^```$", page, re.MULTILINE | re.DOTALL)[1:]:
+        if kind == "python":
+            program += block
+            script += f"python - <<'END'\n{program}END\n"
+        else:
+            script += block * (2 if "Idempotency-Key" in block else 1)
+    environ = {
+        **os.environ,
+        "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
+        "XDG_CONFIG_HOME": str(tmp_path),
+    }
+    printed, code = run_in_shell(f"kvorum certs {secured} --host localhost", environ)
+    assert code == 0, printed
+    (secured / "users").mkdir()
+    (secured / "users/root").write_text("correct horse battery\n")
+    node.tls = ssl.create_default_context(cafile=secured / "ca.crt")
+    try:
+        node.start(
+            TLS_CERT_FILE=str(secured / "tls.crt"),
+            TLS_KEY_FILE=str(secured / "tls.key"),
+            AUTH_SETUP_DIR=str(secured / "users"),
+        )
+        printed, code = run_in_shell(script, environ)
+    finally:
+        node.close()
+    assert code == 0, printed
+    assert '"value":"hello"' in printed
+    first, retried = re.findall(r'"order-1042","success":true,[^}]*"revision":(\d+)', printed)
+    assert first == retried
+
+
 @pytest.fixture
 def recipes(tmp_path: Path) -> Iterator[tuple[NodeProcess, dict[str, Any]]]:
     """A node, and what the recipes of the guide define, with a client of it."""
@@ -144,7 +185,7 @@ def test_jobs_that_fail_do_not_stop_the_others(
     Thread(target=guide["keep_working"], daemon=True).start()
     eventually("the last job is done", lambda: client.value("done/jobs/4", None) == 42)
     assert [item.key for item in client.range(prefix="jobs/")] == ["jobs/1", "jobs/2", "jobs/3"]
-    assert {f"jobs/{number} has to wait" for number in (1, 2, 3)} <= set(caplog.messages)
+    assert {f"jobs/{number} failed" for number in (1, 2, 3)} <= set(caplog.messages)
     assert client.get("done/jobs/4").lease  # it does not stay for ever
 
 
@@ -156,7 +197,7 @@ def test_the_cache_serves_while_the_store_is_full(
     node.start(QUOTA_BYTES="1")
     with pytest.raises(Full):
         guide["client"].put("a", 1)
-    assert guide["cached"]("cache/other", 60) == {"answer": 42}
+    assert guide["cached"]("cache/other", 60) == {"total": 42}
 
 
 def test_one_process_computes_what_the_cache_lacks(

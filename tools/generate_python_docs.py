@@ -1,0 +1,178 @@
+"""Generate the Python API reference from the client's source; --check only compares.
+
+Signatures are read from the syntax tree, so that annotations appear as written on every Python
+version.
+
+Usage: python -m tools.generate_python_docs [--check]
+"""
+
+import ast
+import inspect
+import re
+import sys
+from collections.abc import Iterator
+from functools import cache
+from types import ModuleType
+
+from kvorum.client import Client, errors, model, txn
+from kvorum.client.sync import backup, claims, cluster, lease, leases, streams, users
+from tools.generated_files import ROOT, bring_up_to_date
+
+DOCUMENT = ROOT / "docs" / "reference" / "python-api.md"
+
+_INTRODUCTION = """\
+# Python API
+
+This page lists the signatures of `kvorum.client`. See [Python client](python.md) for examples, and
+`help()` on any class or method for its arguments and exceptions. `AsyncClient` has the same methods
+as `Client`, for use with `await`, `async with` and `async for`. Signatures omit `self`.
+
+Generated from the source by `make generate`; do not edit.
+"""
+
+_CLASSES: dict[str, type] = {
+    "Client": Client,
+    "client.leases": leases.Leases,
+    "client.locks": claims.Locks,
+    "client.elections": claims.Elections,
+    "client.cluster": cluster.Cluster,
+    "client.users": users.Users,
+    "client.users.roles": users.Roles,
+    "client.users.tokens": users.Tokens,
+    "RangeItems": streams.RangeItems,
+    "Watch": streams.Watch,
+    "Lease": lease.Lease,
+    "Lock": claims.Lock,
+    "Leadership": claims.Leadership,
+    "Backup": backup.Backup,
+}
+
+_INTERNAL = {
+    *("Lease.keep", "Lease.owe", "Lease.tell", "Lease.tell_no_more"),
+    *("Holding.has_lost_lease", "Holding.is_over", "Holding.waits"),
+    *("TypedDictionary", "Leased", "Page", "many", "many_of", "wire_operation"),
+}
+"""Names without a leading underscore that only the client itself uses."""
+
+_WIDTH = 100
+
+
+def render() -> str:
+    """Return the whole page."""
+    parts = [_INTRODUCTION]
+    for title, kind in _CLASSES.items():
+        methods = [node for node in _methods(kind) if node.name != "__init__" or kind is Client]
+        parts += [f"## `{title}`\n", f"{_summary(_definition(kind))}\n", _stubs(methods)]
+    builders = [node for node in _public(txn) if isinstance(node, ast.FunctionDef)]
+    parts += ["## Transaction builders\n", "Import these from `kvorum.client.txn`.\n"]
+    parts += [_stubs(builders), "The result of `key()` and `keys()` has these properties:\n"]
+    parts += [_stubs(_methods(txn.Subjects))]
+    parts += ["## Result types\n", "These immutable types are in `kvorum.client.model`.\n"]
+    parts += [_table(model), "## Exceptions\n", "These types are in `kvorum.client.errors`.\n"]
+    return "\n".join([*parts, _table(errors)])
+
+
+def _public(module: ModuleType) -> list[ast.ClassDef | ast.FunctionDef]:
+    return [node for node in _definitions(module) if _is_public(node.name)]
+
+
+@cache
+def _definitions(module: ModuleType) -> list[ast.ClassDef | ast.FunctionDef]:
+    body = ast.parse(inspect.getsource(module)).body
+    return [node for node in body if isinstance(node, ast.ClassDef | ast.FunctionDef)]
+
+
+def _definition(kind: type) -> ast.ClassDef:
+    nodes = _definitions(sys.modules[kind.__module__])
+    return next(n for n in nodes if isinstance(n, ast.ClassDef) and n.name == kind.__name__)
+
+
+def _is_public(name: str) -> bool:
+    return not name.startswith("_") and name not in _INTERNAL
+
+
+def _methods(kind: type) -> list[ast.FunctionDef]:
+    """Return the constructor and the public methods and properties, including inherited ones.
+
+    Of the methods that ``Client`` inherits, only ``close`` is meant for applications.
+    """
+    found: dict[str, ast.FunctionDef] = {}
+    for base in kind.__mro__:
+        if not base.__module__.startswith("kvorum."):
+            continue
+        for node in _definition(base).body:
+            if not isinstance(node, ast.FunctionDef) or f"{base.__name__}.{node.name}" in _INTERNAL:
+                continue
+            if kind is Client and base is not Client and node.name != "close":
+                continue
+            if node.name == "__init__" or not node.name.startswith("_"):
+                found.setdefault(node.name, node)
+    return list(found.values())
+
+
+def _summary(node: ast.ClassDef | ast.FunctionDef) -> str:
+    """Return the first paragraph of the docstring, with reST markup converted to Markdown."""
+    text = " ".join((ast.get_docstring(node) or "").partition("\n\n")[0].split())
+    return re.sub(r":\w+:`~?", "`", text).replace("``", "`")
+
+
+def _stubs(functions: list[ast.FunctionDef]) -> str:
+    return "```python\n" + "\n\n".join("".join(_stub(node)) for node in functions) + "```\n"
+
+
+def _stub(node: ast.FunctionDef) -> Iterator[str]:
+    """Yield the lines of a function definition whose body is its summary."""
+    arguments = _arguments(node.args)
+    result = _source(node.returns) if node.returns else "None"
+    line = f"def {node.name}({', '.join(arguments)}) -> {result}:"
+    if len(line) > _WIDTH:
+        indented = "".join(f"    {one},\n" for one in arguments)
+        line = f"def {node.name}(\n{indented}) -> {result}:"
+    yield from (f"@{_source(decorator)}\n" for decorator in node.decorator_list)
+    yield f'{line}\n    """{_summary(node)}"""\n' if _summary(node) else f"{line} ...\n"
+
+
+def _arguments(node: ast.arguments) -> list[str]:
+    defaults = [None] * (len(node.args) - len(node.defaults)) + node.defaults
+    positional = list(map(_argument, node.args, defaults))
+    keywords = list(map(_argument, node.kwonlyargs, node.kw_defaults))
+    return [*(one for one in positional if one != "self"), *(["*", *keywords] if keywords else [])]
+
+
+def _argument(node: ast.arg, default: ast.expr | None) -> str:
+    annotation = ": " + _source(node.annotation).strip('"') if node.annotation else ""
+    return node.arg + annotation + (f" = {_source(default)}" if default else "")
+
+
+def _source(node: ast.expr) -> str:
+    return ast.unparse(node).replace("'", '"')
+
+
+def _table(module: ModuleType) -> str:
+    """Return a table of the module's classes, with their base classes and attributes."""
+    rows = ["| Class | Description | Attributes |", "|---|---|---|"]
+    classes = {node.name: node for node in _public(module) if isinstance(node, ast.ClassDef)}
+    for name, node in classes.items():
+        bases = ", ".join(base for base in map(_source, node.bases) if base in classes)
+        title = f"{name}({bases})" if bases else name
+        attributes = ", ".join(f"`{one}`".replace("|", "\\|") for one in _attributes(node))
+        rows.append(f"| `{title}` | {_summary(node)} | {attributes} |")
+    return "\n".join(rows) + "\n"
+
+
+def _attributes(node: ast.ClassDef) -> Iterator[str]:
+    """Yield the fields, the properties and the attributes that the constructor sets."""
+    for member in node.body:
+        match member:
+            case ast.AnnAssign(ast.Name(name), annotation) if _is_public(name):
+                yield f"{name}: {_source(annotation)}"
+            case ast.FunctionDef(name, decorator_list=[ast.Name("property")]):
+                yield f"{name}: {_source(member.returns)}" if member.returns else name
+            case ast.FunctionDef("__init__"):
+                for part in ast.walk(member):
+                    if isinstance(part, ast.Attribute) and isinstance(part.ctx, ast.Store):
+                        yield part.attr
+
+
+if __name__ == "__main__":
+    sys.exit(bring_up_to_date({DOCUMENT: render()}, sys.argv[1:]))
