@@ -1,4 +1,9 @@
-"""Whether clients should be sent to this node."""
+"""The health of this node: availability, readiness, the store's quota, and replica divergence.
+
+``Availability`` decides whether etcd clients should stay connected, and ``Readiness`` decides the
+result of ``/readyz``. ``FullStore`` logs changes of the quota state. ``StateComparison`` detects
+replicas whose state machines have diverged.
+"""
 
 import logging
 from asyncio import Future
@@ -18,14 +23,7 @@ from kvorum.raft.membership import added_at_index, majority
 from kvorum.raft.messages import StateHash
 from kvorum.raft.types import Index, NodeId
 
-# --- availability:
-# Decide whether this node should accept connections from clients that balance their own load.
-#
-# etcd's Go client sends calls to every connected endpoint in turn and does not retry writes. A node
-# that cannot serve must therefore not be connected, as long as another node can serve. This differs
-# from readiness: without a leader no node is ready, but clients have nowhere better to go, so they
-# stay connected. A node cannot tell a partition from a cluster without a leader, and treats it
-# alike.
+# --- Availability ---------------------------------------------------------------------
 
 _log = logging.getLogger("kvorum.node")
 
@@ -41,7 +39,16 @@ class Serving(Enum):
 
 
 class Availability:
-    """Tracks ``state``, and calls ``on_change`` with each new one. Call :meth:`look` every tick."""
+    """Decides whether this node should accept connections from clients that balance their load.
+
+    etcd's Go client sends calls to every connected endpoint in turn and does not retry writes. A
+    node that cannot serve must therefore not be connected, as long as another node can serve. This
+    differs from readiness: without a leader no node is ready, but clients have nowhere better to
+    go, so they stay connected. A node cannot distinguish a partition from a cluster without a
+    leader, and treats both alike.
+
+    ``on_change`` is called with each new ``state``.
+    """
 
     def __init__(self, context: NodeContext) -> None:
         self._core = context.core
@@ -60,7 +67,7 @@ class Availability:
         context.fence.when_raised(self.tick)
 
     def tick(self) -> None:
-        """Update ``state``."""
+        """Update ``state``. This must be called on every tick."""
         previous, self.state = self.state, self._next_state()
         if self.state is previous:
             return
@@ -88,10 +95,10 @@ class Availability:
         return self.state
 
     def _is_outsider(self) -> bool:
-        """Whether the lack of a leader says nothing about the cluster: this node has not joined."""
+        """Return whether this node has not joined, and so would not know of a leader anyway."""
         if self._core.state.node not in self._core.membership.members:
             return True
-        return bool(self._leadership.refusal) and self._leadership.last_contact_s() is None
+        return bool(self._leadership.rejection) and self._leadership.last_contact_s() is None
 
     def _as_follower(self) -> Serving:
         log, commit = self._core.state.log, self._core.state.leader_commit
@@ -112,15 +119,15 @@ class Availability:
         return self.state
 
 
-# --- drain:
-# Sending clients elsewhere for a while, before this node is removed or stopped.
-#
-# Whoever comes all the same is served: only then may a Service or a load balancer take its time
-# to hear of it.
+# --- Readiness ------------------------------------------------------------------------
 
 
 class Drain:
-    """Ends by itself, so that a node is not passed by for ever if whoever began it is gone."""
+    """A period in which the node reports that it is not ready, before it is removed or stopped.
+
+    Requests are still served, because a load balancer takes time to notice. A drain expires, so
+    that the node returns to service if the operator's tool crashes.
+    """
 
     __slots__ = ("_clock", "_until_s")
 
@@ -128,22 +135,20 @@ class Drain:
         self._clock = clock
         self._until_s: float | None = None
 
-    def begin(self, seconds: float) -> None:
-        """For so long from now on; 0 ends it."""
+    def start(self, seconds: float) -> None:
+        """Drain for ``seconds`` from now. 0 ends the drain."""
         self._until_s = self._clock.monotonic_s() + seconds if seconds else None
 
     def is_on(self) -> bool:
-        """Asked at every request: without a drain it costs next to nothing."""
+        """Return whether a drain is active. This is cheap enough to call for every request."""
         if self._until_s is not None and self._clock.monotonic_s() >= self._until_s:
             self._until_s = None
         return self._until_s is not None
 
 
-# --- first_users:
-# A new cluster that is to begin with users serves nobody until it has some.
-
-
 class FirstUsers:
+    """Blocks clients of a new cluster until its initial users (AUTH_SETUP_DIR) are created."""
+
     def __init__(self, context: NodeContext) -> None:
         self._begins_with_users = context.options.begins_with_users
         self._core = context.core
@@ -153,10 +158,11 @@ class FirstUsers:
 
     @property
     def are_awaited(self) -> bool:
-        """Not in a store that is in use: its clients are not cut off.
+        """Whether clients must be rejected because the initial users do not exist yet.
 
-        Nor while a member runs a release that knows no users. That one serves everybody anyway, and
-        an upgrade only gets to it once this node is ready.
+        This is false for a store that is already in use, whose clients must not be locked out. It
+        is also false while a member runs a release without authentication. That member serves all
+        clients anyway, and a rolling upgrade only reaches it once this node is ready.
         """
         return (
             self._begins_with_users
@@ -166,37 +172,35 @@ class FirstUsers:
         )
 
     def reason(self) -> str:
-        """Why nobody is served; "" if they are not pending."""
+        """Return why clients are rejected, or "" if they are not."""
         if not self.are_awaited:
             return ""
-        text = "the cluster gets its first users (AUTH_SETUP_DIR)"
+        text = "the cluster is creating its initial users (AUTH_SETUP_DIR)"
         absent = [self._name_of(member) for member, level in self._levels().items() if not level]
         if self._machine.level >= USERS_LEVEL or not absent:
             return text
-        return f"{text} as soon as all its members are connected: start {', '.join(sorted(absent))}"
+        return f"{text} and needs all its members for that: start {', '.join(sorted(absent))}"
 
     def _levels(self) -> dict[NodeId, int]:
         return levels_of_peers(self._core, self._peers)
 
 
 def is_new(machine: StateMachine) -> bool:
-    """Nobody ever wrote a key; revision 1 may be one at which nothing changed."""
+    """Return whether no key was ever written. Revision 1 can exist without a write."""
     return machine.revision <= 1 and not len(machine.store)
 
 
 def levels_of_peers(core: Core, peers: Peers) -> dict[NodeId, int]:
-    """The newest format level that each other member knows; 0 while it is not connected."""
+    """Return the highest format version that each peer supports, or 0 if it is not connected."""
     others = core.membership.peers_of(core.state.node)
     return {member: peers.level_max_of(member) for member in others}
 
-
-# --- readiness
 
 _READY = "a leader is known and this node is caught up"
 
 
 class Readiness:
-    """Ready is who reaches a leader, is caught up and can write, also a learner."""
+    """The readiness probe. A voter or learner is ready if it is caught up and can accept writes."""
 
     def __init__(
         self,
@@ -217,33 +221,33 @@ class Readiness:
         self._stall = stall
         self._drain = drain
         self._availability = availability
-        self._has_caught_up = False  # has been level with a leader since the start
+        self._has_caught_up = False  # with a leader, at least once since startup
         self.is_stopping = False
 
     def announce_stop(self) -> None:
-        """From now on it is not ready: whoever asks serves others who are."""
+        """Report "not ready" from now on, so that load balancers move clients to other nodes."""
         self.is_stopping = True
 
     def check(self) -> tuple[bool, str]:
-        """Whether it is ready, and why (not)."""
+        """Return whether this node is ready, and a human-readable reason."""
         problem = self._local_problem()
         if problem:
             return False, problem
         if self._leadership.leader is None:
-            why = self._leadership.refusal or self._first_users.reason()
+            why = self._leadership.rejection or self._first_users.reason()
             return False, f"no leader is known: {why}" if why else "no leader is known"
         if self._leadership.is_leader_unreachable() or (
             not self._has_caught_up and self._leadership.leader_unreachable_s()
         ):
-            why = self._leadership.refusal or "this node's log says why"
+            why = self._leadership.rejection or "see this node's log"
             return False, f"the leader ({self._leadership.leader}) cannot be reached: {why}"
         state = self._core.state
-        # Before a snapshot has come, the leader may have told of no commit yet.
+        # A node that waits for a snapshot may not know the leader's commit index yet.
         known = max(state.leader_commit, state.log.commit, added_at_index(state.node))
         lag = known - self._machine.applied_index
         self._has_caught_up = self._has_caught_up or lag == 0
         if not self._has_caught_up:
-            return False, f"catching up since the start: {lag} entries behind the leader"
+            return False, f"catching up after startup: {lag} entries behind the leader"
         # A few large entries can take longer to arrive than requests wait.
         if lag > LAG_MAX or (lag and self._availability.state is Serving.BEHIND):
             return False, f"{lag} entries behind the leader"
@@ -251,44 +255,45 @@ class Readiness:
         return not pending, pending or _READY
 
     def _local_problem(self) -> str:
-        """What no leader can mend."""
+        """Return a reason for not being ready that does not depend on the leader, or ""."""
         if self.is_stopping:
             return "this node is stopping"
         if self._drain.is_on():
-            return "this node is leaving"
+            return "this node is draining"
         if self._fence.reason is not None:
             return f"this node stopped serving: {self._fence.reason}"
-        return "the disk does not answer" if self._stall.hung_s() else ""
+        return "the disk is not responding" if self._stall.hung_s() else ""
 
     def _pending_setup(self) -> str:
-        """What a new voter, or a new cluster, still gets before it serves anybody."""
+        """Return the setup step that a new voter or a new cluster is still waiting for, or ""."""
         if self._is_becoming_voter():
-            return "this node has caught up, and gets its vote"
+            return "this node has caught up and is becoming a voter"
         if self._awaits_revision():
-            return "the store gets its first revision"
+            return "the store is creating its first revision"
         return self._first_users.reason()
 
     def _is_becoming_voter(self) -> bool:
-        """It votes in a moment. Until then decisions may need the disks of all other voters.
+        """Return whether this node is about to become a voter.
 
-        Whoever replaces one node after the other waits for this one before the next is emptied.
+        Until it is one, the quorum may need all other voters. Reporting "not ready" stops a rolling
+        replacement from wiping the next node's disk too early.
         """
         node, members = self._core.state.node, self._core.membership
         is_incoming = members.is_joint and node not in members.outgoing and node in members.voters
         return is_incoming or node in members.heirs
 
 
-# --- full_store:
-# Tells the log when the store becomes full, and when it takes writes again.
-#
-# The state machine decides that and logs nothing: it applies old entries anew at each start.
+# --- Quota ----------------------------------------------------------------------------
 
 CURRENT_S: Final = 10.0
-"""An older state may be the past, which this node still catches up with."""
+"""A state older than this is not logged, because the node may be replaying old entries."""
 
 
 class FullStore:
-    """Looked after at every tick."""
+    """Logs when the store becomes full, and when it accepts writes again.
+
+    The state machine cannot log this itself, because it replays old entries at every start.
+    """
 
     def __init__(self, context: NodeContext) -> None:
         self._options = context.options
@@ -306,15 +311,15 @@ class FullStore:
         self._logged_full = not self._logged_full
         sizes = {"store_bytes": self._machine.size_bytes, "quota_bytes": self._options.quota_bytes}
         if self._logged_full:
-            _log.warning("writes that need space are refused: %s", self._why(), extra=sizes)
+            _log.warning("rejecting writes that need space: %s", self._why(), extra=sizes)
         else:
-            _log.info("the store takes writes again: it is not full any more", extra=sizes)
+            _log.info("the store accepts writes again: it is no longer full", extra=sizes)
 
     def _why(self) -> str:
         if self._machine.alarms:
             return ALARM_RAISED
         if is_leaders_smaller(self._machine.size_bytes, self._options.quota_bytes):
-            return f"the store is full, as {LEADERS_IS_SMALLER}"
+            return f"the store is full: {LEADERS_IS_SMALLER}"
         return (
             "the store is full. Delete keys until a tenth of the quota is free, or raise "
             "QUOTA_BYTES on all nodes"
@@ -322,37 +327,45 @@ class FullStore:
 
 
 ALARM_RAISED: Final = (
-    "the store counts as full because somebody raised the alarm NOSPACE; `etcdctl alarm disarm` "
-    "ends that"
+    "the store is marked full because the NOSPACE alarm was raised; clear it with "
+    "`etcdctl alarm disarm`"
 )
 LEADERS_IS_SMALLER: Final = (
-    "the leader's QUOTA_BYTES counts and is smaller than this node's: give all nodes the same value"
+    "the leader's smaller QUOTA_BYTES applies; set the same value on all nodes"
 )
 
 
 def is_leaders_smaller(size_bytes: int, quota_bytes: int) -> bool:
-    """Whether a store that is full would not be so by this node's quota; 0: it has none."""
+    """Return whether a full store is within this node's quota, so the leader's must be smaller.
+
+    A ``quota_bytes`` of 0 means no quota.
+    """
     return not quota_bytes or size_bytes * 100 <= quota_bytes * RELIEF_PERCENT
 
 
-# --- state_comparison:
-# Do the replicas still hold the same state?
-#
-# Whenever the log's own time crosses a multiple of the interval, every replica is at the
-# same entry with what should be the same state. Each tells the others its hash and compares
-# what it hears. The majority is right: a node that differs from it stops serving, because
-# whatever it answers may be wrong. Where no majority agrees, everyone only raises the alarm:
-# as soon as all voters have told their hashes, or when the next comparison begins.
-#
-# A restart heals faults of memory at most, and snapshots keep what is wrong. So the node remembers
-# that on its disk, and serves again only when a later comparison finds its state to be right.
+# --- Divergence of replicas -----------------------------------------------------------
 
 CHECKS_KEPT_MAX = 8
 
 
 class StateComparison:
+    """Compares state machine hashes between replicas, and fences this node if it has diverged.
+
+    Whenever log time crosses a multiple of the check interval, all replicas are at the same entry
+    and should have the same state. Each sends its hash to the others. A node whose hash differs
+    from the majority's stops serving, because its responses may be wrong. If there is no majority,
+    the nodes only report the mismatch, once all voters have sent their hashes or the next check
+    starts.
+
+    A restart does not repair a divergence that has reached a snapshot. The node therefore records
+    the mismatch on disk, and only serves again once a later check succeeds.
+    """
+
     def __init__(self, context: NodeContext, *, mark: StateMark | None) -> None:
-        """The interval is in log time and must be equal on all nodes; 0 disables the check."""
+        """Read the check interval, which is in log time and must be the same on all nodes.
+
+        An interval of 0 disables the check. ``mark`` persists a mismatch across restarts.
+        """
         self._core = context.core
         self._machine = context.machine
         self._peers = context.peers
@@ -364,18 +377,16 @@ class StateComparison:
         self._interval_ms = int(context.options.state_check_interval_s * 1000)
         self._period = 0
         self._hashes: dict[Index, dict[NodeId, int]] = {}  # by index, oldest first
-        self._reported: set[tuple[Index, NodeId, bool]] = (
-            set()
-        )  # the last: whether a majority has_majority
-        self.mismatches = 0  # since all voters agreed
+        self._reported: set[tuple[Index, NodeId, bool]] = set()  # the bool: there was a majority
+        self.mismatches = 0  # since all voters last agreed
 
     def recall(self) -> None:
-        """What was wrong when the node stopped is taken to be wrong still."""
+        """Fence this node at startup if a mismatch from an earlier run is recorded on disk."""
         if self._wrong_at is not None:
             self._fence.raise_for(_reason(self._wrong_at))
 
     def applied(self, index: Index, _size_bytes: int) -> None:
-        """Costs a division."""
+        """Start a check if the entry at ``index`` moved log time into a new interval."""
         if not self._interval_ms:
             return
         period = self._machine.time_ms // self._interval_ms
@@ -384,12 +395,12 @@ class StateComparison:
             self._broadcast_hash(index)
 
     def restored(self) -> None:
-        """The state was replaced by a snapshot's."""
+        """Resynchronize with log time after a snapshot was installed."""
         if self._interval_ms:
             self._period = self._machine.time_ms // self._interval_ms
 
     def heard(self, message: StateHash) -> None:
-        """Another replica's hash; of entries long gone or far away nothing is kept."""
+        """Record another replica's hash. Only the latest ``CHECKS_KEPT_MAX`` checks are kept."""
         oldest = min(self._hashes, default=Index(0))
         if len(self._hashes) >= CHECKS_KEPT_MAX and message.index < oldest:
             return
@@ -417,9 +428,10 @@ class StateComparison:
             self._compare(index)
 
     def _compare(self, index: Index, *, awaits_others: bool = True) -> None:
-        """Judge everyone who differs from the hash that a majority of the voters has.
+        """Report each node whose hash at ``index`` differs from that of most voters.
 
-        Voters that have told nothing yet may make a majority, but some may not run.
+        Without a majority, wait for the missing voters unless ``awaits_others`` is false. They may
+        be down, so the next check ends the wait.
         """
         by_node = self._hashes[index]
         voters = self._core.membership.voters
@@ -449,7 +461,7 @@ class StateComparison:
         self._metrics.mismatches.inc()
         self.mismatches += 1
         _log.critical(
-            "replicas differ: the state of a node is not that of the others",
+            "replicas differ: a node's state hash does not match the others",
             extra={"peer": self._name_of(node), "index": index, "majority": has_majority},
         )
         if has_majority and node == self._core.state.node and self._wrong_at is None:
@@ -457,7 +469,7 @@ class StateComparison:
             self._persist_mark(index)
 
     def _on_match(self, index: Index) -> None:
-        """News of an entry before the one where it was wrong may come late."""
+        """Clear a recorded mismatch, unless this successful check is a late one from before it."""
         if self._wrong_at is not None and index > self._wrong_at:
             self._fence.lower(_reason(self._wrong_at))
             self._persist_mark(None)
@@ -477,10 +489,10 @@ def _reason(index: Index) -> str:
 
 
 def _log_failure(done: "Future[None]") -> None:
-    """The node goes on: what it does now is right, only its next start may not be."""
+    """Log a failure to persist the mismatch mark. It only affects the next start."""
     error = None if done.cancelled() else done.exception()
     if error is not None:
         _log.error(
-            "cannot record whether this node's state is right: do not rely on it after a restart",
+            "cannot save the result of the state check: it may be wrong after a restart",
             extra={"why": str(error)},
         )

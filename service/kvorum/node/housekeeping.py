@@ -1,4 +1,9 @@
-"""What a node looks after between requests, tick by tick and turn by turn."""
+"""Background work that the driver runs on each tick and at the end of each step.
+
+This module has the tasks that write to the log on the node's own behalf: creating the first
+revision, raising the format version, and registering this member. ``PeriodicWork`` runs them,
+together with the periodic tasks of the other components.
+"""
 
 import logging
 from asyncio import Event, Future
@@ -29,24 +34,24 @@ from kvorum.raft.log import RaftLog
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import EntryKind, Role
 
-# --- own_writes:
-# What a node writes for its own sake, not for a client.
-
 _log = logging.getLogger("kvorum.node")
 
 
 class InternalWrites:
-    """Whatever goes wrong is seen at a later tick, and then tried again."""
+    """Proposes commands on the node's own behalf.
+
+    Failures are only logged. The caller checks the state on a later tick, and retries if necessary.
+    """
 
     def __init__(self, kind: str, options: NodeOptions, proposals: Proposals) -> None:
-        """``kind`` begins the ids of the requests."""
+        """Use ``kind`` as the prefix of the generated request ids."""
         self._kind = kind
         self._incarnation = options.incarnation
         self._numbers = count(1)
         self._proposals = proposals
 
     def write(self, command_of: Callable[[str], Command]) -> None:
-        """``command_of`` makes it for a request id."""
+        """Propose the command that ``command_of`` builds for a new request id."""
         request_id = f"{self._kind}-{self._incarnation:x}-{next(self._numbers):x}"
         future: Future[Outcome] = Future()
         try:
@@ -62,22 +67,23 @@ class InternalWrites:
             self._failed(error)
 
     def _failed(self, error: BaseException) -> None:
-        _log.debug("not written yet: %s: %s", self._kind, error)
+        _log.debug("internal write failed and will be retried: %s: %s", self._kind, error)
 
-
-# --- first_revision:
-# Clients of etcd take revision 0 for an error, so a store that they can reach begins at 1.
-#
-# Whoever serves them proposes that as soon as it may, and is not ready before. So the first write
-# makes revision 2, as in etcd, whoever it comes from.
 
 LEVEL_WAIT_S: Final = 2.0
-"""Once there is a leader: members that are missing, or older, may keep the format level down."""
+"""How long to wait, once there is a leader, for a format version that supports ``Begin``.
+
+Members that are down or run an older release can hold the version back indefinitely.
+"""
 _RETRY_S: Final = 0.5
 
 
 class FirstRevision:
-    """Looked after at every tick until there is one."""
+    """Moves an empty store to revision 1, because etcd clients treat revision 0 as an error.
+
+    A node that serves the etcd API proposes this as early as possible, and is not ready until then.
+    The first write thus creates revision 2, as in etcd.
+    """
 
     def __init__(self, context: NodeContext, *, proposals: Proposals) -> None:
         self._machine = context.machine
@@ -95,7 +101,7 @@ class FirstRevision:
         return not (self._settled.is_set() or self._machine.revision)
 
     async def settled(self) -> None:
-        """Until there is one, or it cannot be had without a change of some key."""
+        """Wait until the store has a revision, or the format version turns out to be too old."""
         if self.is_awaited:
             await self._settled.wait()
 
@@ -118,16 +124,13 @@ class FirstRevision:
             self._settled.set()
 
 
-# --- format_level:
-# The leader raises the cluster's format level once every member knows the next one.
-#
-# Until then an upgrade can be taken back: nothing is stored that the oldest program in the cluster
-# cannot read. From then on programs that do not know the level are refused, by their peers and by
-# their data directories (:mod:`kvorum.mvcc.format_level`).
-
-
 class FormatLevel:
-    """Looked after at every tick."""
+    """Raises the cluster's format version, on the leader, once every member supports a newer one.
+
+    Until then an upgrade can be rolled back, because nothing is stored that the oldest member
+    cannot read. Afterwards, peers and data directories reject releases that do not support the
+    version (see :mod:`kvorum.mvcc.format_level`).
+    """
 
     def __init__(self, context: NodeContext) -> None:
         self._options = context.options
@@ -137,7 +140,8 @@ class FormatLevel:
         self._clock = context.clock
         self._freshness = context.leadership.freshness
         self._logged_level = max(context.machine.level, _highest_level_in(context.core.state.log))
-        self._is_joining = not context.core.membership.members  # and hears first what was long ago
+        # A joining node replays old version changes, which are not logged.
+        self._is_joining = not context.core.membership.members
         self._next_attempt_s = 0.0
 
     def tick(self) -> None:
@@ -145,7 +149,7 @@ class FormatLevel:
         if level > self._logged_level:
             self._logged_level = level
             if not self._is_joining:
-                _log.info("the cluster went over to another format level", extra={"level": level})
+                _log.info("the cluster's format version was raised", extra={"level": level})
         if self._is_joining:
             self._is_joining = self._freshness.age_s(self._core.state.log) is None
         if level >= self._options.level_max or self._core.state.role is not Role.LEADER:
@@ -156,30 +160,29 @@ class FormatLevel:
             self._core.propose(INTERNAL_TICKET, encode_level(self._common_level()), EntryKind.LEVEL)
 
     def _common_level(self) -> int:
-        """0 while a member is not connected: who knows what it will run when it comes back?"""
+        """Return the highest version that all members support.
+
+        This is 0 while a member is disconnected, because it may return with any release.
+        """
         peers = self._core.membership.peers_of(self._core.state.node)
         return min([self._options.level_max, *map(self._peers.level_max_of, peers)])
 
 
 def _highest_level_in(log: RaftLog) -> int:
-    """Levels that the cluster went over to before this node started, and that it applies anew."""
+    """Return the highest format version that an entry in ``log`` sets, or 0."""
     entries = log.page(log.first_index, log.last_index)
     return max((decode_level(e.data) for e in entries if e.kind is EntryKind.LEVEL), default=0)
 
 
-# --- self_introduction:
-# A node makes itself known in the log: its member id, its data directory, its name.
-#
-# From format level 7 on, it also records its client address, so that every node can list that
-# address while the member is down.
-#
-# From then on every member knows that this id belongs to this data directory. Should the
-# directory be lost, whoever comes back in its place is not taken for this node, whose votes
-# and acknowledgements it cannot remember (§3.8).
-
-
 class SelfIntroduction:
-    """Looked after at every tick: what is missing is proposed, again if need be."""
+    """Records this member's id, data directory and name in the log, retrying until it succeeds.
+
+    This binds the member id to the data directory. If the directory is lost, its replacement is not
+    mistaken for this member, whose votes and acknowledgements it does not have (§3.8).
+
+    From format version 7 on, the member also records its client address, so that every node can
+    list that address while the member is down.
+    """
 
     def __init__(self, context: NodeContext, *, proposals: Proposals) -> None:
         self._options = context.options
@@ -192,13 +195,13 @@ class SelfIntroduction:
         self._was_introduced = False
 
     def tick(self, *, is_member: bool) -> None:
-        """``is_member``: the membership in force names this node."""
+        """Propose what is not recorded yet, provided that this node is in the membership."""
         options = self._options
         known = self._machine.members.get(options.member)
         if known is not None and known.uid != options.uid:
             self._fence.raise_for(
-                f"its id {options.member} belongs to another data directory. Give this one back "
-                "the directory it had, or start it with an empty one: it is then replaced"
+                f"its id {options.member} belongs to another data directory. Restore its original "
+                "directory, or start it with an empty one to have it replaced"
             )
         is_introduced = known is not None and known.name == options.node_id
         if is_introduced != self._was_introduced:
@@ -229,11 +232,8 @@ class SelfIntroduction:
         return Advertise(request_id, self._options.member, self._options.etcd_address)
 
 
-# --- periodic_work
-
-
 class PeriodicWork(Struct, eq=False, kw_only=True):
-    """Called by the driver, which uses some of the parts itself."""
+    """The components with periodic work, and the order in which the driver runs them."""
 
     core: Core
     peers: Peers
@@ -253,10 +253,10 @@ class PeriodicWork(Struct, eq=False, kw_only=True):
     sender: SnapshotSender
     roles: RoleHistory
     reports: Reports
-    _membership: Membership | None = None  # as last told to the transport
+    _membership: Membership | None = None  # as last passed to the transport
 
     def tick(self, late_s: float) -> None:
-        """Time passed; ``late_s``: by how much the event loop came too late."""
+        """Run all periodic tasks. ``late_s`` is how late the event loop is for this tick."""
         self.stall.tick(late_s)
         self.monitor.tick(self.stall.writing_s())
         self.lease_grace.tick(latency_s=self.monitor.commit_s, waiting_s=self.monitor.commit_wait_s)
@@ -273,14 +273,14 @@ class PeriodicWork(Struct, eq=False, kw_only=True):
         self.token_uses.look()
 
     def note_membership(self) -> None:
-        """Tell the transport who belongs to the cluster, if that changed."""
+        """Pass the membership to the transport if it has changed."""
         core = self.core
         if core.membership is not self._membership:
             self._membership = core.membership
             self.peers.set_members(core.state.memberships.latest_index, core.membership.members)
 
     def settle(self) -> None:
-        """End of a turn: note what is now true, and answer whoever waits for it."""
+        """Complete finished membership changes and transfers at the end of a driver step."""
         self.changes.settle()
         self.handover.settle()
         self.roles.update()

@@ -21,7 +21,7 @@ from kvorum.raft.state import State
 from kvorum.raft.types import Delays, NodeId, Role, Term
 from kvorum.telemetry.metrics.store import StateMetrics
 
-# --- latency
+# --- Adaptive timeouts ----------------------------------------------------------------
 
 WINDOW_TIMEOUTS: Final = 10
 """A delay is remembered for one to two windows of this many election timeouts."""
@@ -87,21 +87,22 @@ class Latency:
             self.network.add(delay_s)
 
     def is_outage(self, silence_s: float) -> bool:
+        """Return whether a silence is so long that the peer was down rather than slow."""
         timeout_s = self._options.election_timeout_s_max + self.extra_silence_s()
         return silence_s > OUTAGE_TIMEOUTS * timeout_s
 
     def extra_silence_s(self) -> float:
-        """Extra time before a silent leader, or a silent majority, is presumed dead."""
+        """Return the extra time before a silent leader or majority is presumed dead."""
         return 2 * self.excessive_s(self.network.seconds())
 
     def extra_election_s(self) -> float:
-        """Extra time for a candidate to collect its votes and announce the result."""
+        """Return the extra time for a candidate to collect its votes and announce the result."""
         round_trip_s = max(self.network.seconds(), self.pre_vote_s)
-        sync_s = self.sync_s if self.sync_s > self.normal_s_max else 0.0  # however long it is
+        sync_s = self.sync_s if self.sync_s > self.normal_s_max else 0.0  # not capped
         return 2 * self.excessive_s(round_trip_s) + sync_s
 
     def extra_request_s(self) -> float:
-        """Extra time for a client request. The request timeout is doubled at most."""
+        """Return the extra time for a client request, which at most doubles its timeout."""
         slowest_s = max(self.requests.seconds(), self.network.seconds())
         return min(2 * self.excessive_s(slowest_s), self._options.request_timeout_s)
 
@@ -158,10 +159,11 @@ class LatencyMonitor:
         return max(self.commit_wait_s, self.commit_s) > self._options.election_timeout_s_min
 
     def synced(self, seconds: float) -> None:
+        """Record the duration of a completed log write."""
         self._last_sync_s = seconds
 
     def sent(self, messages: Sequence[Message]) -> None:
-        """Note when vote requests leave."""
+        """Record when vote requests are sent."""
         if self._state.leader is not None:
             return
         for message in messages:
@@ -197,7 +199,7 @@ class LatencyMonitor:
         return 0.0 if self._latency.is_outage(waited_s) else waited_s
 
     def tick(self, writing_s: float) -> None:
-        """``writing_s`` is the age of the current write to the log, or 0."""
+        """Update the estimates. ``writing_s`` is the age of the current log write, or 0."""
         state, latency, now_s = self._state, self._latency, self._clock.monotonic_s()
         if (state.term, state.leader) != self._term_and_leader:
             self._term_and_leader = (state.term, state.leader)
@@ -233,7 +235,10 @@ class LatencyMonitor:
             self._acks[voter].update(now_s, state.progress[voter].match, state.log.last_index)
 
     def _extra_transfer_s(self) -> float:
-        """The target needs up to two syncs to catch up, and one more for its own vote."""
+        """Return the extra time for a leadership transfer.
+
+        The target needs up to two syncs to catch up, and one more for its own vote.
+        """
         transfer = self._state.transfer
         if transfer is None:
             return 0.0
@@ -267,13 +272,7 @@ class LatencyMonitor:
         )
 
 
-# --- stall_detector:
-# Detection of a stalled disk or event loop, and what a node does about it.
-#
-# A stall alone never ends leadership, because the other nodes may be just as slow. A leader whose
-# disk stalls transfers leadership (§3.10) if other voters are demonstrably faster. A follower whose
-# disk stalls does not campaign. A leader whose event loop stalls sends no heartbeats, so the
-# followers replace it by themselves.
+# --- Stall detection ------------------------------------------------------------------
 
 HUNG_S: Final = 5.0
 """A write that takes longer than this makes the node unready, unless the disk is known as slow."""
@@ -288,7 +287,15 @@ _log = logging.getLogger("kvorum.node")
 
 
 class StallDetector:
-    """The driver reports when writes begin and end, and calls :meth:`tick` at every tick."""
+    """Detects a stalled disk or event loop, and reacts to it.
+
+    A stall alone never ends leadership, because the other nodes may be just as slow. A leader whose
+    disk stalls transfers leadership (§3.10) if other voters are demonstrably faster. A follower
+    whose disk stalls does not campaign. A leader whose event loop stalls sends no heartbeats, so
+    the followers elect another one.
+
+    The driver must report the start and end of each log write, and call :meth:`tick`.
+    """
 
     def __init__(
         self,
@@ -311,7 +318,7 @@ class StallDetector:
         self._last_write_s = 0.0
         self._next_transfer_s = self._next_log_s = -inf
         self._is_logged = False  # the current stall
-        self.is_disk_stalled = False  # since a write began that has yet to end
+        self.is_disk_stalled = False  # the current write has stalled
 
     def writing_s(self) -> float:
         """Return the age of the current write, or 0 if there is none."""
@@ -341,15 +348,15 @@ class StallDetector:
             self._set_eligible(True)
 
     def tick(self, late_s: float) -> None:
-        """``late_s`` is how late the event loop is for this tick."""
+        """Check for stalls. ``late_s`` is how late the event loop is for this tick."""
         if late_s > self._timeout_s:
             self._metrics.stalls.inc("event_loop")
             _log.warning(
-                "the event loop stood still for longer than an election timeout",
+                "the event loop stalled for longer than an election timeout",
                 extra={"seconds": round(late_s, 3)},
             )
             if self._writing_since_s is not None:
-                self._writing_since_s = self._clock.monotonic_s()  # that was not the disk
+                self._writing_since_s = self._clock.monotonic_s()  # Do not blame the disk.
         elif (waited_s := self.writing_s()) > self._timeout_s:
             self._on_disk_stall(waited_s)
 
@@ -361,7 +368,7 @@ class StallDetector:
         if not self._is_logged and (now_s >= self._next_log_s or self.hung_s()):
             self._is_logged, self._next_log_s = True, now_s + LOG_INTERVAL_S
             _log.error(
-                "the disk has not answered for longer than an election timeout",
+                "a write to the log has taken longer than an election timeout",
                 extra={"seconds": round(waited_s, 3)},
             )
         if state.role is Role.FOLLOWER:

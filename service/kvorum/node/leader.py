@@ -1,4 +1,9 @@
-"""Who leads, since when nobody does, and when a leader was last heard and reached."""
+"""This node's relation to leadership.
+
+``KnownLeader`` tracks who the leader is and whether it is reachable. ``Freshness`` bounds the
+staleness of the local state. ``Fence`` stops the node from serving, and ``Eligibility`` decides
+whether it may become the leader.
+"""
 
 import logging
 from collections.abc import Callable
@@ -12,23 +17,21 @@ from kvorum.raft.log import RaftLog
 from kvorum.raft.messages import ReadState
 from kvorum.raft.types import Index, NodeId, Term, Ticket
 
-# --- freshness:
-# How old a node's state may be: since when it lacks something that was committed.
-#
-# That a leader was heard says nothing of it: a node that catches up hears it all the time. Nor does
-# it that a node leads: it may have been cut off, or halted, and another one elected since. So a
-# leader has its lead confirmed again and again, as reads have. And messages that come after a
-# silence
-# may be as old as that: then a follower asks, too, before it believes them.
-
 _TICKET_OFFSET = 1 << 62
-"""From those of clients' reads."""
+"""Keeps the tickets of confirmations apart from those of client reads."""
 
 
 class Freshness:
-    """Told of every message that carries the leader's commit index.
+    """Tracks the latest time at which all committed entries are known to have been applied here.
 
-    ``needs_confirmation``: nothing that was heard counts before :meth:`ask` has an answer.
+    Contact with the leader does not bound staleness, because a node that is catching up hears from
+    it constantly. Neither does being the leader, which may have been partitioned or paused, and
+    replaced. So this class records a commit index with the time at which it was current, and moves
+    the bound to that time once the index is applied.
+
+    A leader obtains such an index from regular ReadIndex rounds (§6.4). A follower takes it from
+    the leader's messages. After a silence, those messages may be as old as the silence, so
+    ``needs_confirmation`` is set and they are ignored until a ReadIndex request has succeeded.
     """
 
     __slots__ = (
@@ -40,16 +43,17 @@ class Freshness:
         self._clock = clock
         self._silence_s_max = options.election_timeout_s_min
         self._complete_s: float | None = None
-        self._target: tuple[Index, Term, float] | None = None  # committed then, not yet applied
+        # A commit index that is not applied yet, its term, and when it was current.
+        self._target: tuple[Index, Term, float] | None = None
         self._heard_s: float | None = None
         self._ticket = Ticket(options.incarnation + _TICKET_OFFSET)
-        self._first_ticket = self._ticket  # of the questions that wait for an answer
-        self._asked_s: float | None = None  # when that was, if there are any
+        self._first_ticket = self._ticket  # of the outstanding requests
+        self._asked_s: float | None = None  # when the first of them was sent
         self._last_asked_s = 0.0
         self.needs_confirmation = True
 
     def on_leader_commit(self, log: RaftLog, commit: Index, term: Term) -> None:
-        """The leader of ``term`` had committed so much, just now as it seems."""
+        """Record the commit index in a message from the leader of ``term``."""
         now_s = self._clock.monotonic_s()
         if self._heard_s is None or now_s - self._heard_s > self._silence_s_max:
             self.invalidate()
@@ -58,14 +62,15 @@ class Freshness:
             self._set_target(log, commit, term, now_s)
 
     def invalidate(self) -> None:
-        """Only what is asked from now on tells anything."""
+        """Ignore the leader's messages until a ReadIndex request made after this call succeeds."""
         self.needs_confirmation = True
         self._asked_s = None
 
     def request_confirmation(self) -> Ticket | None:
-        """Under which the core is to read now; None while an answer may still come.
+        """Return a ticket to pass to ``Core.read_index``, or None if a recent request is pending.
 
-        A late answer to a former question counts, too: on a slow link each is late.
+        Responses to earlier attempts are still accepted, because on a slow link all of them arrive
+        after the retry.
         """
         now_s = self._clock.monotonic_s()
         if self._asked_s is None:
@@ -76,7 +81,7 @@ class Freshness:
         return self._ticket
 
     def on_read_state(self, log: RaftLog, read: ReadState, term: Term) -> None:
-        """The answer to any read, in ``term``."""
+        """Handle a ReadIndex result received in ``term``. Results for other tickets are ignored."""
         asked_s = self._asked_s
         if asked_s is None or not self._first_ticket <= read.ticket <= self._ticket:
             return
@@ -86,7 +91,10 @@ class Freshness:
             self._set_target(log, read.index, term, asked_s)
 
     def age_s(self, log: RaftLog) -> float | None:
-        """Everything that was committed so long ago is applied; None if that is not known."""
+        """Return the staleness bound in seconds, or None if it is unknown.
+
+        Every entry that was committed at least this long ago has been applied on this node.
+        """
         self._check_applied(log)
         return None if self._complete_s is None else self._clock.monotonic_s() - self._complete_s
 
@@ -102,20 +110,21 @@ class Freshness:
         commit, term, since_s = self._target
         if log.applied < commit:
             return
-        # Before it has committed in its own term, a leader may not know of all that is (§5.4.2).
+        # A leader's commit index may be too low until it has committed an entry of its term (§6.4).
         if log.term_at(commit) in (term, None):
             self._complete_s = since_s
         self._target = None
 
 
-# --- known_leader
+_REJECTION_S = 10.0
+"""How long a peer's rejection is cited as the reason for having no leader.
 
-_REFUSAL_S = 10.0
-"""For which a peer's refusal explains that nobody leads; it is repeated much more often."""
+The peer repeats it much more often than that while it applies.
+"""
 
 
 class KnownLeader:
-    """The driver reports what the core knows; requests ask what to expect."""
+    """The current leader, and this node's contact with it. The driver keeps it up to date."""
 
     def __init__(
         self,
@@ -124,9 +133,10 @@ class KnownLeader:
         is_connected: Callable[[NodeId], bool] = lambda _: True,
         boot_clock: Clock | None = None,
     ) -> None:
-        """``is_connected``: whether what this node sends reaches a member.
+        """Start without a known leader.
 
-        ``boot_clock`` tells how old things are: it goes on while the machine is suspended.
+        ``is_connected`` returns whether this node's messages can reach a member. ``boot_clock``
+        measures ages, and must keep running while the machine is suspended.
         """
         self._self = options.member
         self._grace_s = options.leaderless_grace_s
@@ -140,12 +150,12 @@ class KnownLeader:
         self.freshness = Freshness(options, self._boot_clock)
         self.latency = Latency(options, clock)
         self._heard_term: Term | None = None
-        self._refusal = ""
-        self._refused_s = 0.0
+        self._rejection = ""
+        self._rejected_s = 0.0
 
-    def refused(self, why: str) -> None:
-        """A peer will not talk to this node: that may be why it knows of no leader."""
-        self._refusal, self._refused_s = why, self._clock.monotonic_s()
+    def on_rejected(self, why: str) -> None:
+        """Record why a peer rejected this node's connection, which may explain a missing leader."""
+        self._rejection, self._rejected_s = why, self._clock.monotonic_s()
 
     def heard(self, term: Term | None = None) -> None:
         """Record a message from the leader of ``term``."""
@@ -155,16 +165,17 @@ class KnownLeader:
         self._heard_s, self._heard_term = now_s, term
 
     def last_contact_s(self) -> float | None:
-        """Time since a leader was heard; 0 on the leader, None if never."""
+        """Return the time since the last message from a leader: 0 on the leader, None if never."""
         if self.is_leader:
             return 0.0
         return None if self._heard_s is None else self._boot_clock.monotonic_s() - self._heard_s
 
     def report(self, leader: NodeId | None) -> None:
+        """Set the current leader, or None if there is none."""
         if leader is None and self.leader is not None:
             self._leaderless_since_s = self._clock.monotonic_s()
         if self.is_leader and leader != self._self:
-            self.heard()  # until now it heard itself
+            self.heard()  # It was in contact with a leader, itself, until now.
         if leader == self._self and not self.is_leader:
             self.freshness.invalidate()
         self.leader = leader
@@ -174,21 +185,21 @@ class KnownLeader:
         return self.leader == self._self
 
     def leaderless_s(self) -> float:
-        """For how long this node has known of no leader; 0 if it knows one."""
+        """Return how long this node has had no leader, or 0 if it has one."""
         if self.leader is not None:
             return 0.0
         return self._clock.monotonic_s() - self._leaderless_since_s
 
     def is_leaderless(self) -> bool:
-        """No leader for so long that requests are refused at once instead of parked."""
+        """Return whether the leader has been missing for so long that requests fail at once."""
         if self.leader is not None:
             return False
         return self.leaderless_s() > self._grace_s + 2 * self.latency.extra_election_s()
 
     def leader_unreachable_s(self) -> float:
-        """For how long this node has heard a leader that it cannot reach; 0 if it can.
+        """Return how long this node has been unable to send to its leader, or 0 if it can.
 
-        Exact as long as somebody asks at every tick.
+        The result is only accurate if this is called on every tick.
         """
         now_s = self._clock.monotonic_s()
         if self.leader is None or self.is_leader or self._is_connected(self.leader):
@@ -196,36 +207,38 @@ class KnownLeader:
         return now_s - self._reached_s
 
     def is_leader_unreachable(self) -> bool:
-        """Mute for longer than it takes to connect again."""
+        """Return whether the leader has been unreachable for longer than a reconnect takes."""
         return self.leader_unreachable_s() > self._grace_s
 
     @property
-    def refusal(self) -> str:
-        """What a peer holds against this node, if that is not long ago; else ""."""
-        is_fresh = self._clock.monotonic_s() - self._refused_s < _REFUSAL_S
-        return self._refusal if is_fresh else ""
+    def rejection(self) -> str:
+        """The reason for which a peer recently rejected this node, or ""."""
+        is_fresh = self._clock.monotonic_s() - self._rejected_s < _REJECTION_S
+        return self._rejection if is_fresh else ""
 
     def no_leader_message(self) -> str:
-        if self.leader is None and self.refusal:
-            why = f"no leader: {self.refusal}"
+        """Return the error message for a request that no leader accepted.
+
+        Released clients match the text after the semicolon, so it must not change.
+        """
+        if self.leader is None and self.rejection:
+            why = f"no leader: {self.rejection}"
         elif self.leader is None:
             why = "no leader: fewer than a majority of the nodes can reach each other"
         else:
-            why = f"the leader ({self.leader}) did not answer in time"
+            why = f"the leader ({self.leader}) did not respond in time"
         return f"{why}; nothing was applied by this request, it is safe to send again"
 
-
-# --- fence:
-# Why this node must not serve, if there is a reason.
-#
-# A node that was removed, or whose state differs from the majority's, stays up to be looked
-# at; it answers nothing from its store, leads nobody, and says why.
 
 _log = logging.getLogger("kvorum.node")
 
 
 class Fence:
-    """Down at first; once up it stays up until whoever raised it lowers it, or the process ends."""
+    """Stops this node from serving, for example after its removal or if its state has diverged.
+
+    A fenced node keeps running so that it can be inspected, but it rejects requests with ``reason``
+    and does not lead. The fence stays raised until it is lowered for the same reason.
+    """
 
     __slots__ = ("_on_lowered", "_on_raised", "reason")
 
@@ -241,7 +254,7 @@ class Fence:
         self._on_lowered.append(action)
 
     def raise_for(self, reason: str) -> None:
-        """Stop serving; the first reason stays."""
+        """Stop serving. If the fence is already raised, the earlier reason is kept."""
         if self.reason is not None:
             return
         self.reason = reason
@@ -250,26 +263,22 @@ class Fence:
             action()
 
     def lower(self, reason: str) -> None:
-        """Serve again, unless it is up for another reason than this one, which has passed."""
+        """Resume serving, provided that the fence was raised for this ``reason``."""
         if self.reason != reason:
             return
         self.reason = None
-        _log.warning("this node serves again")
+        _log.warning("this node is serving again")
         for action in self._on_lowered:
             action()
 
     def check(self) -> None:
-        """Raises :class:`Rejected` if the node must not serve."""
+        """Raise ``Stopped`` if this node is fenced."""
         if self.reason is not None:
-            raise Stopped(f"this node stopped serving: {self.reason}; ask another one")
-
-
-# --- eligibility:
-# Whether a node may lead, or elect itself.
+            raise Stopped(f"this node stopped serving: {self.reason}; try another node")
 
 
 class Eligibility:
-    """It may while it runs steadily, has a place in its cluster, and nothing has fenced it off."""
+    """Lets this node lead only while its disk works, peers admit it, and it is not fenced."""
 
     def __init__(self, core: Core, fence: Fence) -> None:
         self._core = core
@@ -277,17 +286,17 @@ class Eligibility:
         self._is_disk_healthy = self._is_admitted = True
 
     def set_disk_healthy(self, healthy: bool) -> None:
-        """False: this node is a follower whose disk has stalled."""
+        """Record the state of the disk. It is only reported as unhealthy on a follower."""
         self._is_disk_healthy = healthy
         self.update()
 
     def set_admitted(self, admitted: bool) -> None:
-        """False: the cluster knows this node under another id, or not at all."""
+        """Record whether the cluster knows this node under its current id."""
         self._is_admitted = admitted
         self.update()
 
     def update(self) -> None:
-        """Tell the core, also after the fence was raised."""
+        """Pass the current eligibility to the core. Call this whenever the fence changes."""
         self._core.set_eligible(
             self._is_disk_healthy and self._is_admitted and self._fence.reason is None
         )

@@ -1,10 +1,10 @@
-"""The log's own time: what leaders have seen pass, whatever the date.
+"""Log time: the replicated clock by which leases, tokens, history and request outcomes expire.
 
-Batches carry it; outcomes age, and leases end, by it. The leader's clock makes it, and everybody
-else follows: a node goes on from the last batch that it applied, whether its own clock was ahead
-of that or behind. So neither a wrong date, nor clocks that run apart for months, nor a change of
-leader can make everything look old at once: between two batches no more time passes in the log
-than outside. It may be less, by what it takes to get a new leader.
+The leader stamps each batch with a time that it advances with its monotonic clock. Every node takes
+its log time from the last batch that it applied, and a new leader continues from there. A wrong
+wall clock, clock drift or a change of leader therefore cannot make everything expire at once. Log
+time never runs faster than real time, but it can fall behind, for example by the duration of an
+election.
 """
 
 from collections.abc import Callable
@@ -16,17 +16,15 @@ from kvorum.node.context import NodeContext
 from kvorum.node.ports import Clock
 from kvorum.raft.types import Index, Ticket
 
-# --- log_time
-
 RETRY_WINDOW_MS: Final = 20_000
-"""For so long clients repeat a write to which they got no answer."""
+"""How long clients keep retrying a write that got no response."""
 OUTCOMES_FACTOR: Final = 10
-"""So many times the usual number of outcomes are kept for that at most."""
+"""To cover the retry window, up to this many times the configured number of outcomes is kept."""
 _LONG_S: Final = (1 << 32) - 1
 EVICTIONS_MAX: Final = 10_000
-"""Outcomes at a time; all at once would hold everybody up."""
+"""The most outcomes that one batch evicts. Evicting all at once would stall the event loop."""
 _COUNTED_MS: Final = 200
-"""After that outcomes are counted again, which takes some 20 µs."""
+"""The interval at which recent outcomes are recounted. Counting takes about 20 µs."""
 _COVERED_MS: Final = 1000
 """One pause serves all leases that expire within this time, which is the shortest TTL."""
 _STUCK_TIMEOUTS: Final = 8
@@ -34,19 +32,25 @@ _STUCK_TIMEOUTS: Final = 8
 
 
 class LogTime:
+    """This node's log time. It runs on the leader, and follows applied batches on other nodes."""
+
     def __init__(self, clock: Clock, is_ours: Callable[[], bool] = bool) -> None:
-        """``is_ours``: this node leads, and has applied all that earlier leaders appended."""
+        """Start at time 0.
+
+        ``is_ours`` returns whether this node is the leader and has applied all entries of earlier
+        terms.
+        """
         self._clock = clock
         self._is_ours = is_ours
         self.is_running = False
-        """This node stamped while it was ours."""
+        """Whether this node advances log time itself, as the leader."""
         self._base_ms = 0.0
         self._base_s = clock.monotonic_s()
-        self._applied_ms = 0  # by the last batch of its own
+        self._applied_ms = 0  # the log time after the last applied batch
         self._runs_until_s = inf
 
     def now_ms(self) -> int:
-        """What it should be by now."""
+        """Return the current log time, extrapolated with the local clock."""
         now_s = min(self._clock.monotonic_s(), self._runs_until_s)
         return int(self._base_ms + (now_s - self._base_s) * 1000)
 
@@ -61,10 +65,11 @@ class LogTime:
             self._runs_until_s = now_s + seconds
 
     def stamp_ms(self) -> int:
-        """What this node may stamp on a batch.
+        """Return the time to stamp on a new batch.
 
-        No time passes until a leader has applied what came before it, as it does not know till
-        then how late it is. From there it goes on: what it stamped meanwhile is no older.
+        A new leader does not know the latest log time until it has applied the entries of earlier
+        terms, so its clock only starts then. The batches that it stamps before that do not advance
+        log time.
         """
         if not self._is_ours():
             if self.is_running:
@@ -76,7 +81,7 @@ class LogTime:
         return self.now_ms()
 
     def observe(self, time_ms: int) -> None:
-        """A batch was applied, after which the log's time is this."""
+        """Record the log time after applying a batch."""
         self._applied_ms = time_ms
         if not (self.is_running and self._is_ours() and time_ms <= self.now_ms()):
             self._follow(time_ms)
@@ -104,7 +109,11 @@ class LeaseGrace:
         self._covered_ms = 0  # leases that expire before this have had their pause
 
     def tick(self, *, latency_s: float, waiting_s: float) -> None:
-        """``latency_s`` is the recent commit latency, ``waiting_s`` that of a pending commit."""
+        """Pause log time or let it run until the next tick.
+
+        ``latency_s`` is the recent commit latency, and ``waiting_s`` is the age of a pending
+        commit.
+        """
         timeout_s = self._options.election_timeout_s_max
         stuck_s = _STUCK_TIMEOUTS * timeout_s
         is_paused = waiting_s > stuck_s or self._waits_for_renewal(
@@ -126,11 +135,11 @@ class LeaseGrace:
 
 
 class Stamps:
-    """What a leader stamps on batches: the time of the log, and how much to keep.
+    """Builds the stamp of a batch: the log time, the retention limits and the quota.
 
-    The newest event stays however old it is: who has read the present state may watch from its
-    revision on, as clients of etcd do. And a busy cluster keeps more outcomes than it otherwise
-    would, so that a write which is repeated after a lost answer is recognised.
+    Two limits are extended. The newest event is kept however old it is, so that a client can read
+    the current state and then watch from its revision, as etcd clients do. A busy cluster keeps
+    more outcomes than configured, so that retried writes are still deduplicated.
     """
 
     def __init__(self, context: NodeContext, log_time: LogTime) -> None:
@@ -138,13 +147,14 @@ class Stamps:
         self._log_time = log_time
         self._machine = context.machine
         self._outcomes = context.options.outcomes_count_max
-        self._counted_ms = 0  # when that was counted
+        self._counted_ms = 0  # the log time of the last count
 
     def now(self) -> Stamp:
         options, time_ms = self._options, self._log_time.stamp_ms()
         newest_ms = self._machine.newest_event_ms
         newest_age_s = 0 if newest_ms is None else (time_ms - newest_ms) // 1000 + 1
-        if not self._log_time.is_running:  # later times, and more outcomes, may wait in the log
+        # Unapplied entries may have later times and more outcomes, so keep as much as possible.
+        if not self._log_time.is_running:
             newest_age_s = _LONG_S
             self._counted_ms = -_COUNTED_MS
             self._outcomes = options.outcomes_count_max * OUTCOMES_FACTOR
@@ -161,7 +171,7 @@ class Stamps:
         )
 
     def _outcomes_count(self, time_ms: int) -> int:
-        """Room for those that may be asked for again, and for what is under way."""
+        """Return how many outcomes to keep: those in the retry window, plus pending writes."""
         usual, few = self._options.outcomes_count_max, self._options.outcomes_count_max // 2
         young = self._machine.outcomes_since(time_ms - RETRY_WINDOW_MS, few)
         wanted = usual if young == few else young + self._options.pending_writes_max
@@ -169,23 +179,25 @@ class Stamps:
         return max(usual, min(wanted, usual * OUTCOMES_FACTOR))
 
 
-# --- empty_batches:
-# Batches without commands, so that time passes in the log when nobody writes.
-#
-# Leases end and history is forgotten when a batch is applied whose time says so. While clients
-# write, their batches do that. When they do not, the leader appends an empty one as soon as
-# something is due, and another one now and then while there are leases, or tokens that end: a new
-# leader goes on from the last time in the log, so that is by how much its election can prolong
-# them.
+# --- Empty batches --------------------------------------------------------------------
 
 INTERNAL_TICKET = Ticket(0)
-"""Of what a leader appends by itself; requests have tickets from 1 on."""
+"""The ticket of proposals whose receipt is not needed. Requests have tickets from 1 up."""
 TOKENS_CHECKPOINT_MS: Final = 5_000
-"""By how much an election can prolong a token. They exist for months, so it is not too often."""
+"""The checkpoint interval while tokens can expire. It is long because tokens last for months."""
 
 
 class EmptyBatches:
-    """Says when an empty batch is due; the driver appends it if it has no other one."""
+    """Decides when an idle leader must append an empty batch to advance log time.
+
+    Leases expire and history is compacted only when a batch with a late enough time is applied.
+    Without client writes, the leader appends an empty batch as soon as something is due. While
+    there are leases or expiring tokens, it also appends one periodically as a checkpoint. A new
+    leader continues from the last time in the log, so the checkpoint interval bounds how much an
+    election can extend them.
+
+    The driver appends the batch when ``is_due`` is set and it has no other batch.
+    """
 
     def __init__(self, context: NodeContext, *, stamps: Stamps) -> None:
         self._checkpoint_ms = context.options.lease_checkpoint_s * 1000
@@ -193,11 +205,11 @@ class EmptyBatches:
         self._stamps = stamps
         self._leadership = context.leadership
         self._wake = context.wake
-        self._awaited: Index | None = None  # the empty batch that is on its way
+        self._awaited: Index | None = None  # the empty batch that is not applied yet
         self.is_due = False
 
     def tick(self) -> None:
-        """Time passed."""
+        """Update ``is_due``, unless the previous empty batch is still pending."""
         if not self._leadership.is_leader:
             self.is_due, self._awaited = False, None
         elif self._awaited is None or self._awaited <= self._machine.applied_index:
@@ -205,11 +217,11 @@ class EmptyBatches:
             self._update_due()
 
     def proposed(self, index: Index) -> None:
-        """An empty batch was appended as entry ``index``."""
+        """Record that an empty batch was appended at ``index``."""
         self.is_due, self._awaited = False, index
 
     def applied(self, index: Index, _size_bytes: int) -> None:
-        """Whatever came until ``index`` is done: is there more?"""
+        """Once the pending empty batch is applied, wake the driver if another one is due."""
         if self._awaited is not None and index >= self._awaited:
             self._awaited = None
             self._update_due()
@@ -217,7 +229,7 @@ class EmptyBatches:
                 self._wake()
 
     def restored(self) -> None:
-        """A snapshot took the place of everything; whoever gets one does not lead."""
+        """Do nothing: only followers install snapshots, and they append no batches."""
 
     def _update_due(self) -> None:
         machine, stamp = self._machine, self._stamps.now()

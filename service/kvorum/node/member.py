@@ -207,7 +207,7 @@ class Member:
             if not self.leadership.is_leader:
                 return
             try:
-                await self.handover.begin(None)
+                await self.handover.start(None)
             except (Conflict, Stopped) as reason:
                 _log.info("stopping without a leadership transfer: %s", reason)
                 return

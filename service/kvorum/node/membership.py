@@ -1,10 +1,11 @@
-"""Changes of the membership, as seen by whoever asked for them.
+"""Requests to change the membership or to transfer leadership, tracked until they complete.
 
-A change is proposed like a write, on any node. It is complete when the membership that it
-led to is committed and applied here and no joint one is left (§4.3). Besides, a node
-introduces itself once (so that its id and its data directory belong together for ever),
-a leader replaces a member that came back with an empty disk, and read replicas that ask for it
-are added.
+Any node accepts a change and proposes it like a write. The change is complete once its membership
+is committed and applied on this node, and joint consensus has ended (§4.3). The node also starts
+two kinds of change automatically: a leader replaces a member that returns with an empty disk, and
+any node adds a read replica that asks to join.
+
+The rules that validate a change on the leader are in :mod:`kvorum.raft.reconfiguration`.
 """
 
 import asyncio
@@ -29,29 +30,29 @@ from kvorum.raft.membership import (
 from kvorum.raft.messages import Receipt
 from kvorum.raft.types import EntryId, EntryKind, NodeId, Ticket
 
-# --- lasting:
-# Tells what goes on for long from what is over soon, and need not bother anybody.
-
 LONG_S: Final = 60.0
 BREAK_S: Final = 30.0
-"""What has not come again for so long was over."""
+"""A condition that has not recurred for this long is considered resolved."""
 KEYS_MAX: Final = 100
 
 
 class RecurrenceTracker:
-    """Keys may come from strangers: of more than ``KEYS_MAX`` at a time it knows nothing."""
+    """Distinguishes persistent conditions from transient ones, which need not be logged.
+
+    Keys may come from unauthenticated peers, so at most ``KEYS_MAX`` are tracked at a time.
+    """
 
     def __init__(self, clock_s: Callable[[], float]) -> None:
         self._clock_s = clock_s
-        self._times: dict[Hashable, tuple[float, float]] = {}  # the first and the last one
+        self._times: dict[Hashable, tuple[float, float]] = {}  # first and last occurrence
 
     def is_new(self, key: Hashable) -> bool:
-        """To be asked before :meth:`is_long` notes that it came."""
+        """Return whether ``key`` has not occurred recently. Call this before :meth:`is_long`."""
         _, last_s = self._times.get(key, (0.0, float("-inf")))
         return self._clock_s() - last_s > BREAK_S
 
     def is_long(self, key: Hashable) -> bool:
-        """``key`` comes now: whether it has come again and again for a minute."""
+        """Record an occurrence of ``key``. Return whether it has been recurring for ``LONG_S``."""
         now_s = self._clock_s()
         self._times = {k: times for k, times in self._times.items() if now_s - times[1] <= BREAK_S}
         first_s, _ = self._times.get(key, (now_s, now_s))
@@ -60,25 +61,25 @@ class RecurrenceTracker:
         return now_s - first_s >= LONG_S
 
     def restart(self, key: Hashable) -> None:
-        """It was told: to be told again after another minute."""
+        """Restart the period of ``key`` after logging it, so that it is logged once per period."""
         if key in self._times:
             self._times[key] = self._clock_s(), self._clock_s()
 
 
-# --- membership_changes
+# --- Membership changes ---------------------------------------------------------------
 
 _log = logging.getLogger("kvorum.node")
 
 _TICKET_OFFSET = 1 << 40
-"""Added to the first ticket, which writes begin with too: they never make so many proposals."""
+"""Keeps these tickets apart from those of writes, which start at the same number."""
 
 
 class _PendingChange(Struct, eq=False):
-    """A change under way; ``entry`` is where it stands, once the receipt says so.
+    """A membership change in progress.
 
-    ``is_applied`` once that very entry was applied here. ``unsure`` once an attempt ended
-    without news: it may have been appended. Then a ``refusal`` of the next one may only mean
-    that the change is made already.
+    ``entry`` is set by the receipt, and ``is_applied`` once that entry is applied on this node.
+    ``unsure`` means that an attempt got no response and may have been appended. A ``rejection`` of
+    a later attempt may then just mean that the change has already been made.
     """
 
     change: Change
@@ -90,11 +91,15 @@ class _PendingChange(Struct, eq=False):
     entry: EntryId | None = None
     is_applied: bool = False
     unsure: bool = False
-    refusal: str = ""
+    rejection: str = ""
 
 
 class MembershipChanges:
-    """The membership's changes; called by the driver once per turn and tick."""
+    """Proposes membership changes, retries them, and reports their outcomes.
+
+    The driver must pass it all receipts, and call ``settle`` after each step and ``expire`` on each
+    tick.
+    """
 
     def __init__(self, context: NodeContext) -> None:
         self._wake = context.wake
@@ -104,15 +109,16 @@ class MembershipChanges:
         self._leadership = context.leadership
         self._last_ticket = context.options.incarnation + _TICKET_OFFSET
         self._pending: dict[Ticket, _PendingChange] = {}
-        self._retries: list[_PendingChange] = []  # not appended: proposed anew at the next tick
+        self._retries: list[_PendingChange] = []  # not appended; retried on the next tick
         self._replicas = RecurrenceTracker(context.clock.monotonic_s)  # that ask to be added
-        self._asked: dict[str, float] = {}  # by whom or for whom; when it may be proposed again
+        self._asked: dict[str, float] = {}  # by peer: the earliest time of the next proposal
 
     def change(self, change: Change) -> "Future[None]":
-        """Ask for a change; raises ``Rejected`` at once without a leader.
+        """Propose a change, and return a future for its completion.
 
-        The future fails with ``Conflict`` (it makes no sense now), ``Rejected`` (nothing was
-        changed), or ``OutcomeUnknown``.
+        Raises ``NoLeader`` if no leader is known. The future fails with ``Conflict`` if the leader
+        rejects the change, with ``Rejected`` if it was not made and can be retried, or with
+        ``OutcomeUnknown``.
         """
         if self._leadership.leader is None:
             raise NoLeader(self._leadership.no_leader_message())
@@ -133,7 +139,7 @@ class MembershipChanges:
         self._wake()
 
     def on_receipt(self, receipt: Receipt) -> None:
-        """Where a change was appended, or why not; other receipts pass."""
+        """Handle the receipt of a proposed change. Receipts of other proposals are ignored."""
         pending = self._pending.get(receipt.ticket)
         if pending is None:
             return
@@ -141,16 +147,16 @@ class MembershipChanges:
             pending.entry = receipt.entry
             return
         if receipt.refusal and pending.unsure:
-            pending.refusal = receipt.refusal
+            pending.rejection = receipt.refusal
             return
         del self._pending[receipt.ticket]
         if receipt.refusal:
             _fail(pending, Conflict(receipt.refusal))
         else:
-            self._retries.append(pending)  # the leader is new, or about to hand over
+            self._retries.append(pending)  # The leader is new, or is transferring leadership.
 
     def settle(self) -> None:
-        """Answer those whose change is complete, or certainly lost."""
+        """Resolve the futures of changes that have completed or were definitely lost."""
         if not self._pending:
             return
         state = self._core.state
@@ -165,7 +171,10 @@ class MembershipChanges:
                     pending.future.set_result(None)
 
     def _check_entry(self, ticket: Ticket, pending: _PendingChange, entry: EntryId) -> None:
-        """Whether this very entry was applied there; a snapshot that covers it does not tell."""
+        """Check whether the change's entry was applied, or overwritten by a later leader.
+
+        If the index was compacted before it could be checked, the outcome is unknown.
+        """
         term = self._core.state.log.term_at(entry.index)
         if term == entry.term:
             pending.is_applied = True
@@ -175,10 +184,10 @@ class MembershipChanges:
             pending.entry, pending.unsure = None, True
         else:
             del self._pending[ticket]
-            _fail(pending, Rejected("the leader changed before this was decided; ask again"))
+            _fail(pending, Rejected("the leader changed and the change was not made; try again"))
 
     def expire(self) -> None:
-        """Give up on changes that take too long; called at every tick."""
+        """Retry changes that were not appended or got no receipt, and fail overdue ones."""
         retries, self._retries = self._retries, []
         now_s = self._clock.monotonic_s()
         for pending in retries:
@@ -194,13 +203,13 @@ class MembershipChanges:
             _fail_as_unknown(self._pending.pop(ticket))
         overdue_s = now_s - self._options.election_timeout_s_max - latency.extra_silence_s()
         for ticket, pending in list(self._pending.items()):
-            if pending.entry is None and not pending.refusal and pending.proposed_s < overdue_s:
+            if pending.entry is None and not pending.rejection and pending.proposed_s < overdue_s:
                 del self._pending[ticket]
                 pending.unsure = True
                 self._propose(pending)
 
     def close(self) -> None:
-        """The node stops: nobody may be left waiting."""
+        """Fail all pending changes with ``OutcomeUnknown``, because the node is stopping."""
         for pending in (*self._pending.values(), *self._retries):
             _fail(
                 pending,
@@ -210,31 +219,31 @@ class MembershipChanges:
         self._retries.clear()
 
     def replace_lost_member(self, member: NodeId) -> None:
-        """A node with an empty disk is where ``member`` was: it is replaced, if we lead."""
+        """On the leader, propose to replace a member that has returned with an empty disk."""
         if not self._leadership.is_leader or not self._may_propose_for(member):
             return
-        _log.warning("a member came back with an empty disk: replacing it", extra={"peer": member})
+        _log.warning("a member returned with an empty disk: replacing it", extra={"peer": member})
 
         def failed(error: BaseException) -> None:
             _log.warning(
                 "cannot replace a lost member yet", extra={"peer": member, "why": str(error)}
             )
 
-        done = "a learner takes the place of a lost member"
+        done = "replaced a lost member with a learner"
         self._propose_internally(Replace(member), member, done, failed)
 
     def add_replica(self, address: str) -> None:
-        """A read replica asks to be added: whoever it asks passes that on to the leader."""
+        """Propose to add the read replica at ``address``, which has asked to join."""
         if self._replicas.is_new(address):
             _log.info("a read replica asked to be added", extra={"peer": address})
         is_long = self._replicas.is_long(address)
 
         def failed(error: BaseException) -> None:
-            """Mostly because another node has passed it on, too."""
+            """Log only persistent failures. Usually another node has just added the replica."""
             if is_long and self._core.membership.at_address(address) is None:
                 self._replicas.restart(address)
                 _log.warning(
-                    "a read replica is not added", extra={"peer": address, "why": str(error)}
+                    "cannot add a read replica", extra={"peer": address, "why": str(error)}
                 )
 
         if self._leadership.leader is not None and self._may_propose_for(address):
@@ -242,7 +251,7 @@ class MembershipChanges:
             self._propose_internally(AddLearner(address), address, done, failed)
 
     def _may_propose_for(self, peer: str) -> bool:
-        """Not more than once in an election timeout; true if it is to be done now."""
+        """Allow one automatic proposal per peer and election timeout, and record this one."""
         now_s = self._clock.monotonic_s()
         self._asked = {one: at_s for one, at_s in self._asked.items() if at_s > now_s}
         if peer in self._asked:
@@ -253,7 +262,7 @@ class MembershipChanges:
     def _propose_internally(
         self, change: Change, peer: str, done: str, failed: Callable[[BaseException], None]
     ) -> None:
-        """Nobody waits for it: what became of it is logged."""
+        """Propose a change that no client waits for. Log ``done``, or call ``failed``."""
 
         def log_result(future: "Future[None]") -> None:
             error = None if future.cancelled() else future.exception()
@@ -266,7 +275,7 @@ class MembershipChanges:
 
 
 def _has_taken_effect(pending: _PendingChange, membership: Membership) -> bool:
-    """An attempt that we heard nothing of seems to have led to this membership."""
+    """Return whether ``membership`` reflects a change whose earlier attempt got no response."""
     if not pending.unsure:
         return False
     match pending.change:
@@ -279,10 +288,10 @@ def _has_taken_effect(pending: _PendingChange, membership: Membership) -> bool:
 
 
 def _fail_as_unknown(pending: _PendingChange) -> None:
-    """Without a word, or refused after an attempt that nothing was heard of: who knows?"""
-    what = "the change of the membership was proposed, but not completed in time"
-    if pending.refusal:
-        what += f"; asked again, the leader says: {pending.refusal}"
+    """Fail a change that timed out after an attempt that may have been appended."""
+    what = "the membership change was proposed, but did not complete in time"
+    if pending.rejection:
+        what += f"; the leader rejected a retry: {pending.rejection}"
     _fail(pending, OutcomeUnknown(what, request_id=""))
 
 
@@ -291,12 +300,14 @@ def _fail(pending: _PendingChange, error: Exception) -> None:
         pending.future.set_exception(error)
 
 
-# --- leader_handover:
-# Leadership given away on purpose, and waiting until it has moved (§3.10).
+# --- Leadership transfer --------------------------------------------------------------
 
 
 class LeadershipTransfer:
-    """One at a time; the driver calls ``settle`` after every turn."""
+    """Starts a leadership transfer (§3.10), and waits for the new leader.
+
+    One transfer can be pending at a time. The driver must call ``settle`` after each step.
+    """
 
     def __init__(self, context: NodeContext) -> None:
         self._wake = context.wake
@@ -305,25 +316,26 @@ class LeadershipTransfer:
         self._leadership = context.leadership
         self._timeout_s = 2 * context.options.election_timeout_s_max
         self._from: NodeId | None = None
-        self._target: NodeId | None = None  # None: whoever is best
+        self._target: NodeId | None = None  # None lets the leader choose
         self._deadline_s = 0.0
         self._waiting: Future[None] | None = None
 
-    def begin(self, target: NodeId | None) -> "Future[None]":
-        """Done once ``target`` leads, None: anybody else; ``Conflict`` or ``NoLeader`` at once.
+    def start(self, target: NodeId | None) -> "Future[None]":
+        """Start a transfer to ``target``, or to any voter if it is None. Return its future.
 
-        The future fails with ``Rejected`` if leadership has not moved in time, or elsewhere.
+        Raises ``NoLeader`` or ``Conflict`` if the transfer cannot start. The future fails with
+        ``Rejected`` if it times out or a different node becomes the leader.
         """
         leader = self._leadership.leader
         if leader is None:
             raise NoLeader(self._leadership.no_leader_message())
         if self._waiting is not None:
-            raise Conflict("leadership is being handed over already; wait until it has moved")
+            raise Conflict("a leadership transfer is already in progress; wait until it completes")
         if target == leader:
-            raise Conflict(f"{target} leads already")
-        refusal = self._core.transfer(target)
-        if refusal:
-            raise Conflict(refusal)
+            raise Conflict(f"{target} is already the leader")
+        reason = self._core.transfer(target)
+        if reason:
+            raise Conflict(reason)
         self._from, self._target = leader, target
         self._deadline_s = self._clock.monotonic_s() + self._timeout_s
         self._waiting = asyncio.get_running_loop().create_future()
@@ -331,6 +343,7 @@ class LeadershipTransfer:
         return self._waiting
 
     def settle(self) -> None:
+        """Resolve the future if the leader has changed, or the transfer has failed."""
         waiting = self._waiting
         if waiting is None:
             return
@@ -338,40 +351,46 @@ class LeadershipTransfer:
         if leader is not None and leader != self._from:
             self._end(self._not_the_target(leader))
         elif leader == state.node and state.transfer is None:
-            self._end(Rejected("whoever was to take over did not; try again, or name another one"))
+            self._end(
+                Rejected("the leadership transfer failed; try again, or choose another voter")
+            )
         elif (
             state.transfer is None
             and self._clock.monotonic_s() >= self._deadline_s + self._extra_s()
         ):
             self._end(
                 Rejected(
-                    f"{self._from} still leads: nobody could take over in time. "
-                    "See which members are active, and try again"
+                    f"{self._from} is still the leader: the transfer timed out. "
+                    "Check which members are active, and try again"
                 )
             )
 
     def _extra_s(self) -> float:
-        """In a slow cluster, allow for the target to catch up and for the election."""
+        """Return the extra time that a slow cluster needs for catching up and for the election."""
         latency = self._leadership.latency
         return latency.extra_request_s() + 3 * latency.extra_election_s()
 
     def _not_the_target(self, leader: NodeId) -> Rejected | None:
-        """A follower that asks does not hear that the leader hands over to another already."""
+        """Return an error if the new leader is not the requested one.
+
+        This can happen because a follower is not notified when the leader rejects its request in
+        favour of a transfer that is already in progress.
+        """
         if self._target in (None, leader):
             return None
         return Rejected(
-            f"{leader} took over, not {self._target}: another transfer or an election came first. "
-            "Try again if it is still wanted"
+            f"{leader} became the leader, not {self._target}: another transfer or an election "
+            "came first. Try again if necessary"
         )
 
     def close(self) -> None:
-        """The node stops: nobody may be left waiting."""
+        """Fail a pending transfer, because the node is stopping."""
         if self._waiting is not None:
-            self._end(Stopped("this node is stopping; ask another one"))
+            self._end(Stopped("this node is stopping; try another node"))
 
     def _end(self, error: Exception | None) -> None:
         waiting, self._waiting = self._waiting, None
-        assert waiting is not None, "only what began ends"
+        assert waiting is not None, "a transfer must be pending"
         if waiting.done():
             return
         if error is None:

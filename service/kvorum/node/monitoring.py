@@ -1,6 +1,6 @@
-"""How long a leader waits for others: until entries are committed, until peers answer.
+"""Metrics and log messages about Raft: commit latency, round trips, events and follower health.
 
-Only looks on: it is was_logged what goes out and comes in, and what is in the log after each turn.
+Everything here only observes the core and its messages, and has no effect on consensus.
 """
 
 import logging
@@ -22,11 +22,11 @@ from kvorum.telemetry.metrics.raft import (
     ReplicationSample,
 )
 
-# --- wait_times
+# --- Commit latency and round trips ---------------------------------------------------
 
 
 class WaitTimes:
-    """Called by the driver, in each turn."""
+    """Measures commit latency and peer round trips while this node is the leader."""
 
     def __init__(self, context: NodeContext) -> None:
         self._state = context.core.state
@@ -36,7 +36,7 @@ class WaitTimes:
         self._round_trips = RoundTrips(context.metrics.replication)
 
     def heard(self, messages: Sequence[Message]) -> None:
-        """They came from peers."""
+        """Observe the messages that were received from peers."""
         if self._led_term is None:
             return
         now_s = self._clock.monotonic_s()
@@ -45,7 +45,7 @@ class WaitTimes:
                 self._round_trips.on_response(message, now_s)
 
     def update(self) -> None:
-        """Everything of this turn is in the log; nothing of it was sent yet."""
+        """Observe the log. Call this after a step has appended its entries, before sending them."""
         state = self._state
         if state.role is not Role.LEADER:
             self._led_term = None
@@ -57,12 +57,12 @@ class WaitTimes:
             self._round_trips.reset()
 
     def sent(self, messages: Sequence[Message]) -> None:
-        """They go to peers now."""
+        """Observe the messages that are about to be sent to peers."""
         if self._led_term is None:
             return
         now_s = self._clock.monotonic_s()
         timeout_ticks = self._state.options.election_ticks_max
-        voters = self._state.voting_peers  # nobody waits for learners, which may be far away
+        voters = self._state.voting_peers  # Commits do not wait for learners, which may be distant.
         for message in messages:
             if type(message) is not AppendEntries or message.to not in voters:
                 continue
@@ -73,24 +73,24 @@ class WaitTimes:
 
 
 class CommitTimes:
-    """From append to commit, for each entry of one term: bounded by what is undecided.
+    """Measures the time from append to commit for each entry of one term.
 
-    Those that a leader begins with are left out: nobody waits for the first, and who knows
-    when the others were appended.
+    The entries that a leader starts with are excluded: no client waits for its no-op, and the
+    append time of older entries is unknown. Memory use is bounded by the uncommitted entries.
     """
 
     def __init__(self, durations: Distribution) -> None:
         self._durations = durations
-        self._appended: deque[tuple[Index, float]] = deque()  # the last of each turn's, and when
+        self._appended: deque[tuple[Index, float]] = deque()  # each step's last index and time
         self._last = self._counted = Index(0)
 
     def reset(self, last: Index) -> None:
-        """This node leads another term; the log ends with ``last``."""
+        """Start measuring a new term, with the entries after index ``last``."""
         self._appended.clear()
         self._last = self._counted = last
 
     def update(self, last: Index, commit: Index, clock: Clock) -> None:
-        """The log ends with ``last`` and is committed up to ``commit``."""
+        """Record newly appended entries up to ``last``, and observe those up to ``commit``."""
         if last == self._last and commit <= self._counted:
             return
         now_s = clock.monotonic_s()
@@ -108,15 +108,16 @@ class CommitTimes:
 
 
 _NEVER = -1.0
-"""No append is timed."""
+"""The send time while no message is being timed."""
 _NOTHING = -1
-"""Marks no answer."""
+"""The expected match index or round if the response is not identified by it."""
 
 
 class _Peer:
-    """Of the append that is timed, when it was sent and what marks its answer.
+    """The message that is being timed for one peer.
 
-    ``is_quiet``: whatever was sent is on_response, as far as one can know.
+    It was sent at ``sent_s``, and its response is the first that reaches ``match`` and ``round``.
+    ``is_quiet`` means that all messages appear to have been acknowledged.
     """
 
     __slots__ = ("durations", "is_quiet", "match", "round", "sent_match", "sent_round", "sent_s")
@@ -125,13 +126,13 @@ class _Peer:
         self.durations = durations
         self.sent_s = _NEVER
         self.match = self.round = _NOTHING
-        self.sent_match = 0  # the last entry ever sent to it
+        self.sent_match = 0  # the highest index sent to the peer
         self.sent_round = 0
         self.is_quiet = True
 
     def sent(self, end: int, entries: int, read_round: int, now_s: float) -> None:
-        """An append whose last entry, or what precedes it, is ``end``."""
-        if self.match == self.round:  # nothing marks an answer: then the next one counts
+        """Record an AppendEntries. ``end`` is its last index, or ``prev.index`` if it is empty."""
+        if self.match == self.round:  # No identifiable message is being timed.
             self._choose(end, entries, read_round, now_s)
         if entries and end > self.sent_match:
             self.sent_match = end
@@ -139,7 +140,7 @@ class _Peer:
         self.is_quiet = False
 
     def _choose(self, end: int, entries: int, read_round: int, now_s: float) -> None:
-        """Whether this append is to be timed."""
+        """Start timing this message if its response can be identified."""
         self.sent_s = now_s
         if entries and end > self.sent_match:
             self.match = end
@@ -150,7 +151,7 @@ class _Peer:
 
     def on_response(self, response: AppendResponse, now_s: float) -> None:
         if not response.success:
-            self.cancel()  # it has to be sent something else first
+            self.cancel()  # The entries must be resent, which would distort the sample.
             return
         self.is_quiet = response.match >= self.sent_match
         is_it = response.match >= self.match and response.round >= self.round
@@ -159,18 +160,18 @@ class _Peer:
             self.cancel()
 
     def cancel(self) -> None:
-        """Nothing is timed until the next append."""
+        """Stop timing until the next message is sent."""
         self.sent_s = _NEVER
         self.match = self.round = _NOTHING
 
 
 class RoundTrips:
-    """Times one append at a time for each peer.
+    """Measures the round trip of one AppendEntries at a time for each peer.
 
-    Answers do not name what they answer. New entries are on_response by an acknowledgement of the
-    last of them, a new round of leadership checks by its number. A plain heartbeat is timed
-    only if everything before was on_response and nothing else is sent before the answer; so one
-    that gets lost spoils no later one.
+    Responses do not identify their requests. A message with new entries is matched by its last
+    index, and one with a new ReadIndex round by the round number. A plain heartbeat is only timed
+    if no other message is in flight until its response, so a lost heartbeat cannot distort a later
+    sample.
     """
 
     def __init__(self, metrics: ReplicationMetrics) -> None:
@@ -178,11 +179,11 @@ class RoundTrips:
         self._peers: dict[NodeId, _Peer] = {}
 
     def reset(self) -> None:
-        """This node leads another term: who is a peer, and what was sent, begins anew."""
+        """Discard the state of all peers at the start of a new term."""
         self._peers.clear()
 
     def sent(self, append: AppendEntries, now_s: float, *, is_silent: bool = False) -> None:
-        """``is_silent``: the peer seems to be away, and an answer would time its absence."""
+        """Record a sent message. It is not timed if the peer seems to be down (``is_silent``)."""
         peer = self._peers.get(append.to)
         if peer is None:
             peer = self._peers[append.to] = _Peer(self._metrics.round_trips(append.to))
@@ -197,32 +198,29 @@ class RoundTrips:
             peer.on_response(response, now_s)
 
 
-# --- core_events:
-# Events of the core as log lines for people, and as counters.
-#
-# A quiet cluster logs nothing here; an election tells who asked, who refused and why.
+# --- Events ---------------------------------------------------------------------------
 
 _log = logging.getLogger("kvorum.raft")
 
 _MESSAGES = {
-    EventKind.PRE_CAMPAIGN: "no leader heard: asking whether a majority would elect this node",
-    EventKind.CAMPAIGN: "campaigning",
+    EventKind.PRE_CAMPAIGN: "no contact with a leader: starting a pre-vote",
+    EventKind.CAMPAIGN: "starting an election",
     EventKind.VOTE: "granted a vote",
-    EventKind.REFUSE_VOTE: "refused a vote",
+    EventKind.REFUSE_VOTE: "rejected a vote request",
     EventKind.LEADER: "this node leads",
     EventKind.FOLLOW: "following a leader",
-    EventKind.STEP_DOWN: "no longer leads",
+    EventKind.STEP_DOWN: "stepped down as leader",
     EventKind.TRUNCATE: "removed entries that a former leader never committed",
-    EventKind.REFUSE_APPEND: "cannot append yet",
+    EventKind.REFUSE_APPEND: "rejected entries",
     EventKind.LOST_ENTRIES: "a follower has lost what it acknowledged: was its disk replaced?",
-    EventKind.MEMBERSHIP: "another membership is in force",
-    EventKind.REMOVED: "this node is no member of the cluster any more",
-    EventKind.SEND_SNAPSHOT: "a follower needs entries that are gone: sending it a snapshot",
-    EventKind.INSTALL_SNAPSHOT: "took over a snapshot from the leader",
-    EventKind.TRANSFER: "handing leadership over",
-    EventKind.TRANSFER_FAILED: "could not hand leadership over: this node goes on leading",
+    EventKind.MEMBERSHIP: "the membership changed",
+    EventKind.REMOVED: "this node is no longer a member of the cluster",
+    EventKind.SEND_SNAPSHOT: "a follower needs compacted entries: sending it a snapshot",
+    EventKind.INSTALL_SNAPSHOT: "installed a snapshot from the leader",
+    EventKind.TRANSFER: "transferring leadership",
+    EventKind.TRANSFER_FAILED: "the leadership transfer failed: this node remains the leader",
 }
-_ROUTINE = {EventKind.REFUSE_APPEND}  # every catch-up begins with some
+_ROUTINE = {EventKind.REFUSE_APPEND}  # normal when a follower starts to catch up
 _ALARMING = {
     EventKind.STEP_DOWN,
     EventKind.LOST_ENTRIES,
@@ -232,6 +230,12 @@ _ALARMING = {
 
 
 class NodeObserver:
+    """Logs and counts the events of the Raft core.
+
+    A stable cluster logs nothing. During an election, the log shows who campaigned, who rejected
+    them, and why.
+    """
+
     def __init__(self, metrics: RaftMetrics, name_of: Callable[[str], str]) -> None:
         self._metrics = metrics
         self._name_of = name_of
@@ -254,7 +258,7 @@ class NodeObserver:
         if kind in _ALARMING:
             return logging.WARNING
         if kind is EventKind.PRE_CAMPAIGN:
-            # A node that is cut off asks again and again: once is enough for people.
+            # A partitioned node repeats its pre-vote indefinitely, so only the first is logged.
             was_logged, self._is_leaderless_logged = self._is_leaderless_logged, True
             return logging.DEBUG if was_logged else logging.INFO
         return logging.INFO
@@ -263,7 +267,7 @@ class NodeObserver:
         self._metrics.inbox_dropped(dropped)
 
     def leader_changed(self, term: Term, leader: NodeId | None) -> None:
-        """``leader`` is None when the one known was lost."""
+        """Record a new leader, or the loss of the leader if ``leader`` is None."""
         self._metrics.leader_changed(term, leader)
         if leader is None:
             _log.warning("no leader is known", extra={"term": term})
@@ -271,12 +275,11 @@ class NodeObserver:
             self._is_leaderless_logged = False
 
 
-# --- followers:
-# What only a leader knows, for whoever watches the cluster.
+# --- Followers ------------------------------------------------------------------------
 
 
 def active_voters(state: State) -> int | None:
-    """Voters that answer, this leader included if it votes; None: it does not lead."""
+    """Return the number of responsive voters including the leader, or None on other nodes."""
     if state.role is not Role.LEADER:
         return None
     others = sum(_is_active(state, voter) for voter in state.voting_peers)
@@ -284,9 +287,9 @@ def active_voters(state: State) -> int | None:
 
 
 def quorum_margin(state: State) -> int | None:
-    """By how many those who answer exceed the majority, or the scarcer of two (§4.3).
+    """Return how many more voters can fail before the quorum is lost, or None unless leading.
 
-    None: it does not lead.
+    In joint consensus, this is the smaller of the two margins (§4.3).
     """
     if state.role is not Role.LEADER:
         return None
@@ -301,7 +304,7 @@ def _is_active(state: State, voter: NodeId) -> bool:
 
 
 def replication_sample(state: State, name_of: Callable[[str], str]) -> ReplicationSample:
-    """Of the members of the latest membership, and those that are leaving."""
+    """Return metric labels for all peers, and on the leader, each follower's lag and backlog."""
     members = dict.fromkeys((*state.peers, *state.progress))
     labels = labels_of(members, name_of)
     last = state.log.last_index
@@ -320,9 +323,9 @@ def _in_flight(progress: Progress) -> int:
 
 
 def labels_of(members: Collection[str], name_of: Callable[[str], str]) -> Mapping[str, str]:
-    """The SELF_ID of each, or its id: no two alike, since each labels a series.
+    """Return a unique metric label for each member: its SELF_ID if possible, otherwise its id.
 
-    While a member is replaced, its successor has the same SELF_ID already, and gets it.
+    During a replacement two members have the same SELF_ID, and the newer one gets it.
     """
     owners: dict[str, str] = {}
     for member in members:
@@ -335,5 +338,5 @@ def labels_of(members: Collection[str], name_of: Callable[[str], str]) -> Mappin
 
 
 def _age(member: str) -> tuple[str, int, str]:
-    """Ids at one address in the order in which they were given: ``a:1``, ``a:1#f``, ``a:1#10``."""
+    """Return a sort key that orders the ids of one address by creation: a:1, a:1#f, a:1#10."""
     return address_of(NodeId(member)), len(member), member

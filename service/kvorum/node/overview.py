@@ -1,4 +1,10 @@
-"""All members of the cluster, each with what is known of it here, and what follows."""
+"""The cluster status that ``GET /cluster/status`` returns.
+
+When a client asks for the status, the node requests a ``MemberReport`` from each peer over the peer
+transport, and waits briefly for the responses. Nothing is exchanged at other times. For a member
+that does not respond, the leader's report supplies its lag and its last contact. The result is one
+``MemberStatusItem`` per member, and the health issues that follow from them.
+"""
 
 import asyncio
 import logging
@@ -23,14 +29,13 @@ from kvorum.raft.messages import StatusNote
 from kvorum.raft.state import State
 from kvorum.raft.types import NodeId, Role, Term
 
-# --- role_history:
-# Which roles a node had, and since when: who led, and how elections went.
+# --- This node's report ---------------------------------------------------------------
 
 CHANGES_KEPT = 32
 
 
 class RoleHistory:
-    """The last changes; looked after at the end of every turn of the driver."""
+    """The latest changes of this node's Raft role. Call ``update`` after each driver step."""
 
     def __init__(self, state: State, clock: Clock) -> None:
         self._state = state
@@ -48,7 +53,7 @@ class RoleHistory:
         self._changes.append((self._role, self._state.term, self._clock.monotonic_s()))
 
     def recent(self) -> tuple[RoleChangeItem, ...]:
-        """The newest first."""
+        """Return the changes, newest first. They carry ages, so clocks need not be synchronized."""
         now_s = self._clock.monotonic_s()
         return tuple(
             RoleChangeItem(role, term, round((now_s - since_s) * 1000))
@@ -56,12 +61,8 @@ class RoleHistory:
         )
 
 
-# --- member_report:
-# What a member tells of itself, to whoever looks after the cluster.
-
-
 class FollowerReport(Struct, frozen=True, gc=False, rename="camel"):
-    """What only a leader knows of another member: since when it is silent, and what it lacks."""
+    """The leader's view of a follower: its last contact, whether it responds, and its lag."""
 
     member: str
     silent_ms: int
@@ -70,15 +71,18 @@ class FollowerReport(Struct, frozen=True, gc=False, rename="camel"):
 
 
 class MemberReport(Struct, frozen=True, kw_only=True, rename="camel"):
-    """Where it stands. Between members it travels as JSON: later ones may have more fields.
+    """The status that a member reports to its peers.
 
-    ``lag``: entries that it knows to be decided and has yet to apply. ``refusal``: why it stopped
-    serving, "" if it serves. ``mismatches``: how often it found the states of nodes to differ
-    since all voters agreed.
-    ``has_open_peers``: clients must authenticate, but the peer port is open to anyone.
-    ``allows_anonymous``: a client CA is set, but clients without a certificate have full access.
-    ``is_disk_stalled``: a write to its log takes longer than an election timeout. What its machine
-    does not tell is None. ``followers`` is empty unless it leads.
+    It is sent as JSON, so field names must not change, and new fields need defaults.
+
+    * ``lag``: the number of entries that it knows to be committed but has not applied.
+    * ``followers``: empty unless it is the leader.
+    * ``refusal``: why it stopped serving, or "" if it is serving.
+    * ``mismatches``: the state hash mismatches that it found since all voters last agreed.
+    * ``sync_ms``, ``memory_bytes``, ``disk_free_bytes``: None if they cannot be measured.
+    * ``has_open_peers``: clients must authenticate, but the peer port is open to anyone.
+    * ``is_disk_stalled``: a log write is taking longer than an election timeout.
+    * ``allows_anonymous``: a client CA is set, but clients without a certificate have full access.
     """
 
     state: str
@@ -104,7 +108,7 @@ class MemberReport(Struct, frozen=True, kw_only=True, rename="camel"):
 
 
 class OwnReport:
-    """Makes this node's report; each costs some look-ups in its machine."""
+    """Builds this node's ``MemberReport``."""
 
     def __init__(
         self,
@@ -123,7 +127,7 @@ class OwnReport:
         self._started_s = context.clock.monotonic_s()
 
     def make(self) -> MemberReport:
-        """As it is now."""
+        """Return a current report. This queries the host for memory use and free disk space."""
         context, host = self._context, self._host()
         state = context.core.state
         applied, committed = context.machine.applied_index, state.log.commit
@@ -169,47 +173,46 @@ class OwnReport:
         return MemberStoreItem(machine.key_count, machine.size_bytes, quota_bytes, machine.is_full)
 
 
-# --- reports:
-# The members' reports: asked for while somebody wants to know, and only then.
+# --- Collecting reports ---------------------------------------------------------------
 
 _log = logging.getLogger("kvorum.node")
 
 ROUND_S = 0.5
-"""Between two rounds of questions, however many people look."""
+"""The minimum interval between two rounds of requests, however many clients ask."""
 RESPONSE_TIMEOUT_S = 0.25
-"""For the answers to one round; whoever misses it is not waited for in the next."""
+"""How long a round waits for reports. A member that misses it does not delay the next round."""
 
 _encode = msgspec.json.Encoder().encode
 _decode = msgspec.json.Decoder(MemberReport).decode
 
 
 class Reports:
-    """What the others said last. The driver hands over what they send."""
+    """Requests reports from the peers, keeps the latest of each, and responds to their requests."""
 
     def __init__(self, context: NodeContext, own: OwnReport) -> None:
         self.own = own
         self._core = context.core
         self._peers = context.peers
         self._clock = context.clock
-        self._latest: dict[NodeId, tuple[MemberReport, float]] = {}  # and when
-        self._awaited: set[NodeId] = set()  # have yet to answer
-        self._late: set[NodeId] = set()  # did not answer the round before
-        self._committed = 0  # the most that anybody knew of when the round began
+        self._latest: dict[NodeId, tuple[MemberReport, float]] = {}  # with its arrival time
+        self._awaited: set[NodeId] = set()  # have not responded in this round
+        self._late: set[NodeId] = set()  # did not respond in the previous round
+        self._committed = 0  # the highest commit index known at the start of the round
         self._started_s = context.clock.monotonic_s() - ROUND_S
         self._round: Future[None] | None = None
 
     @property
     def node(self) -> NodeId:
-        """This one."""
+        """The member id of this node."""
         return self._core.state.node
 
     def last_of(self, member: NodeId) -> tuple[MemberReport, int] | None:
-        """What it said last, and how many milliseconds ago."""
+        """Return a member's latest report and its age in milliseconds, or None if there is none."""
         heard = self._latest.get(member)
         return None if heard is None else (heard[0], self._age_ms(heard[1]))
 
     def all(self) -> Iterator[tuple[MemberReport, int]]:
-        """What each of the others said last, and how many milliseconds ago."""
+        """Yield each peer's latest report and its age in milliseconds."""
         for report, heard_s in self._latest.values():
             yield report, self._age_ms(heard_s)
 
@@ -217,7 +220,7 @@ class Reports:
         return round((self._clock.monotonic_s() - heard_s) * 1000)
 
     def heard(self, note: StatusNote) -> None:
-        """A question, or an answer. What cannot be read is as good as none."""
+        """Respond to a peer's request, or store its report. An unreadable report is ignored."""
         if not note.report:
             self._send(note.sender, _encode(self.own.make()))
             return
@@ -232,7 +235,7 @@ class Reports:
         self._settle()
 
     async def refresh(self) -> None:
-        """Have reports that are no older than a round, of all who answer in time."""
+        """Start a round of requests unless there was one recently, and wait for it to end."""
         if self._clock.monotonic_s() - self._started_s >= ROUND_S:
             self._ask()
         if self._round is not None:
@@ -260,7 +263,7 @@ class Reports:
         return self._peers.level_max_of(peer) > 0
 
     def is_of_old_release(self, peer: NodeId) -> bool:
-        """It is connected, and too old to answer questions."""
+        """Return whether the peer is connected, but runs a release that sends no reports."""
         return self.is_connected(peer) and not self._peers.release_of(peer)
 
     def _settle(self) -> None:
@@ -278,16 +281,16 @@ def _end(waited_for: "Future[None]") -> None:
         waited_for.set_result(None)
 
 
-# --- overview
+# --- Cluster status -------------------------------------------------------------------
 
 FRESH_MS = 2000
-"""What a member said longer ago tells nothing of the present."""
+"""A report older than this no longer describes the member's current state."""
 OLD_RELEASE = "0.2.0 or older"
-"""Of a member that cannot say it itself."""
+"""The release shown for a member that is too old to report its own."""
 
 
 class Overview(Struct, frozen=True):
-    """The cluster at one look; the findings begin with the worst."""
+    """The status of all members, and the health issues (``findings``), most severe first."""
 
     membership: MembersView
     members: tuple[MemberStatusItem, ...]
@@ -295,14 +298,14 @@ class Overview(Struct, frozen=True):
 
 
 class Overviews:
-    """Asked for by front ends."""
+    """Builds the cluster status from the membership and the members' reports."""
 
     def __init__(self, reports: Reports, membership: Callable[[], MembersView]) -> None:
         self._reports = reports
         self._membership = membership
 
     async def collect(self) -> Overview:
-        """Waits for the other members, but not for long."""
+        """Return the cluster status, after waiting up to ``RESPONSE_TIMEOUT_S`` for reports."""
         await self._reports.refresh()
         membership, own = self._membership(), self._reports.own.make()
         followers = self._followers(own)
@@ -313,7 +316,7 @@ class Overviews:
         return Overview(membership, members, tuple(worst_first(issues)))
 
     def _followers(self, own: MemberReport) -> Mapping[str, FollowerReport]:
-        """What the leader knows of the others, by their ids."""
+        """Return the followers in the current report of the latest leader, by member id."""
         newest = own
         for report, age_ms in self._reports.all():
             is_newer = report.term > newest.term or newest.state != Role.LEADER

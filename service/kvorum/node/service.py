@@ -269,7 +269,7 @@ class KvService:
             if member != self._options.member:
                 own = self._options.member
                 raise Conflict(f"this node is {own}; send the drain request to {member} itself")
-            self.drain.begin(seconds)
+            self.drain.start(seconds)
 
     async def transfer_leadership(self, target: NodeId | None) -> Leadership:
         """Transfer leadership to ``target``, or to the best candidate, and wait until it leads.
@@ -279,7 +279,7 @@ class KvService:
         action = Action("transfer", target or "")
         with self._audited(action):
             await self._check_operator(action)
-            await self._handover.begin(target)
+            await self._handover.start(target)
             return self.leadership()
 
     # --- Status ------------------------------------------------------------------------

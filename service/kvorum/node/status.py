@@ -1,4 +1,8 @@
-"""Where a node and its store stand."""
+"""Read-only views of this node for the APIs, and its interface to the peer transport.
+
+The views describe the Raft state, the store, the membership and the log. They use local state only,
+so they work without a leader. The status of the whole cluster is in :mod:`kvorum.node.overview`.
+"""
 
 from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import Protocol
@@ -15,18 +19,18 @@ from kvorum.raft.log import RaftLog
 from kvorum.raft.membership import Membership, address_of, decode_membership
 from kvorum.raft.types import Entry, EntryKind, Index, NodeId
 
-# --- status
+# --- Node and store -------------------------------------------------------------------
 
 
 class Leadership(Struct, frozen=True, gc=False):
-    """``leader_id`` is the leader's SELF_ID, "" while none is known."""
+    """Whether this node is the leader, and the leader's SELF_ID, or "" if none is known."""
 
     is_leader: bool
     leader_id: str
 
 
 class PeerProgress(Struct, frozen=True, gc=False):
-    """A follower as its leader sees it: its SELF_ID, and its address as in ``members``."""
+    """The replication progress of a follower. ``node`` is its SELF_ID."""
 
     node: str
     address: str
@@ -35,7 +39,7 @@ class PeerProgress(Struct, frozen=True, gc=False):
 
 
 class ClusterInfo(Struct, frozen=True):
-    """Where this node stands; ``peers`` is empty unless it leads."""
+    """The Raft state of this node. ``peers`` is empty unless it is the leader."""
 
     node_id: str
     cluster_id: str
@@ -44,18 +48,18 @@ class ClusterInfo(Struct, frozen=True):
     commit_index: int
     last_applied: int
     last_index: int
-    last_term: int  # of the entry there, also if a snapshot covers it
+    last_term: int  # the term at last_index, even if that entry is compacted
     revision: int
-    members: tuple[str, ...]  # peer addresses, this node's included
+    members: tuple[str, ...]  # peer addresses, including this node's
     peers: tuple[PeerProgress, ...]
 
 
 class StoreInfo(Struct, frozen=True):
-    """How much the store holds; ``size_bytes`` is what the quota bounds."""
+    """Statistics of this node's store. The quota applies to ``size_bytes``."""
 
     keys: int
     size_bytes: int
-    quota_bytes: int  # 0: no bound
+    quota_bytes: int  # 0 means no quota
     is_full: bool
     revision: int
     compacted_revision: int
@@ -63,9 +67,9 @@ class StoreInfo(Struct, frozen=True):
     history_bytes: int
     leases: int
     watchers: int
-    format_level: int  # in force
-    format_level_max: int  # the newest that this program knows
-    alarms: Collection[int] = ()  # by number, members for which somebody said that it is full
+    format_level: int  # the format version in use
+    format_level_max: int  # the highest version that this release supports
+    alarms: Collection[int] = ()  # numeric ids of the members with a NOSPACE alarm
 
 
 def cluster_info(
@@ -109,19 +113,19 @@ def store_info(options: NodeOptions, machine: StateMachine, *, watchers: int) ->
     )
 
 
-# --- members_list:
-# The membership in force, for people and tools.
+# --- Membership -----------------------------------------------------------------------
 
 
 class MemberView(Struct, frozen=True):
-    """One member. What only a leader knows of others is None elsewhere.
+    """A member as this node sees it.
 
-    ``name`` is its SELF_ID, "" until it has introduced itself. ``role`` is voter, learner or
-    leaving (a voter of the outgoing majority only). ``active``: heard from within the last
-    election timeout. ``lag``: entries that it should have by now and has not.
+    ``name`` is its SELF_ID, or "" until it has introduced itself. ``role`` is "voter", "learner" or
+    "leaving" (an outgoing voter in joint consensus). The last three fields are None except on the
+    leader: ``active`` is whether it responded within the last election timeout, and ``lag`` is the
+    number of entries that it has had time to acknowledge but has not.
     """
 
-    member: str  # its id in the log
+    member: str  # the member id
     name: str
     address: str
     role: str
@@ -132,7 +136,7 @@ class MemberView(Struct, frozen=True):
 
 
 class MembersView(Struct, frozen=True):
-    """The membership in force on this node; ``index`` is that of its log entry, 0 at bootstrap."""
+    """This node's current membership. ``index`` is its log index, or 0 for the initial one."""
 
     cluster_id: str
     index: int
@@ -143,7 +147,7 @@ class MembersView(Struct, frozen=True):
 def members_view(
     core: Core, *, cluster_id: str, leader: NodeId | None, name_of: Callable[[str], str]
 ) -> MembersView:
-    """As this node has it in its log now, committed or not (§4.1)."""
+    """Describe the latest membership in this node's log, whether or not it is committed (§4.1)."""
     membership = core.membership
     views = tuple(
         _member_view(core, member, leader=leader, name=name_of(member))
@@ -163,7 +167,7 @@ def _member_view(core: Core, member: NodeId, *, leader: NodeId | None, name: str
         progress = state.progress[member]
         active = progress.is_active(state.options.election_ticks_max)
         match, lag = progress.match, progress.lag
-    is_known = leader == state.node  # only a leader knows how far others are
+    is_known = leader == state.node  # Only the leader tracks progress.
     return MemberView(
         member=member,
         name="" if name == member else name,
@@ -177,15 +181,15 @@ def _member_view(core: Core, member: NodeId, *, leader: NodeId | None, name: str
 
 
 def role_of(membership: Membership, member: NodeId) -> str:
-    """voter, learner or leaving."""
+    """Return "voter", "learner" or "leaving"."""
     if member in membership.voters:
         return "voter"
     return "learner" if member in membership.learners else "leaving"
 
 
 def uids_in(entries: Iterable[Entry], member: NodeId) -> set[str]:
-    """The data directories with which ``member`` introduces itself in these entries."""
-    sought = member.encode()  # few entries have it, and only those need to be decoded
+    """Return the data directory ids that ``member`` introduces itself with in ``entries``."""
+    sought = member.encode()  # Only decode the few entries that contain the id.
     commands = (
         command
         for entry in entries
@@ -199,18 +203,14 @@ def _commands_of(entry: Entry) -> Sequence[Command]:
     try:
         return decode_batch(entry.data)[1]
     except ValueError:
-        return ()  # it introduces nobody; should it be decided, the applier deals with it
+        return ()  # If an unreadable entry is committed, the applier handles it.
 
 
-# --- log_pages:
-# The replicated log, decoded, page by page.
+# --- Log ------------------------------------------------------------------------------
 
 
 class LogEntry(Struct, frozen=True):
-    """One entry of the replicated log, decoded.
-
-    A no-op has no commands; the entry of a membership none but that.
-    """
+    """A decoded log entry. No-op and membership entries have no commands."""
 
     index: int
     term: int
@@ -220,9 +220,9 @@ class LogEntry(Struct, frozen=True):
 
 
 class LogPage(Struct, frozen=True):
-    """Entries in order; ``next_index`` is None on the last page.
+    """A page of log entries. ``next_index`` is None on the last page.
 
-    The log begins at ``first_index``: what a snapshot covers may be gone.
+    ``first_index`` is the first entry of the whole log. Earlier entries have been compacted.
     """
 
     entries: tuple[LogEntry, ...]
@@ -233,13 +233,13 @@ class LogPage(Struct, frozen=True):
 
 PAGE_BYTES_MAX = 4 << 20
 PAGE_COMMANDS_MAX = 2000
-"""A page of the log ends early at either, after one entry at least."""
+"""A page ends early at either limit, but always includes its first entry."""
 
 
 def log_page(log: RaftLog, first_index: int, limit: int, last_index: int | None = None) -> LogPage:
-    """At most ``limit`` entries from ``first_index`` on, fewer if they are large.
+    """Return up to ``limit`` entries from ``first_index`` to ``last_index``, or to the log's end.
 
-    It begins with the first entry that is there, and ends as if ``last_index`` were the last one.
+    Compacted entries are skipped, and the page is shorter if the entries are large.
     """
     first_index = max(log.first_index, first_index)
     last_index = log.last_index if last_index is None else last_index
@@ -265,14 +265,13 @@ def _decoded(entry: Entry, *, committed: bool) -> LogEntry:
     return LogEntry(entry.index, entry.term, committed, tuple(commands), membership)
 
 
-# --- own_facts:
-# What peers have to know of this node before they talk to it, and what they tell it of itself.
+# --- Interface to the peer transport --------------------------------------------------
 
 
 class Assignment(Struct, frozen=True):
-    """The id that the cluster ``cluster_id`` gave to the node at this node's address.
+    """The member id that the cluster ``cluster_id`` has assigned to this node's address.
 
-    ``begins_anew``: what the node has belongs to a former member, which was removed for good.
+    ``begins_anew`` means that the node's data belongs to a removed member and must not be reused.
     """
 
     member_id: NodeId
@@ -281,7 +280,7 @@ class Assignment(Struct, frozen=True):
 
 
 class Parts(Protocol):
-    """Those of a :class:`~kvorum.node.member.Member` that know the answers."""
+    """The components of a :class:`~kvorum.node.member.Member` that ``OwnFacts`` uses."""
 
     core: Core
     machine: StateMachine
@@ -292,99 +291,101 @@ class Parts(Protocol):
 
 
 class OwnFacts:
-    """The node, as its transport sees it. Called on the event loop; must not raise or block.
+    """The peer transport's interface to the node, used during handshakes.
 
-    What ``on_…`` tells may be told again and again, as long as it is so. A member needs a
-    transport, and a transport these facts: so ``member`` is set when there is one, before
-    anybody can call this node.
+    The methods run on the event loop, and must not raise or block. The ``on_*`` callbacks may be
+    repeated for as long as their condition holds.
+
+    The member depends on the transport, and the transport on this object. ``member`` must therefore
+    be set after construction, before the transport accepts connections.
     """
 
     member: Parts
 
     def __init__(self, assigned: Callable[[Assignment], None]) -> None:
-        """``assigned`` is called when this node must start anew under another id."""
+        """Take the callback that restarts this node under another member id."""
         self._assigned = assigned
 
     def has_empty_log(self) -> bool:
-        """Whether the log is empty: nothing can have been built upon this node's disk yet.
+        """Return whether the log is empty, so that no commit can depend on this node's disk.
 
-        It may have voted. A member that voted and then came back empty is told from a new one
-        by its uid; and whoever takes another id keeps its term and vote.
+        The node may still have voted. That is safe: a member that voted and then lost its disk is
+        recognized by its data directory id, and a node that takes a new member id keeps its term
+        and vote.
         """
         return not self.member.core.state.log.last_index
 
     def has_heard_leader(self) -> bool:
-        """Whether a leader has spoken to this node since it started: it was a member then.
+        """Return whether a leader has contacted this node since startup, which proves membership.
 
-        That another member accepts it proves less: that one may have yet to hear of a removal.
+        Being accepted by a follower proves less, because it may not know of a removal yet.
         """
         return self.member.leadership.last_contact_s() is not None
 
     def leaderless_s(self) -> float:
-        """For how long nobody has led this node."""
+        """Return how long this node has had no leader, or 0 if it has one."""
         return self.member.leadership.leaderless_s()
 
     def level(self) -> int:
-        """The format level in force, as far as this node has applied the log."""
+        """Return the cluster's format version as of the last applied entry."""
         return self.member.machine.level
 
     def commit_index(self) -> Index:
-        """Up to here the log is decided."""
         return self.member.core.state.log.commit
 
     def is_caught_up(self) -> bool:
-        """Whether everything that this node knows to be decided is applied.
+        """Return whether all entries known to be committed are applied.
 
-        Before that ``uid_of`` may know less than the log.
+        Until then, ``uid_of`` may be outdated.
         """
         return self.member.machine.applied_index >= self.commit_index()
 
     def unapplied_uids(self, member: NodeId) -> Collection[str]:
-        """With which data directories ``member`` introduces itself in entries not applied yet.
+        """Return the data directory ids that ``member`` introduces in entries not yet applied.
 
-        ``uid_of`` may come to be one of them, or stay as it is.
+        The result of ``uid_of`` may later change to one of them.
         """
         log = self.member.core.state.log
         first = Index(self.member.machine.applied_index + 1)
         return uids_in(log.page(first, log.last_index), member)
 
     def is_learner(self, member: NodeId) -> bool:
-        """Whether ``member`` has never voted, as far as the log goes, decided or not."""
+        """Return whether ``member`` is a learner in the latest membership, committed or not."""
         return member in self.member.core.membership.learners
 
     def uid_of(self, member: NodeId) -> str | None:
-        """The data directory with which ``member`` introduced itself in the log, if it has."""
+        """Return the id of the data directory that is recorded for ``member``, if there is one."""
         known = self.member.machine.members.get(member)
         return None if known is None else known.uid
 
     def on_lost(self, member: NodeId) -> None:
-        """At the address of ``member`` there is a node with an empty log: its disk is lost.
+        """Handle a node with an empty log at the address of ``member``, whose disk is thus lost.
 
-        A leader replaces it; whether ``member`` is silent as well is for the core to check.
+        A leader proposes to replace the member. The core checks that the member is not responding.
         """
         self.member.membership_changes.replace_lost_member(member)
 
     def on_asked_to_join(self, address: str) -> None:
-        """A read replica at ``address``, which is no member's, would like to be added."""
+        """Handle a request to join from a read replica at ``address``, which is not a member's."""
         self.member.membership_changes.add_replica(address)
 
     def on_assigned(self, assignment: Assignment) -> None:
-        """This node is a member under another id: it has to start anew as that one.
+        """Restart under the member id that the cluster has assigned to this node.
 
-        If it was removed before, that is believed only once nobody leads it, as a removal is.
+        An assignment that implies this node's removal is ignored while it still has a leader.
         """
         if self.member.leadership.is_leaderless() or not assignment.begins_anew:
             self._assigned(assignment)
 
     def on_excluded(self, *, is_excluded: bool) -> None:
-        """Whether this node must not even elect itself, being nobody in its cluster."""
+        """Forbid campaigning while the cluster does not recognize this node, or allow it again."""
         self.member.eligibility.set_admitted(not is_excluded)
 
     def on_refused(self, why: str) -> None:
-        """A peer will not talk to this node as it is; the text also says what to do."""
-        self.member.leadership.refused(why)
+        """Record why a peer rejected this node. The text includes advice for the operator."""
+        self.member.leadership.on_rejected(why)
 
     def on_removed(self, why: str) -> None:
-        """A peer of our cluster knows for certain that this node is no member (any more)."""
+        """Fence this node because a peer reports its removal, unless it still has a leader."""
         if self.member.leadership.is_leaderless():
             self.member.fence.raise_for(f"it was removed from the cluster: {why}")

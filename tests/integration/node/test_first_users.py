@@ -152,7 +152,7 @@ async def test_metrics_tell_of_a_cluster_that_does_not_form() -> None:
         assert await statuses() == (200, 200, 503)
         ready, why = cluster[one].service.is_ready()
         assert not ready
-        assert why.startswith("no leader is known: the cluster gets its first users")
+        assert why.startswith("no leader is known: the cluster is creating its initial users")
         assert why.endswith("start n2, n3")
         cluster.start(*absent)
         async with setting_up(cluster):

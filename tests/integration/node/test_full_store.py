@@ -16,8 +16,8 @@ from tests.support.node_cluster import NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
 
 LONG_S = 5.0
-FULL = "writes that need space are refused: the store is full"
-AGAIN = "the store takes writes again"
+FULL = "rejecting writes that need space: the store is full"
+AGAIN = "the store accepts writes again"
 
 
 def told(caplog: pytest.LogCaptureFixture) -> list[tuple[int, str]]:
@@ -83,4 +83,4 @@ async def test_a_node_with_a_larger_quota_blames_the_leaders(
         cluster.start(follower)
         await asyncio.sleep(LONG_S)
         [(_, line)] = told(caplog)
-        assert line.endswith("give all nodes the same value")
+        assert line.endswith("same value on all nodes")

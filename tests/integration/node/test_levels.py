@@ -101,7 +101,7 @@ async def test_client_addresses_are_recorded_once_every_member_supports_them() -
 
 def told(caplog: pytest.LogCaptureFixture) -> list[int]:
     """The levels that nodes said the cluster went over to, since the last call."""
-    records = [r for r in caplog.records if "another format level" in r.getMessage()]
+    records = [r for r in caplog.records if "format version was raised" in r.getMessage()]
     caplog.clear()
     return [r.__dict__["level"] for r in records]
 

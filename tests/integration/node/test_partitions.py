@@ -44,7 +44,7 @@ async def test_a_node_that_hears_its_leader_and_cannot_reach_it_is_not_ready() -
         cut_s = loop.time()
         await cluster.until(lambda: not service.is_ready()[0])
         assert loop.time() - cut_s >= cluster.options.leaderless_grace_s, "it may connect again"
-        why = f"the leader ({leader}) cannot be reached: this node's log says why"
+        why = f"the leader ({leader}) cannot be reached: see this node's log"
         assert service.is_ready() == (False, why)
         assert cluster[leader].service.is_ready()[0]
         assert cluster[other].service.is_ready()[0]

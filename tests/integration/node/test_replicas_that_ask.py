@@ -38,7 +38,7 @@ async def test_a_warning_comes_once_it_has_asked_for_a_minute(
         for _ in range(12):
             changes.add_replica("n9")
             await asyncio.sleep(ASKS_EVERY_S)
-        assert told(caplog) == [("WARNING", "a read replica is not added")]
+        assert told(caplog) == [("WARNING", "cannot add a read replica")]
 
 
 @in_virtual_time

@@ -62,7 +62,7 @@ async def test_a_follower_whose_disk_hangs_is_unready_and_everybody_hears_of_it(
         await write(cluster, leader, b"k", b"1", "w1")
         await cluster.until(lambda: cluster[hangs].sample("kvorum_is_disk_stalled") == 1)
         assert cluster[hangs].service.is_ready()[0], "it may be only slow, as those of all nodes"
-        why = (False, "the disk does not answer")
+        why = (False, "the disk is not responding")
         await cluster.until(lambda: cluster[hangs].service.is_ready() == why)
         assert cluster[hangs].leadership.leader == leader
         assert cluster[hangs].applied == cluster[leader].applied

@@ -88,7 +88,7 @@ async def test_of_two_transfers_at_once_only_one_succeeds() -> None:
         [refused] = [target for target in targets if target != leader]
         assert not isinstance(ends[leader], Exception)
         assert isinstance(ends[refused], Rejected)
-        assert f"{leader} took over, not {refused}" in str(ends[refused])
+        assert f"{leader} became the leader, not {refused}" in str(ends[refused])
 
 
 @in_virtual_time
@@ -108,7 +108,7 @@ async def test_whoever_did_not_take_over_is_not_asked_again_and_again() -> None:
         unfit = cluster[leader].core.membership.peers_of(leader)[0]
         cluster[unfit].member.fence.raise_for("it is not well")
         began_s = asyncio.get_running_loop().time()
-        with pytest.raises(Rejected, match="did not"):
+        with pytest.raises(Rejected, match="transfer failed"):
             await cluster[leader].service.transfer_leadership(None)
         waited_s = asyncio.get_running_loop().time() - began_s
         assert waited_s < 1.1 * cluster[leader].member.options.election_timeout_s_max

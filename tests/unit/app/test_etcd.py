@@ -111,7 +111,7 @@ async def test_during_a_drain_calls_go_on_and_later_ones_need_another_connection
     etcd = server(listening, 10, service)
     await etcd.start()
     running = asyncio.create_task(etcd.run())
-    service.drain.begin(60)
+    service.drain.start(60)
     for _ in range(2):  # some clients come back
         await call_until_led_away(listening, service)
     running.cancel()
@@ -144,7 +144,7 @@ async def test_during_a_drain_each_answer_in_json_is_the_last_on_its_connection(
     writer.write(REQUEST)
     assert b"connection: close" not in await reader.readuntil(b"\r\n\r\n")
     await reader.readuntil(b"}")
-    service.drain.begin(60)
+    service.drain.start(60)
     writer.write(REQUEST)
     assert b"connection: close" in await reader.readuntil(b"\r\n\r\n")
     writer.close()

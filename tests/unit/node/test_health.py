@@ -1,4 +1,4 @@
-"""Whether clients should be sent to a node."""
+"""Readiness, and the comparison of state hashes between replicas."""
 
 import asyncio
 from asyncio import Future
@@ -29,7 +29,7 @@ from tests.unit.node.fakes import (
 )
 from tests.unit.node.service_bench import ServiceBench
 
-# --- test_readiness
+# --- Readiness ------------------------------------------------------------------------
 
 
 async def test_ready_means_a_leader_and_no_lag() -> None:
@@ -46,9 +46,9 @@ async def test_ready_means_a_leader_and_no_lag() -> None:
     assert bench.service.is_ready() == (False, "no leader is known")
 
 
-async def test_without_a_leader_it_is_told_why_peers_refuse_this_node() -> None:
+async def test_readiness_reports_why_peers_reject_this_node() -> None:
     bench = ServiceBench()
-    bench.leadership.refused("nobody added this node")
+    bench.leadership.on_rejected("nobody added this node")
     assert bench.service.is_ready()[0], "it has a leader all the same"
     bench.leadership.report(None)
     why = "no leader is known: nobody added this node"
@@ -81,26 +81,25 @@ async def test_a_leader_that_is_still_replaying_its_log_is_not_ready() -> None:
         (Membership((OTHER, THIRD), outgoing=(OTHER,), learners=(SELF,)), True),
     ],
 )
-async def test_who_is_about_to_vote_is_not_ready_before(
+async def test_a_node_that_is_becoming_a_voter_is_not_ready(
     membership: Membership, *, ready: bool
 ) -> None:
     """Until then the next node must not be emptied; a learner never votes, and serves reads."""
     bench = ServiceBench()
     bench.core.state.membership = membership
     assert bench.service.is_ready()[0] == ready
-    assert ("gets its vote" in bench.service.is_ready()[1]) != ready
+    assert ("becoming a voter" in bench.service.is_ready()[1]) != ready
 
 
 async def test_a_new_member_is_not_ready_before_it_has_heard_of_itself() -> None:
     """The first that it gets may be a snapshot, which does not say how far the leader is."""
     bench = ServiceBench()
     bench.core.state.options = replace(bench.core.state.options, node=NodeId(f"{SELF}#9"))
-    why = "catching up since the start: 9 entries behind the leader"
+    why = "catching up after startup: 9 entries behind the leader"
     assert bench.service.is_ready() == (False, why)
 
 
-# --- test_state_comparison:
-# Replicas compare their states: the majority is right, and memory is bounded.
+# --- State comparison -----------------------------------------------------------------
 
 
 class CheckBench:
@@ -148,7 +147,7 @@ class CheckBench:
         return self.registry.get_sample_value(name) or 0.0
 
 
-def test_the_hash_is_told_when_the_logs_time_crosses_the_interval() -> None:
+def test_the_hash_is_sent_when_log_time_crosses_the_interval() -> None:
     bench = CheckBench()
     for time_ms in (100, 900, 1000, 1999, 5000):
         bench.apply(time_ms)
@@ -172,7 +171,7 @@ def test_a_replica_that_differs_from_the_majority_stops_serving() -> None:
 
 
 @pytest.mark.parametrize("before", [True, False])
-def test_what_others_say_counts_whether_it_comes_before_or_after(before: bool) -> None:
+def test_peer_hashes_count_in_any_order(before: bool) -> None:
     bench = CheckBench()
     if before:
         bench.hear(OTHER, 1, 7)
@@ -185,7 +184,7 @@ def test_what_others_say_counts_whether_it_comes_before_or_after(before: bool) -
     assert bench.reason()
 
 
-async def test_what_was_wrong_is_so_until_a_later_comparison_finds_it_right() -> None:
+async def test_a_mismatch_persists_until_a_later_check_succeeds() -> None:
     mark = MemoryMark()
     bench = CheckBench(mark=mark)
     before, wrong = bench.apply(1000), bench.apply(2000)
@@ -206,7 +205,7 @@ async def test_what_was_wrong_is_so_until_a_later_comparison_finds_it_right() ->
     assert (mark.wrong_at, bench.reason()) == (None, "")
 
 
-async def test_it_serves_no_more_also_if_that_cannot_be_recorded(
+async def test_the_node_is_fenced_even_if_the_mark_cannot_be_saved(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     class FullDisk(MemoryMark):
@@ -221,7 +220,7 @@ async def test_it_serves_no_more_also_if_that_cannot_be_recorded(
     bench.hear(THIRD, index, 7)
     assert bench.reason()
     await settle()
-    assert "cannot record" in caplog.text
+    assert "cannot save" in caplog.text
 
 
 def test_a_fence_stays_up_that_was_raised_for_something_else() -> None:
@@ -252,7 +251,7 @@ def test_two_that_differ_raise_the_alarm_and_both_go_on() -> None:
     assert bench.counted("kvorum_state_mismatches_total") == 1
 
 
-def test_two_that_differ_raise_the_alarm_when_the_third_has_told_nothing_for_an_interval() -> None:
+def test_a_tie_is_reported_after_the_third_voter_misses_an_interval() -> None:
     bench = CheckBench()
     index = bench.apply(1000)
     bench.hear(OTHER, index, 7)
@@ -291,7 +290,7 @@ def test_a_difference_is_over_once_all_voters_agree_on_a_later_entry() -> None:
     assert bench.counted("kvorum_state_mismatches_total") == 1
 
 
-def test_what_is_kept_is_bounded() -> None:
+def test_the_number_of_kept_checks_is_bounded() -> None:
     bench = CheckBench()
     for index in range(1, 10 * CHECKS_KEPT_MAX):
         bench.hear(OTHER, index, 7)

@@ -28,7 +28,7 @@ class StallBench:
         return self.registry.get_sample_value(name, {"cause": cause}) or 0.0
 
 
-def test_a_write_that_takes_too_long_makes_the_node_unable_until_it_ends() -> None:
+def test_a_stalled_write_makes_the_node_ineligible() -> None:
     bench = StallBench()
     bench.watch.write_started()
     bench.clock.advance(TIMEOUT_S * 0.99)
@@ -54,7 +54,7 @@ def test_many_quick_writes_are_no_stall() -> None:
     assert bench.able == [True]
 
 
-def test_a_blocked_loop_is_counted_and_leaves_the_node_able() -> None:
+def test_a_blocked_loop_is_counted_and_leaves_the_node_eligible() -> None:
     bench = StallBench()
     bench.watch.tick(TIMEOUT_S * 1.01)
     bench.watch.tick(TIMEOUT_S * 0.5)
@@ -84,7 +84,7 @@ def test_time_that_the_loop_slept_is_not_held_against_the_disk() -> None:
     assert bench.stalls("disk") == 0
 
 
-def test_a_blocked_loop_does_not_make_a_node_able_whose_disk_stalls() -> None:
+def test_a_blocked_loop_does_not_end_a_disk_stall() -> None:
     bench = StallBench()
     bench.watch.write_started()
     bench.clock.advance(TIMEOUT_S * 1.01)

@@ -1,4 +1,4 @@
-"""Who leads, and whether it is worth waiting for one."""
+"""The known leader, the staleness bound, and eligibility for leadership."""
 
 from kvorum.node.leader import Eligibility, Fence, Freshness, KnownLeader
 from kvorum.raft.core import Core
@@ -8,7 +8,7 @@ from kvorum.raft.types import Index, NodeId, Role, Term, Ticket
 from tests.support.raft_cores import log_of, make_core, time_out
 from tests.unit.node.fakes import OPTIONS, OTHER, SELF, THIRD, FakeClock
 
-# --- test_known_leader
+# --- Known leader ---------------------------------------------------------------------
 
 GRACE_S = OPTIONS.leaderless_grace_s
 
@@ -28,7 +28,7 @@ def test_the_grace_is_twice_the_longest_election_timeout() -> None:
     assert 2 * longest_s == GRACE_S
 
 
-def test_the_loss_of_a_leader_starts_the_grace_anew() -> None:
+def test_losing_the_leader_restarts_the_grace_period() -> None:
     clock = FakeClock()
     watch = KnownLeader(OPTIONS, clock)
     watch.report(OTHER)
@@ -100,7 +100,7 @@ def test_what_was_heard_before_a_suspension_is_as_old_as_that() -> None:
     assert watch.freshness.age_s(log) == 7200, "that message may have waited all the time"
 
 
-def test_a_node_is_mute_while_it_hears_a_leader_that_it_cannot_reach() -> None:
+def test_a_leader_can_be_known_but_unreachable() -> None:
     clock, connected = FakeClock(), {OTHER}
     watch = KnownLeader(OPTIONS, clock, connected.__contains__)
 
@@ -121,24 +121,23 @@ def test_a_node_is_mute_while_it_hears_a_leader_that_it_cannot_reach() -> None:
     assert not watch.is_leader_unreachable(), "it may connect again"
 
 
-def test_what_a_peer_holds_against_this_node_explains_it_while_it_is_news() -> None:
+def test_a_recent_rejection_explains_a_missing_leader() -> None:
     clock = FakeClock()
     watch = KnownLeader(OPTIONS, clock)
-    watch.refused("nobody added this node")
+    watch.on_rejected("nobody added this node")
     assert watch.no_leader_message().startswith("no leader: nobody added this node; nothing was")
     clock.advance(10)
-    assert watch.refusal == ""
+    assert watch.rejection == ""
     assert "fewer than a majority" in watch.no_leader_message()
 
 
-def test_the_refusal_says_that_nothing_was_applied() -> None:
+def test_the_no_leader_error_says_that_nothing_was_applied() -> None:
     message = KnownLeader(OPTIONS, FakeClock()).no_leader_message()
     assert "no leader" in message
     assert "nothing was applied" in message
 
 
-# --- test_freshness:
-# How old a node's state may be.
+# --- Freshness ------------------------------------------------------------------------
 
 TERM = Term(2)
 
@@ -156,7 +155,7 @@ def answer(freshness: Freshness, log: RaftLog, index: int) -> None:
     freshness.on_read_state(log, ReadState(ticket, Index(index)), TERM)
 
 
-def test_a_node_that_lags_is_as_old_as_what_it_lacks_however_often_it_hears_a_leader() -> None:
+def test_a_lagging_node_is_stale_despite_contact_with_the_leader() -> None:
     clock = FakeClock()
     freshness = Freshness(OPTIONS, clock)
     log = log_with(2, 2, 2, applied=1)
@@ -186,7 +185,7 @@ def test_a_new_leader_may_not_know_yet_what_is_committed() -> None:
     assert freshness.age_s(log) == 0
 
 
-def test_what_comes_after_a_silence_may_be_as_old_as_that() -> None:
+def test_messages_after_a_silence_need_confirmation() -> None:
     clock = FakeClock()
     freshness = Freshness(OPTIONS, clock)
     log = log_with(2, 2, applied=1)
@@ -205,7 +204,7 @@ def test_what_comes_after_a_silence_may_be_as_old_as_that() -> None:
     assert not freshness.needs_confirmation
 
 
-def test_a_leader_had_everything_when_it_asked_for_the_last_time_that_was_confirmed() -> None:
+def test_a_leader_is_fresh_as_of_its_last_confirmed_request() -> None:
     clock = FakeClock()
     freshness = Freshness(OPTIONS, clock)
     log = log_with(2, applied=1)
@@ -224,7 +223,7 @@ def test_a_leader_had_everything_when_it_asked_for_the_last_time_that_was_confir
     assert freshness.age_s(log) == 8, "it did not lead any more"
 
 
-def test_a_question_that_was_lost_is_asked_again() -> None:
+def test_a_lost_confirmation_request_is_retried() -> None:
     clock = FakeClock()
     freshness = Freshness(OPTIONS, clock)
     first = freshness.request_confirmation()
@@ -232,7 +231,7 @@ def test_a_question_that_was_lost_is_asked_again() -> None:
     assert freshness.request_confirmation() not in (None, first)
 
 
-def test_on_a_slow_link_late_answers_count() -> None:
+def test_late_responses_count_on_a_slow_link() -> None:
     """Each comes when the next question is asked already."""
     clock = FakeClock()
     freshness = Freshness(OPTIONS, clock)
@@ -247,8 +246,7 @@ def test_on_a_slow_link_late_answers_count() -> None:
     assert not freshness.needs_confirmation
 
 
-# --- test_fitness:
-# A node leads only while nothing speaks against it.
+# --- Eligibility ----------------------------------------------------------------------
 
 
 def elects_itself(core: Core) -> bool:
@@ -256,7 +254,7 @@ def elects_itself(core: Core) -> bool:
     return core.state.role is not Role.FOLLOWER
 
 
-def test_nobody_elects_itself_that_its_cluster_does_not_know() -> None:
+def test_an_unadmitted_node_does_not_campaign() -> None:
     core = make_core(voters=1)
     eligibility = Eligibility(core, Fence())
     eligibility.set_admitted(False)
@@ -266,7 +264,7 @@ def test_nobody_elects_itself_that_its_cluster_does_not_know() -> None:
     assert elects_itself(core)
 
 
-def test_no_cause_lifts_another() -> None:
+def test_eligibility_requires_all_conditions() -> None:
     core, fence = make_core(voters=1), Fence()
     eligibility = Eligibility(core, fence)
     eligibility.set_disk_healthy(False)

@@ -1,4 +1,4 @@
-"""The log's time: leaders make it, everybody else follows, and it never makes up for anything."""
+"""Log time, and the retention limits that the leader stamps on batches."""
 
 from collections.abc import Sequence
 
@@ -13,7 +13,7 @@ from kvorum.testing.history import WrongAnswer
 from kvorum.testing.log_clock import Stamped, check_log_clock
 from tests.unit.node.fakes import OPTIONS, FakeClock, node_context
 
-# --- test_log_time
+# --- Log time -------------------------------------------------------------------------
 
 
 class Node:
@@ -24,7 +24,7 @@ class Node:
         self.time = LogTime(self.clock, lambda: self.leads)
 
 
-def test_a_leaders_clock_makes_it() -> None:
+def test_the_leaders_clock_advances_log_time() -> None:
     node = Node(leads=True)
     assert node.time.stamp_ms() == 0
     node.clock.advance(2.0)
@@ -33,7 +33,7 @@ def test_a_leaders_clock_makes_it() -> None:
     assert node.time.stamp_ms() == 2000
 
 
-def test_who_follows_gives_up_a_clock_that_was_ahead() -> None:
+def test_a_follower_resets_a_clock_that_was_ahead() -> None:
     """Otherwise the first batch of a new leader would end leases that others had just granted."""
     node = Node()
     node.clock.advance(100.0)
@@ -94,8 +94,7 @@ def test_notices_time_that_was_made_up_for() -> None:
         check_log_clock(stamped((0, 10.0), (100, 11.0), (200, 11.2), (1100, 11.5)))
 
 
-# --- test_stamps:
-# Stamps: what leaders let everybody forget, and what not.
+# --- Stamps ---------------------------------------------------------------------------
 
 AGE_S = 3600
 
@@ -153,14 +152,14 @@ def test_the_newest_revision_can_be_watched_however_old_it_is() -> None:
     assert leader.machine.compacted_revision == 2
 
 
-def test_a_leader_that_has_yet_to_catch_up_forgets_nothing_for_its_age() -> None:
+def test_a_leader_that_is_catching_up_expires_no_history() -> None:
     leader = Leader()
     leader.put(b"a")
     leader.leads = False
     assert leader.stamps.now().history_age_s_max > 100 * 365 * 86_400
 
 
-def test_nor_outcomes_that_may_be_asked_for_again() -> None:
+def test_a_leader_that_is_catching_up_keeps_recent_outcomes() -> None:
     busy, late = Leader(), Leader(first_id=1000)
     late.leads = False
     log = []
@@ -174,7 +173,7 @@ def test_nor_outcomes_that_may_be_asked_for_again() -> None:
     assert late.machine.outcome("1") is not None
 
 
-def test_what_is_kept_beyond_the_usual_goes_bit_by_bit() -> None:
+def test_extra_outcomes_are_evicted_gradually() -> None:
     leader = Leader(outcomes_count_max=5000)
     for _ in range(4):
         leader.put(*[b"k"] * 5000)
@@ -187,7 +186,7 @@ def test_what_is_kept_beyond_the_usual_goes_bit_by_bit() -> None:
         leader.clock.advance(0.5)
 
 
-def test_a_busy_leader_keeps_the_outcomes_that_may_be_asked_for_again() -> None:
+def test_a_busy_leader_keeps_the_outcomes_of_the_retry_window() -> None:
     leader = Leader()
     for _ in range(6):
         leader.put(*[b"k"] * 50)
@@ -199,7 +198,7 @@ def test_a_busy_leader_keeps_the_outcomes_that_may_be_asked_for_again() -> None:
     assert leader.machine.outcome("300") is not None
 
 
-def test_but_not_without_bounds() -> None:
+def test_the_number_of_extra_outcomes_is_bounded() -> None:
     leader = Leader(outcomes_count_max=10)
     for _ in range(4):
         leader.put(*[b"k"] * 50)

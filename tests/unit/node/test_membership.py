@@ -1,4 +1,4 @@
-"""What comes again and again for a minute lasts; what paused begins anew."""
+"""Recognition of conditions that keep recurring for a minute."""
 
 from kvorum.node.membership import BREAK_S, KEYS_MAX, LONG_S, RecurrenceTracker
 
@@ -10,7 +10,7 @@ class Clock:
         return self.now_s
 
 
-def test_it_is_long_after_a_minute_without_a_break() -> None:
+def test_a_condition_is_persistent_after_a_minute() -> None:
     clock = Clock()
     lasting = RecurrenceTracker(clock)
     assert lasting.is_new("a")
@@ -24,7 +24,7 @@ def test_it_is_long_after_a_minute_without_a_break() -> None:
     assert not lasting.is_new("a")
 
 
-def test_a_break_ends_it() -> None:
+def test_a_break_resets_a_condition() -> None:
     clock = Clock()
     lasting = RecurrenceTracker(clock)
     lasting.is_long("a")
@@ -33,7 +33,7 @@ def test_a_break_ends_it() -> None:
     assert not lasting.is_long("a")
 
 
-def test_strangers_cannot_fill_it() -> None:
+def test_the_number_of_keys_is_bounded() -> None:
     lasting = RecurrenceTracker(Clock())
     for number in range(2 * KEYS_MAX):
         lasting.is_long(number)

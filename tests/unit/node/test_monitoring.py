@@ -1,4 +1,4 @@
-"""Times of commits and answers: what is measured, what is left out, what is forgotten."""
+"""Commit and round-trip times, logging of Raft events, and follower metrics."""
 
 import logging
 
@@ -24,7 +24,7 @@ from kvorum.telemetry.metrics.raft import RaftMetrics, ReplicationMetrics
 from tests.unit.node.driver_bench import DriverBench, append_from
 from tests.unit.node.fakes import OTHER, SELF, THIRD, FakeClock, entry
 
-# --- test_wait_times
+# --- Wait times -----------------------------------------------------------------------
 
 
 def count(distribution: Distribution) -> float:
@@ -58,7 +58,7 @@ def test_each_entry_counts_from_its_own_append() -> None:
     assert commits.seen() == (3, 3 + 3 + 2)
 
 
-def test_a_part_of_what_was_appended_together_may_be_decided_first() -> None:
+def test_a_batch_may_commit_in_parts() -> None:
     commits = Commits()
     commits.update(4, 0)
     commits.clock.advance(1)
@@ -73,7 +73,7 @@ def test_a_part_of_what_was_appended_together_may_be_decided_first() -> None:
     assert not commits.times._appended
 
 
-def test_what_a_leader_begins_with_is_left_out() -> None:
+def test_a_new_leaders_initial_entries_are_not_timed() -> None:
     commits = Commits()
     commits.update(2, 0)
     commits.times.reset(Index(7))
@@ -128,7 +128,7 @@ class Trips:
         return count(trips), round(trips.sum, 6)
 
 
-def test_entries_are_answered_by_their_acknowledgement() -> None:
+def test_entries_are_timed_until_their_acknowledgement() -> None:
     trips = Trips()
     trips.send(5, entries=2)
     trips.now_s += 1
@@ -140,7 +140,7 @@ def test_entries_are_answered_by_their_acknowledgement() -> None:
     assert trips.seen() == (1, 2)
 
 
-def test_a_heartbeat_is_answered_by_the_next_answer() -> None:
+def test_a_heartbeat_is_timed_until_the_next_response() -> None:
     trips = Trips()
     for number in range(1, 4):
         trips.send(5)
@@ -150,7 +150,7 @@ def test_a_heartbeat_is_answered_by_the_next_answer() -> None:
         trips.now_s += 10
 
 
-def test_a_heartbeat_without_an_answer_spoils_no_later_one() -> None:
+def test_a_lost_heartbeat_does_not_distort_later_samples() -> None:
     trips = Trips()
     trips.send(5)  # it is lost
     trips.now_s += 10
@@ -164,7 +164,7 @@ def test_a_heartbeat_without_an_answer_spoils_no_later_one() -> None:
     assert trips.seen() == (1, 2)
 
 
-def test_a_heartbeat_behind_entries_is_not_answered_by_their_acknowledgement() -> None:
+def test_a_heartbeat_does_not_match_an_earlier_acknowledgement() -> None:
     trips = Trips()
     trips.send(5, entries=1)
     trips.send(6, entries=1)
@@ -189,7 +189,7 @@ def test_entries_take_the_place_of_a_heartbeat() -> None:
     assert trips.seen() == (1, 2)
 
 
-def test_a_read_round_is_answered_by_its_number() -> None:
+def test_a_read_round_is_matched_by_its_number() -> None:
     trips = Trips()
     trips.send(5)
     trips.send(5, read_round=3)
@@ -212,7 +212,7 @@ def test_repeated_entries_are_not_measured() -> None:
     assert trips.seen() == (0, 0)
 
 
-def test_a_stranger_is_ignored_and_another_term_forgets_everything() -> None:
+def test_unknown_peers_are_ignored_and_a_new_term_resets_timing() -> None:
     trips = Trips()
     trips.answer(5, sender=THIRD)
     trips.send(5, entries=1)
@@ -228,7 +228,7 @@ def figures(bench: DriverBench, name: str, **labels: str) -> float:
     return bench.registry.get_sample_value(name, labels) or 0.0
 
 
-async def test_a_leader_times_commits_and_answers() -> None:
+async def test_a_leader_times_commits_and_round_trips() -> None:
     async with DriverBench() as bench:
         await bench.lead()
         before = bench.metrics.replication.round_trips(OTHER).sum
@@ -279,7 +279,7 @@ async def test_a_distant_learner_is_not_timed() -> None:
         assert count(trips(THIRD)) == 0
 
 
-async def test_who_leads_no_more_measures_nothing() -> None:
+async def test_a_former_leader_measures_nothing() -> None:
     async with DriverBench() as bench:
         await bench.lead()
         future = await bench.put("a")
@@ -294,8 +294,7 @@ async def test_who_leads_no_more_measures_nothing() -> None:
         future.cancel()
 
 
-# --- test_core_events:
-# Every event of the core has a message and a level.
+# --- Core events ----------------------------------------------------------------------
 
 
 @pytest.fixture
@@ -309,7 +308,7 @@ def told(caplog: pytest.LogCaptureFixture) -> list[logging.LogRecord]:
 
 
 @pytest.mark.parametrize("kind", EventKind)
-def test_every_event_can_be_told(
+def test_every_event_can_be_logged(
     kind: EventKind, observer: NodeObserver, caplog: pytest.LogCaptureFixture
 ) -> None:
     caplog.set_level(logging.DEBUG, "kvorum.raft")
@@ -329,7 +328,7 @@ def test_losing_leadership_and_the_leader_are_warnings(
     assert [record.levelno for record in told(caplog)] == [logging.WARNING] * 2
 
 
-def test_a_new_leader_is_told_by_the_core_only(
+def test_a_new_leader_is_only_logged_as_a_core_event(
     observer: NodeObserver, caplog: pytest.LogCaptureFixture
 ) -> None:
     caplog.set_level(logging.DEBUG, "kvorum.raft")
@@ -337,7 +336,7 @@ def test_a_new_leader_is_told_by_the_core_only(
     assert not told(caplog)
 
 
-def test_refused_appends_are_routine(
+def test_rejected_appends_are_routine(
     observer: NodeObserver, caplog: pytest.LogCaptureFixture
 ) -> None:
     caplog.set_level(logging.INFO, "kvorum.raft")
@@ -357,8 +356,7 @@ def test_a_node_that_is_cut_off_says_so_once(
     assert len(told(caplog)) == 2
 
 
-# --- test_followers:
-# What a leader tells of its voters and peers, and under which names.
+# --- Followers ------------------------------------------------------------------------
 
 FOURTH = NodeId("d:1")
 
@@ -391,7 +389,7 @@ async def test_the_margin_is_what_may_fail_before_writes_stop() -> None:
         assert (active_voters(state), quorum_margin(state)) == (1, 0)
 
 
-async def test_silence_ends_what_an_answer_began() -> None:
+async def test_a_silent_voter_stops_counting_as_active() -> None:
     async with DriverBench() as bench:
         state = bench.core.state
         be(state, Membership((SELF, OTHER, THIRD)), OTHER, THIRD)

@@ -1,4 +1,4 @@
-"""What one node makes of its members' reports, and when it asks for them."""
+"""Collecting the members' reports into the cluster status, and the role history."""
 
 import asyncio
 from asyncio import Task
@@ -24,7 +24,7 @@ from tests.unit.node.driver_bench import DriverBench
 from tests.unit.node.fakes import OTHER, SELF, THIRD, FakeClock, settle
 from tests.unit.node.service_bench import ServiceBench
 
-# --- test_overview
+# --- Overview -------------------------------------------------------------------------
 
 REPORT = MemberReport(
     state="follower",
@@ -79,7 +79,7 @@ def kinds(overview: Overview) -> list[Kind]:
     return [finding.kind for finding in overview.findings]
 
 
-async def test_all_are_asked_once_for_everybody_who_looks() -> None:
+async def test_concurrent_callers_share_one_round_of_requests() -> None:
     async with Cluster() as cluster:
         assert cluster.notes() == []
         first, second = await cluster.begin(), await cluster.begin()
@@ -105,7 +105,7 @@ async def test_all_are_asked_once_for_everybody_who_looks() -> None:
         assert later[OTHER].recent == (RoleChangeItem("follower", 1, 9450),)
 
 
-async def test_a_question_is_answered_with_a_report() -> None:
+async def test_a_request_gets_a_report() -> None:
     async with Cluster() as cluster:
         await cluster.tick(10)
         cluster.notes()
@@ -126,7 +126,7 @@ async def test_an_old_release_is_shown_by_name() -> None:
         assert "0.2.0 or older, 0.3.0" in overview.findings[0].text
 
 
-async def test_who_does_not_answer_is_waited_for_once() -> None:
+async def test_an_unresponsive_member_delays_only_one_round() -> None:
     async with Cluster() as cluster:
         await cluster.look(other=LEADER, third=REPORT)
         cluster.clock.advance(2)
@@ -151,7 +151,7 @@ async def test_the_leader_knows_since_when_a_member_is_silent() -> None:
         assert (silent.answers, silent.age_ms, silent.lag) == (False, 700, 12)
 
 
-async def test_findings_tell_the_worst_first() -> None:
+async def test_health_issues_are_sorted_by_severity() -> None:
     full = MemberStoreItem(1, 100, 100, is_full=True)
     fenced = msgspec.structs.replace(REPORT, refusal="it was removed", store=full)
     lagging = msgspec.structs.replace(REPORT, lag=1000, mismatches=2)
@@ -164,14 +164,14 @@ async def test_findings_tell_the_worst_first() -> None:
 
 
 @pytest.mark.parametrize("report", [b"{", b"[]", b'{"state": "leader"}', b"\xff"])
-async def test_what_cannot_be_read_is_no_answer(report: bytes) -> None:
+async def test_an_unreadable_report_is_ignored(report: bytes) -> None:
     async with Cluster(away=[THIRD]) as cluster:
         looking = await cluster.begin()
         await cluster.answer(OTHER, report)
         assert not by_id(await looking)[OTHER].answers
 
 
-async def test_a_later_release_may_tell_more() -> None:
+async def test_unknown_report_fields_are_ignored() -> None:
     more = msgspec.to_builtins(LEADER) | {"mood": "fine"}
     async with Cluster(away=[THIRD]) as cluster:
         looking = await cluster.begin()
@@ -180,8 +180,7 @@ async def test_a_later_release_may_tell_more() -> None:
         assert (other.state, other.up_ms, other.store) == ("leader", 9000, LEADER.store)
 
 
-# --- test_role_history:
-# The last changes of a node's role, as ages.
+# --- Role history ---------------------------------------------------------------------
 
 
 async def history() -> tuple[RoleHistory, State, FakeClock]:

@@ -1,4 +1,4 @@
-"""Where a node stands."""
+"""Views of a node's Raft state, store and log."""
 
 from collections.abc import Sequence
 
@@ -32,7 +32,7 @@ from tests.unit.node.fakes import (
 )
 from tests.unit.node.service_bench import ServiceBench
 
-# --- test_status
+# --- Status ---------------------------------------------------------------------------
 
 
 async def test_info_of_a_follower() -> None:
@@ -77,8 +77,7 @@ def _vote(term: int, *, pre: bool) -> VoteResponse:
     return VoteResponse(to=SELF, sender=OTHER, term=Term(term), granted=True, pre=pre)
 
 
-# --- test_log_pages:
-# The log page by page, also one whose first entries a snapshot has replaced.
+# --- Log pages ------------------------------------------------------------------------
 
 MEMBERS = Membership((SELF, OTHER, THIRD))
 BASE = 7

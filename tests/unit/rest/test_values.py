@@ -402,8 +402,8 @@ async def test_a_smaller_quota_of_the_leader_is_told(
     store = replace(service.store_info(), size_bytes=1 << 20, quota_bytes=95 << 20, is_full=is_full)
     outcome = Outcome("id", Status.FULL, FULL_MESSAGE, 1, 1, 0)
     assert quota_detail(outcome.message, store, value_bytes) == (
-        "1 of 95 MiB are used by this node's quota, but the leader's QUOTA_BYTES counts and is "
-        "smaller than this node's: give all nodes the same value"
+        "1 of 95 MiB are used by this node's quota, but the leader's smaller QUOTA_BYTES "
+        "applies; set the same value on all nodes"
     )
 
 
@@ -411,7 +411,7 @@ async def test_an_alarm_that_was_raised_by_hand_is_told(service: FakeService) ->
     info = service.store_info()
     store = replace(info, size_bytes=1, quota_bytes=95 << 20, is_full=True, alarms=(1,))
     outcome = Outcome("id", Status.FULL, FULL_MESSAGE, 1, 1, 0)
-    assert "raised the alarm NOSPACE" in quota_detail(outcome.message, store)
+    assert "NOSPACE alarm" in quota_detail(outcome.message, store)
 
 
 async def test_without_a_quota_of_its_own_a_node_tells_no_numbers(

@@ -152,7 +152,7 @@ def _stop(nodes: Nodes) -> Iterator[str]:
     nodes.stop(leader)
     took_s = time.monotonic() - began
     assert nodes.state(leader)["ExitCode"] == 0, nodes.state(leader)
-    assert "handing leadership over" in nodes.log(leader), nodes.log(leader)
+    assert "transferring leadership" in nodes.log(leader), nodes.log(leader)
     yield f"podman stop of the leader: hands over, exits with 0, in {took_s:.2f} s"
     nodes.start(leader)
     nodes.wait_ready(leader)
