@@ -138,19 +138,19 @@ NODES = (
         "queue-by-key",
         "whoever has the smallest lease id holds the lock",
         ("simulator",),
-        (Edit(locks, "_age", "record.create_revision, key", "0, key"),),
+        (Edit(locks, "_sort_key", "record.create_revision, key", "0, key"),),
     ),
     Mutant(
         "nobody-waits-for-a-lock",
         "whoever has made a claim is told that it holds",
         ("simulator",),
-        (Edit(LockService, "_place", "token, position, value", "token, 0, value"),),
+        (Edit(LockService, "_find", "token, position, value", "token, 0, value"),),
     ),
     Mutant(
         "whoever-waits-speaks",
         "a claim that does not lead may proclaim all the same",
         ("simulator",),
-        (Edit(LockService, "proclaim", "claim is None or not claim.is_held", "claim is None"),),
+        (Edit(LockService, "proclaim", "entry is None or not entry.is_held", "entry is None"),),
     ),
     Mutant(
         "nobody-brings-time",
@@ -205,7 +205,7 @@ NODES = (
         "gap-not-told",
         "a watch over which history was forgotten goes on as if it had seen all",
         ("rules",),
-        (Edit(Fanout, "_lose", "if watch.position < compacted_revision:", "if False:"),),
+        (Edit(Fanout, "_skip_compacted", "if watch.position < compacted_revision:", "if False:"),),
     ),
 )
 

@@ -215,7 +215,7 @@ RECONFIGURATION = (
             Edit(
                 SnapshotReceiver,
                 "_store_chunk",
-                "if chunk.offset == here and chunk.data:",
+                "if chunk.offset == received and chunk.data:",
                 "if chunk.data:",
             ),
             Edit(

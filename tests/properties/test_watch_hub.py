@@ -35,16 +35,16 @@ RANGES = (
 @pytest.fixture(autouse=True)
 def small_steps(monkeypatch: pytest.MonkeyPatch) -> None:
     """So that few events make many slices, turns and full buffers."""
-    monkeypatch.setattr(fanout, "ROOM_WORK_MAX", 30)
+    monkeypatch.setattr(fanout, "COLLECT_WORK_MAX", 30)
     monkeypatch.setattr(fanout, "COLLECT_EVENTS", 3)
     monkeypatch.setattr(fanout, "WORK_MAX", 30)
     monkeypatch.setattr(fanout, "LENGTHS_MAX", 2)
     monkeypatch.setattr(feed, "SLICE_EVENTS", 4)
     monkeypatch.setattr(feed, "SLICES_MAX", 3)
-    monkeypatch.setattr(feed, "LOOKS_MAX", 2)
+    monkeypatch.setattr(feed, "EMPTY_SLICES_MAX", 2)
     monkeypatch.setattr("kvorum.node.watches.feed.TAKE_CHANGES_MAX", 3)
-    monkeypatch.setattr("kvorum.node.watches.hub.WAKES_PER_TURN", 2)
-    monkeypatch.setattr("kvorum.node.watches.hub.READS_PER_TURN", 1)
+    monkeypatch.setattr("kvorum.node.watches.hub.WAKES_PER_STEP", 2)
+    monkeypatch.setattr("kvorum.node.watches.hub.READS_PER_STEP", 1)
 
 
 class Reader:

@@ -1,7 +1,17 @@
-"""Who gets which service: all that front ends have of the node's insides.
+"""Authentication: the only way for a front end to get a ``KvService``.
 
-A service belongs to a caller and refuses what that one may not do. So no route can forget a
-check, and there is no other way to the store.
+Each service is bound to the permissions of one caller and checks them on every operation, so a
+route cannot forget a check. What a caller gets depends on the cluster's authentication mode:
+
+- ``OFF``: credentials are ignored, and every caller shares one anonymous service.
+- ``OPTIONAL``: every caller is served, but requests that ``ON`` would reject are recorded, so that
+  an operator can fix those clients first.
+- ``ON``: missing or invalid credentials raise ``Unauthenticated`` (HTTP 401, gRPC UNAUTHENTICATED).
+  :mod:`kvorum.node.auth.login` raises it for invalid credentials, and
+  :mod:`kvorum.node.auth.permissions` for missing or revoked ones.
+
+Verified credentials are cached together with their service. Each request checks the cached entry
+against the users table, so a revocation takes effect as soon as this node applies it.
 """
 
 import asyncio
@@ -29,8 +39,19 @@ from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.access import UNRESTRICTED, Permissions
 from kvorum.node.audit import AuthAuditor, audited
 from kvorum.node.auth.admin import NewToken, new_secret
-from kvorum.node.auth.login import REMEMBERED_S, Caller, SignIn, TokenUsage, claimed_by
-from kvorum.node.auth.permissions import SIGN_IN, AnonymousPermissions, UserPermissions, prefix_of
+from kvorum.node.auth.login import (
+    PASSWORD_CACHE_S,
+    Caller,
+    CredentialVerifier,
+    TokenUsage,
+    asserted_identity,
+)
+from kvorum.node.auth.permissions import (
+    CREDENTIALS_REQUIRED,
+    AnonymousPermissions,
+    UserPermissions,
+    prefix_of,
+)
 from kvorum.node.context import NodeContext
 from kvorum.node.ports import Clock
 from kvorum.node.service import Components, KvService
@@ -38,64 +59,71 @@ from kvorum.node.types import ADDRESS, Identity
 from kvorum.security import MergedRoles, token_text
 from kvorum.tls.peer_certificate import PeerCertificate
 
-# --- tracking:
-# Who would be refused if users were not optional: to be seen to before they count.
+_log = logging.getLogger("kvorum.node")
 
-# --- visitors
+SERVICES_MAX: Final = 4096
+"""The size of the cache of authenticated callers. The oldest entry is evicted first."""
+LOGIN_SLACK_MS: Final = 120_000
+"""Extra idle time for login tokens, because their uses reach the log with a delay."""
+_SETUP_PENDING: Final = "the cluster is still creating its initial users (AUTH_SETUP_DIR); retry"
+_OFF: Final = Mode.OFF  # a global is faster than an enum lookup
 
-VISITORS_MAX: Final = 1000
-"""Different ones; others are counted together."""
+
+# --- Unauthenticated clients ------------------------------------------------------------------
+
+CLIENTS_MAX: Final = 1000
+"""The number of clients that are listed separately. The rest are counted as ``OTHERS``."""
 CLIENT_RETENTION_S: Final = 86_400.0
-"""After so long: a job that runs once a day is still there."""
+"""How long a client stays listed: one day, so that daily jobs show up."""
 
 
-class Visitor(Struct, frozen=True):
-    """``user``: who they say they are; "": they do not."""
+class Client(Struct, frozen=True):
+    """A client and the reason to reject it. ``user`` is unverified, and empty if none was sent."""
 
     user: str
     address: str
     reason: str
 
 
-class Seen(Struct, frozen=True):
-    """How often, and how long ago the last time was."""
+class ClientActivity(Struct, frozen=True):
+    """A client's request count and the time since its last request."""
 
-    client: Visitor
+    client: Client
     requests: int
     age_s: float
 
 
-OTHERS: Final = Visitor("", "", "others")
+OTHERS: Final = Client("", "", "others")
 
 
-class Visitors:
-    """Of one node, since it started."""
+class UnauthenticatedClients:
+    """The clients that this node served only because authentication is optional."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
-        self._seen: dict[Visitor, tuple[int, float]] = {}  # the one seen last is the last
+        self._seen: dict[Client, tuple[int, float]] = {}  # in order of last request
 
-    def recent(self) -> Sequence[Seen]:
-        """Those of the last day, the latest first."""
+    def recent(self) -> Sequence[ClientActivity]:
+        """Return the clients seen in the last 24 hours, most recent first."""
         now_s = self._clock.monotonic_s()
-        self._forget(now_s)
+        self._expire(now_s)
         return [
-            Seen(client, requests, now_s - last_s)
+            ClientActivity(client, requests, now_s - last_s)
             for client, (requests, last_s) in reversed(self._seen.items())
         ]
 
     def record(self, user: str, address: str, reason: str) -> None:
+        """Count a request that would be rejected if authentication were required."""
         now_s = self._clock.monotonic_s()
-        client = Visitor(user, address, reason)
-        if client not in self._seen and len(self._seen) >= VISITORS_MAX:
-            self._forget(now_s)
-            if len(self._seen) >= VISITORS_MAX:
+        client = Client(user, address, reason)
+        if client not in self._seen and len(self._seen) >= CLIENTS_MAX:
+            self._expire(now_s)
+            if len(self._seen) >= CLIENTS_MAX:
                 client = OTHERS
         requests, _ = self._seen.pop(client, (0, 0.0))
         self._seen[client] = (requests + 1, now_s)
 
-    def _forget(self, now_s: float) -> None:
-        """Only those that are over are looked at."""
+    def _expire(self, now_s: float) -> None:
         while self._seen:
             oldest = next(iter(self._seen))
             if now_s - self._seen[oldest][1] < CLIENT_RETENTION_S:
@@ -103,69 +131,66 @@ class Visitors:
             del self._seen[oldest]
 
 
-# --- request_rates:
-# How many requests a second each user may send to this node.
+# --- Limits per user --------------------------------------------------------------------------
 
 USERS_MAX: Final = 10_000
-"""One more, and the one who came first begins anew."""
+"""The number of users whose rate is tracked. The oldest is evicted and starts afresh."""
 WAIT_S_MAX: Final = 2.0
-"""For a place: leases of some seconds are renewed by requests that wait for one."""
+"""The longest delay for a throttled request. Such requests renew leases of a few seconds."""
 _ROUNDING_S: Final = 1e-6
 
 
-class RequestRates:
-    """As many at once as a second allows, then one whenever the next is due."""
+class RateLimiter:
+    """A token bucket per user, which allows a burst of one second's worth of requests."""
 
     def __init__(self, per_s: int, clock: Clock) -> None:
         self._gap_s = 1 / per_s
         self._clock = clock
-        self._due_s: dict[int, float] = {}  # by the user's number: when all that came was allowed
+        self._full_at_s: dict[int, float] = {}  # by user number: when the bucket is full again
 
     def take(self, user: int) -> float:
-        """0 if one more is allowed now, and counted; else in how many seconds it will be."""
+        """Count a request and return 0, or return the seconds until one is allowed."""
         now_s = self._clock.monotonic_s()
         wait_s = self._wait_s(user, now_s)
         if not wait_s:
             self._count(user, now_s)
         return wait_s
 
-    def book(self, user: int) -> float:
-        """Counts one more in any case; in how many seconds it is allowed."""
+    def reserve(self, user: int) -> float:
+        """Reserve the next free slot and return the seconds until it, at most ``WAIT_S_MAX``."""
         now_s = self._clock.monotonic_s()
         wait_s = self._wait_s(user, now_s)
-        if wait_s < WAIT_S_MAX:  # else the line is long enough
+        if wait_s < WAIT_S_MAX:  # beyond that, stop extending the queue
             self._count(user, now_s)
         return min(wait_s, WAIT_S_MAX)
 
     def _wait_s(self, user: int, now_s: float) -> float:
-        wait_s = self._due_s.get(user, 0.0) - now_s - (1 - self._gap_s)
+        wait_s = self._full_at_s.get(user, 0.0) - now_s - (1 - self._gap_s)
         return wait_s if wait_s > _ROUNDING_S else 0.0
 
     def _count(self, user: int, now_s: float) -> None:
-        if user not in self._due_s and len(self._due_s) >= USERS_MAX:
-            del self._due_s[next(iter(self._due_s))]
-        self._due_s[user] = max(self._due_s.get(user, 0.0), now_s) + self._gap_s
+        if user not in self._full_at_s and len(self._full_at_s) >= USERS_MAX:
+            del self._full_at_s[next(iter(self._full_at_s))]
+        self._full_at_s[user] = max(self._full_at_s.get(user, 0.0), now_s) + self._gap_s
 
-
-# --- crowding:
-# Tells when a user has so many logins that those in use end each other.
 
 _IN_USE_MS: Final = 600_000
-"""Since the last use, of which the log hears once in a while."""
+"""A login token counts as active for this long after its last recorded use."""
 _QUIET_MS: Final = 600_000
+"""The minimum interval between two warnings."""
 
-_log = logging.getLogger("kvorum.node")
 
+class LoginLimitWarning:
+    """Logs a warning when a user has so many logins that new ones evict active ones."""
 
-class Crowding:
     def __init__(self, machine: StateMachine, now_ms: Callable[[], int]) -> None:
-        """``now_ms``: the log's time."""
+        """Use ``now_ms`` to read the replicated log's clock."""
         self._machine = machine
         self._now_ms = now_ms
         self._quiet_until_ms = 0
 
-    def look(self, user: User) -> None:
-        """Before another login."""
+    def check(self, user: User) -> None:
+        """Warn if the login that the user is about to make will evict an active one."""
         now_ms = self._now_ms()
         if now_ms < self._quiet_until_ms:
             return
@@ -174,42 +199,25 @@ class Crowding:
         if len(used_ms) >= LOGINS_MAX and now_ms - min(used_ms) < _IN_USE_MS:
             self._quiet_until_ms = now_ms + _QUIET_MS
             _log.warning(
-                "user %r has %d logins in use, the most there can be: each new one ends another, "
-                "whose client has to sign in again. Let clients keep theirs, and spread them over "
-                "several users",
+                "user %r has reached the limit of %d active logins, so each new login revokes an "
+                "older one. Reuse login tokens, or spread the clients over several users",
                 user.name,
                 LOGINS_MAX,
             )
 
 
-# --- token_uses:
-# When tokens were used: told to the log together, once in a while.
-#
-# A login ends if nobody uses it. A watch that is open is use, too.
+# --- The authenticator ------------------------------------------------------------------------
+
+_CacheKey = bytes | tuple[bytes, PeerCertificate | None]
+"""Identifies cached credentials. For a token, it is the Authorization header itself."""
 
 
-# --- narrowing:
-# What follows, on every node, when a right is taken away.
+class _Session(Struct, frozen=True, gc=False):
+    """The cached result of authenticating one set of credentials."""
 
-
-# --- authenticator
-
-SERVICES_MAX: Final = 4096
-"""Of callers that are remembered; one more, and the one who came first has to be looked up anew."""
-LOGIN_SLACK_MS: Final = 120_000
-"""Uses of tokens enter the log together, so a login lasts a little longer."""
-_USERS_FIRST: Final = "this cluster gets its users first (AUTH_SETUP_DIR); try again"
-_OFF: Final = Mode.OFF  # fetching a member of an enum costs more than a name
-
-
-_Mark = bytes | tuple[bytes, PeerCertificate | None]
-"""By which a caller is found again: the header itself if it is a token."""
-
-
-class _Known(Struct, frozen=True, gc=False):
     service: KvService
     permissions: UserPermissions
-    until_s: float
+    expires_s: float
 
     @property
     def user(self) -> int:
@@ -217,19 +225,23 @@ class _Known(Struct, frozen=True, gc=False):
 
 
 class Authenticator:
-    def __init__(self, context: NodeContext, components: Components, uses: TokenUsage) -> None:
+    """Maps the credentials of a request to a service with that caller's permissions."""
+
+    def __init__(self, context: NodeContext, components: Components, usage: TokenUsage) -> None:
         machine, clock = context.machine, context.clock
-        self._make = partial(KvService, context, components)
-        self.internal = self._make(UNRESTRICTED)
-        """For what a front end does by itself, such as answering probes; never for a caller."""
-        self.anonymous = self._make(AnonymousPermissions(machine))
-        """For everybody while users do not count. Refuses everything once they do."""
-        self._tolerated = self._make(AnonymousPermissions(machine, Mode.OPTIONAL))
-        self.bootstrap = self._make(Permissions(via="AUTH_SETUP_DIR"))
-        """Makes the users that a new cluster begins with."""
-        self.unauthenticated = Visitors(clock)
-        self._uses = uses
-        self._owners = self._make(Permissions(prefix_of(0), ROOT, "owner"))
+        self._new_service = partial(KvService, context, components)
+        self.internal = self._new_service(UNRESTRICTED)
+        """The unrestricted service for a front end's own work, such as probes. Never for callers.
+        """
+        self.anonymous = self._new_service(AnonymousPermissions(machine))
+        """The service for all callers while authentication is disabled. Otherwise it rejects them.
+        """
+        self._optional = self._new_service(AnonymousPermissions(machine, Mode.OPTIONAL))
+        self.bootstrap = self._new_service(Permissions(via="AUTH_SETUP_DIR"))
+        """The service that creates the initial users of a new cluster."""
+        self.unauthenticated = UnauthenticatedClients(clock)
+        self._usage = usage
+        self._admin_socket = self._new_service(Permissions(prefix_of(0), ROOT, "owner"))
         self._machine = machine
         self._merged = MergedRoles()
         self._clock = clock
@@ -238,25 +250,27 @@ class Authenticator:
         self._options = context.options
         self.cluster_id = self._options.cluster_id
         per_s = self._options.user_requests_per_s_max
-        self._rates = RequestRates(per_s, clock) if per_s else None
+        self._rates = RateLimiter(per_s, clock) if per_s else None
         self._metrics = context.metrics.users
         self.first_users = components.first_users
-        self._begins_with_users = self._options.begins_with_users
-        self._sign_in = SignIn(machine, components.users.passwords, clock, self.internal.catch_up)
-        self._crowding = Crowding(machine, components.log_time.now_ms)
-        self._known: dict[_Mark, _Known] = {}
-        self._key = secrets.token_bytes(32)
+        self._needs_setup = self._options.begins_with_users
+        self._verifier = CredentialVerifier(
+            machine, components.users.passwords, clock, self.internal.catch_up
+        )
+        self._login_limit = LoginLimitWarning(machine, components.log_time.now_ms)
+        self._sessions: dict[_CacheKey, _Session] = {}
+        self._hmac_key = secrets.token_bytes(32)
 
     @property
     def ignores_credentials(self) -> bool:
-        """Whatever one sends along, the service is ``open``, and nobody is told of the address."""
+        """Whether every caller gets ``anonymous`` and no client address is needed for auditing."""
         if self._is_audited or self._machine.users.counters.mode is not _OFF:
             return False
-        return not (self._begins_with_users and self.awaits_users)
+        return not (self._needs_setup and self.awaits_users)
 
     @property
     def awaits_users(self) -> bool:
-        """Nobody is served until a new cluster has them."""
+        """Whether requests are rejected because the cluster's initial users do not exist yet."""
         return self.first_users.are_awaited
 
     @property
@@ -265,162 +279,168 @@ class Authenticator:
 
     @property
     def has_open_peers(self) -> bool:
-        """Whoever reaches the nodes' own port is taken for one, and gets around users."""
+        """Whether the peer port accepts any connection as a member, bypassing authentication."""
         return self._options.has_open_peers
 
     @property
     def allows_anonymous(self) -> bool:
-        """Whether whoever does not say who they are may do anything."""
+        """Whether clients without credentials are served."""
         return self._machine.users.counters.mode is not Mode.ON
 
     def cached_service(self, caller: Caller) -> KvService | None:
-        """The caller's service, if that takes no time; else ask :meth:`service_for`.
+        """Return the caller's service without waiting, or None if :meth:`service_for` is needed.
 
-        While users do not count everybody gets the same one, whatever they send along. Ask again
-        for each request, also on a connection or stream that goes on.
+        Call it for every request, including each request of a long-lived connection or stream. A
+        successful call counts against the user's rate limit.
         """
         if self._is_audited:
             ADDRESS.set(caller.address)
         if self._machine.users.counters.mode is _OFF:
-            return None if self._begins_with_users and self.awaits_users else self.anonymous
+            return None if self._needs_setup and self.awaits_users else self.anonymous
         if caller.is_owner:
-            return self._owners
+            return self._admin_socket
         if not caller.authorization and caller.certificate is None:
-            return self._tolerate(caller, SIGN_IN)
-        known = self._remembered(caller)
-        if known is None or (self._rates is not None and self._rates.take(known.user)):
+            return self._allow_if_optional(caller, CREDENTIALS_REQUIRED)
+        session = self._cached_session(caller)
+        if session is None or (self._rates is not None and self._rates.take(session.user)):
             return None
-        return known.service
+        return session.service
 
     async def service_for(self, caller: Caller, *, may_wait: bool = False) -> KvService:
-        """Raises ``Unauthenticated``; ``Overloaded`` if too many passwords are checked, or wrong.
+        """Authenticate the caller and return its service.
 
-        ``Rejected`` while a new cluster gets its users. ``UserLimited`` if the user sends too many
-        requests; whoever ``may_wait`` is served later instead.
+        Raises ``Unauthenticated`` (HTTP 401) for missing or invalid credentials, ``Overloaded`` if
+        password checks are throttled, and ``Rejected`` until a new cluster has its initial users. A
+        user over the rate limit gets ``UserLimited``, or is delayed if ``may_wait`` is set.
 
-        While users are optional everybody is served, and noted in ``visitors`` if that would end;
-        but a password that has to wait is ``Overloaded`` then, too.
+        While authentication is optional, such callers are served and recorded in
+        ``unauthenticated``. The exception is a full password hashing queue, which still raises
+        ``Overloaded``.
         """
-        known = self.cached_service(caller)
-        if known is not None:
-            return known
+        service = self.cached_service(caller)
+        if service is not None:
+            return service
         if self.awaits_users:
-            raise Rejected(_USERS_FIRST)
-        found = self._remembered(caller)  # and has sent too many, or is new
+            raise Rejected(_SETUP_PENDING)
+        found = self._cached_session(caller)  # if cached, the user is over the rate limit
         try:
-            found = found or await self._look_up(caller)
+            found = found or await self._authenticate(caller)
         except (Unauthenticated, Overloaded) as error:
-            # A repeated write of a user would be another one if it came from a stranger.
-            waits = isinstance(error, PasswordsWait)
-            tolerated = None if waits else self._tolerate(caller, str(error))
-            if tolerated is None:
-                user, via = claimed_by(caller)
+            # Served anonymously, a user's retried write would not be deduplicated.
+            is_busy = isinstance(error, PasswordsWait)
+            service = None if is_busy else self._allow_if_optional(caller, str(error))
+            if service is None:
+                user, via = asserted_identity(caller)
                 self._auditor.authentication_failed(user, via, caller.address, error)
                 raise
-            return tolerated
+            return service
         if self._rates is not None:
-            await self._limit(self._rates, found, caller.address, may_wait=may_wait)
+            await self._enforce_rate_limit(self._rates, found, caller.address, may_wait=may_wait)
         return found.service
 
-    async def _limit(
-        self, rates: RequestRates, known: _Known, address: str, *, may_wait: bool
+    async def _enforce_rate_limit(
+        self, rates: RateLimiter, session: _Session, address: str, *, may_wait: bool
     ) -> None:
         if may_wait and self._machine.users.mode is Mode.ON:
-            await asyncio.sleep(rates.book(known.user))
+            await asyncio.sleep(rates.reserve(session.user))
             return
-        wait_s = rates.take(known.user)
+        wait_s = rates.take(session.user)
         if not wait_s:
             return
         reason = (
-            f"user {known.permissions.user!r} sends more than "
-            f"{self._options.user_requests_per_s_max} requests a second to this node "
-            "(USER_REQUESTS_PER_S_MAX); send fewer, or several writes as one batch"
+            f"user {session.permissions.user!r} exceeds {self._options.user_requests_per_s_max} "
+            "requests per second on this node (USER_REQUESTS_PER_S_MAX); slow down, or batch "
+            "writes"
         )
         if self._machine.users.mode is not Mode.ON:
-            self.unauthenticated.record(known.permissions.user, address, reason)
+            self.unauthenticated.record(session.permissions.user, address, reason)
             return
         self._metrics.limited.inc("requests")
         raise UserLimited(reason, retry_after_s=wait_s)
 
-    def _remembered(self, caller: Caller) -> _Known | None:
-        """Unless the credentials have ended."""
-        mark: _Mark = caller.authorization
-        known = self._known.get(mark)
-        if known is None:
-            mark = self._mark_of(caller)
-            known = self._known.get(mark)
-            if known is None:
+    def _cached_session(self, caller: Caller) -> _Session | None:
+        """Return the caller's cached session, or None if there is none or it is no longer valid."""
+        key: _CacheKey = caller.authorization
+        session = self._sessions.get(key)
+        if session is None:
+            key = self._cache_key(caller)
+            session = self._sessions.get(key)
+            if session is None:
                 return None
         try:
-            known.permissions.refresh()
+            session.permissions.refresh()
         except Unauthenticated:
-            del self._known[mark]
+            del self._sessions[key]
             return None
-        if known.until_s is not inf and known.until_s < self._clock.monotonic_s():
-            del self._known[mark]
+        if session.expires_s is not inf and session.expires_s < self._clock.monotonic_s():
+            del self._sessions[key]
             return None
-        self._uses.note(known.permissions)
-        return known
+        self._usage.record(session.permissions)
+        return session
 
-    def _tolerate(self, caller: Caller, reason: str) -> KvService | None:
-        """The service for everybody, if users are optional; the caller is noted."""
+    def _allow_if_optional(self, caller: Caller, reason: str) -> KvService | None:
+        """Record the caller and return an anonymous service. Return None in mode ``ON``."""
         if self._machine.users.mode is Mode.ON:
             return None
-        self.unauthenticated.record(claimed_by(caller).user, caller.address, reason)
-        return self._tolerated
+        self.unauthenticated.record(asserted_identity(caller).user, caller.address, reason)
+        return self._optional
 
     async def login(
         self, user: str, password: str, *, name: str = "", address: str = ""
     ) -> NewToken:
-        """A token that ends some time after its last use; ``name`` says where it is used.
+        """Verify a password and issue a token that expires after a period without use.
 
-        ``address`` is where the request came from. Raises as :meth:`service_for`.
+        ``name`` labels the token, and ``address`` is the client's. Raises the same errors as
+        :meth:`service_for`.
         """
-        found = await self._user_of(user, password, address)
-        self._crowding.look(found)
+        found = await self._verify_login(user, password, address)
+        self._login_limit.check(found)
         token_id, secret, digest = new_secret()
         idle_ms = self._options.token_ttl_s * 1000 + LOGIN_SLACK_MS
         token = AddToken(token_id, user, digest, name, 0, idle_ms, found.generation)
-        ended = partial(self._auditor.login, user, address, token_id)
-        await audited(self.internal.users.change(token), ended)
+        on_done = partial(self._auditor.login, user, address, token_id)
+        await audited(self.internal.users.change(token), on_done)
         return NewToken(token_id, token_text(token_id, self._machine.applied_index, secret))
 
     async def service_for_password(self, user: str, password: str, address: str) -> KvService:
-        """The user's service, as if this request had come by the password alone.
+        """Verify a password and return the user's service, for changes that a token cannot make.
 
-        For what a token is not enough for. Raises ``Unauthenticated`` unless it is the user's
-        password; ``Overloaded`` as for a login.
+        Raises ``Unauthenticated`` if the password is wrong, and ``Overloaded`` if it is throttled.
         """
-        found = await self._user_of(user, password, address)
-        return self._make(self._permissions_of(Identity(found.number, found.generation), address))
+        found = await self._verify_login(user, password, address)
+        return self._new_service(
+            self._permissions_of(Identity(found.number, found.generation), address)
+        )
 
-    async def _user_of(self, user: str, password: str, address: str) -> User:
+    async def _verify_login(self, user: str, password: str, address: str) -> User:
+        """Return the user with this password. A failure is written to the audit log."""
         if self.awaits_users:
-            raise Rejected(_USERS_FIRST)
+            raise Rejected(_SETUP_PENDING)
         try:
-            return await self._sign_in.check_password(user, password, address)
+            return await self._verifier.check_password(user, password, address)
         except (Unauthenticated, Rejected) as error:
             self._auditor.login(user, address, "", error)
             raise
 
     async def logout(self, caller: Caller) -> None:
-        """The token that the caller came with ends. Raises ``Conflict`` if it was none."""
-        identity = await self._sign_in.identify(caller)
+        """Revoke the token that the caller sent. Raise ``Conflict`` if it sent none."""
+        identity = await self._verifier.identify(caller)
         if not identity.token:
-            raise Conflict("nothing has to be ended: this request came without a token")
-        service = self._make(self._permissions_of(identity, caller.address))
+            raise Conflict("cannot log out: the request was not authenticated with a token")
+        service = self._new_service(self._permissions_of(identity, caller.address))
         await service.users.change(RevokeTokens((identity.token,)))
 
-    async def _look_up(self, caller: Caller) -> _Known:
-        identity = await self._sign_in.identify(caller)
+    async def _authenticate(self, caller: Caller) -> _Session:
+        """Verify the caller's credentials and cache a new session for them."""
+        identity = await self._verifier.identify(caller)
         permissions = self._permissions_of(identity, caller.address)
-        if len(self._known) >= SERVICES_MAX:
-            del self._known[next(iter(self._known))]
-        until_s = self._clock.monotonic_s() + REMEMBERED_S if identity.generation else inf
-        known = _Known(self._make(permissions), permissions, until_s)
-        self._known[self._mark_of(caller)] = known
-        self._uses.note(permissions)
-        return known
+        if len(self._sessions) >= SERVICES_MAX:
+            del self._sessions[next(iter(self._sessions))]
+        expires_s = self._clock.monotonic_s() + PASSWORD_CACHE_S if identity.generation else inf
+        session = _Session(self._new_service(permissions), permissions, expires_s)
+        self._sessions[self._cache_key(caller)] = session
+        self._usage.record(permissions)
+        return session
 
     def _permissions_of(self, identity: Identity, address: str) -> UserPermissions:
         return UserPermissions(
@@ -428,19 +448,20 @@ class Authenticator:
             self._machine,
             self._merged,
             stale_ms_max=self._options.stale_rights_s_max * 1000,
-            tolerated=lambda user, reason: self.unauthenticated.record(user, address, reason),
-            refused=self._auditor.permission_denied,
+            on_tolerated=lambda user, reason: self.unauthenticated.record(user, address, reason),
+            on_denied=self._auditor.permission_denied,
         )
 
-    def _mark_of(self, caller: Caller) -> _Mark:
-        """Of a password no more than a keyed hash is kept.
+    def _cache_key(self, caller: Caller) -> _CacheKey:
+        """Return the cache key of the caller's credentials.
 
-        It is one of the address, too: guesses from elsewhere have to wait after some wrong ones.
+        A password is kept only as a keyed hash. The hash covers the client's address, so that
+        guesses from another address cannot bypass login throttling by hitting the cache.
         """
         authorization = caller.authorization
         if not authorization:
             return b"", caller.certificate
         if authorization[:6].lower() == b"basic ":
             message = b"%b %b" % (caller.address.encode(), authorization)  # an address has no space
-            return hmac.digest(self._key, message, "sha256"), None
+            return hmac.digest(self._hmac_key, message, "sha256"), None
         return authorization

@@ -28,7 +28,7 @@ from kvorum.node.overview import Reports, RoleHistory
 from kvorum.node.ports import Peers
 from kvorum.node.proposals import Proposals
 from kvorum.node.snapshots import SnapshotSender
-from kvorum.node.watches.hub import CutOff
+from kvorum.node.watches.hub import IsolationMonitor
 from kvorum.raft.core import Core
 from kvorum.raft.log import RaftLog
 from kvorum.raft.membership import Membership
@@ -248,7 +248,7 @@ class PeriodicWork(Struct, eq=False, kw_only=True):
     full_store: FullStore
     first_revision: FirstRevision
     availability: Availability
-    cut_off: CutOff
+    cut_off: IsolationMonitor
     token_uses: TokenUsage
     sender: SnapshotSender
     roles: RoleHistory
@@ -262,15 +262,15 @@ class PeriodicWork(Struct, eq=False, kw_only=True):
         self.lease_grace.tick(latency_s=self.monitor.commit_s, waiting_s=self.monitor.commit_wait_s)
         self.empty_batches.tick()
         self.changes.expire()
-        self.sender.look()
+        self.sender.tick()
         is_member = self.core.state.node in self.core.membership.members
         self.introduction.tick(is_member=is_member)
         self.format_level.tick()
         self.full_store.tick()
         self.first_revision.tick()
         self.availability.tick()
-        self.cut_off.look()
-        self.token_uses.look()
+        self.cut_off.tick()
+        self.token_uses.tick()
 
     def note_membership(self) -> None:
         """Pass the membership to the transport if it has changed."""

@@ -1,10 +1,15 @@
-"""Locks and elections: queues of claims, which are keys bound to leases.
+"""Distributed locks and leader elections, built from ordinary keys and leases.
 
-A claim of lease ``l`` on ``name`` is the key ``<prefix><name, quoted>/<l>``, made only if it
-does not exist. Whoever's key was created first holds the lock, or leads; the others follow in
-the order in which they came. When a lease ends its claims are deleted, like any key of it, so
-the replicated store needs to know nothing of locks. That a lock is held is true in the log's
-time, not at its holder, who may be cut off; hence the tokens (see :class:`Claim`).
+A lock waiter or election candidate is an *entry* in a queue: the key ``<prefix><quoted
+name>/<lease>``, attached to that lease. The entry with the lowest create revision holds the lock or
+leads, and each other entry watches only its predecessor. When a lease expires its keys are deleted,
+so the state machine needs no knowledge of locks.
+
+A holder that is partitioned from the cluster may not know that it lost the lock. Use the fencing
+token (:class:`QueueEntry`) to protect other resources.
+
+``LockService`` implements the REST API's operations. :mod:`kvorum.etcd.concurrency` uses the same
+queues with etcd's key layout.
 """
 
 import asyncio
@@ -50,20 +55,20 @@ from kvorum.node.types import KeyCount, KeyRead
 from kvorum.node.watches.watch import Watch
 from kvorum.node.writes import check_lease_id
 
-# --- lock_queue:
-# The queue of a lock or an election: who claims it, in the order in which they came.
+_log = logging.getLogger("kvorum.node")
 
-# --- queue
+_OVERLOADED_POLL_S = 1.0
+"""How often a waiter polls its queue while the node has no room for another watch."""
 
-_CROWDED_S = 1.0
-"""Between two looks while there are too many watches for another one."""
+
+# --- Queues -----------------------------------------------------------------------------------
 
 Item = tuple[bytes, Record]
-Counts = Callable[[bytes, Record], bool]
+EntryFilter = Callable[[bytes, Record], bool]
 
 
 class LockStore(Protocol):
-    """What claims need of the service."""
+    """The methods of ``KvService`` that locks use. The service's module imports this one."""
 
     @property
     def revision(self) -> int: ...
@@ -100,11 +105,10 @@ class LockStore(Protocol):
 
 
 class QueueEntry(Struct, frozen=True, gc=False):
-    """Somebody's place in the queue of a lock or an election.
+    """A lock waiter or election candidate. Position 0 holds the lock or leads.
 
-    ``token`` (the claim's create revision) grows from each holder to the next: whoever guards
-    something with the lock refuses a token smaller than one that it has seen. ``position`` 0
-    holds the lock, or leads.
+    ``token`` is the fencing token: the key's create revision, which increases from each holder to
+    the next. A protected resource should reject a token lower than one that it has already seen.
     """
 
     name: str
@@ -120,90 +124,90 @@ class QueueEntry(Struct, frozen=True, gc=False):
 
 
 class Place(NamedTuple):
-    """``before``: the key of the claim that comes right before; None for the first."""
+    """An entry's position and record, and the key of its predecessor, if it has one."""
 
     position: int
     record: Record
     before: bytes | None
 
 
-def is_claim(key: bytes, record: Record) -> bool:
-    """It ends with the lease that it is named after.
+def is_lease_entry(key: bytes, record: Record) -> bool:
+    """Return whether a key is attached to the lease that it is named after.
 
-    Keys that somebody else made there are no claims: nobody would ever end them.
+    Other keys under the prefix are ignored, since they might never be deleted.
     """
     return bool(record.lease) and key.endswith(b"/" + record.lease.encode())
 
 
-def _age(key: bytes, record: Record) -> tuple[int, bytes]:
-    """By which claims are in order; the key decides between those of one transaction."""
+def _sort_key(key: bytes, record: Record) -> tuple[int, bytes]:
+    """Order entries by create revision, and by key within one transaction."""
     return record.create_revision, key
 
 
 class WaitQueue:
-    """All claims on a name, as they were at ``revision``, first come first.
+    """The entries of one lock or election at ``revision``, oldest first, updated incrementally."""
 
-    A change of one claim costs next to nothing, however many there are.
-    """
-
-    __slots__ = ("_counts", "_order", "_records", "keys", "revision")
+    __slots__ = ("_is_entry", "_order", "_records", "keys", "revision")
 
     def __init__(
-        self, keys: KeyRange, revision: int, items: Sequence[Item], counts: Counts = is_claim
+        self,
+        keys: KeyRange,
+        revision: int,
+        items: Sequence[Item],
+        is_entry: EntryFilter = is_lease_entry,
     ) -> None:
-        """``counts`` tells the claims among the keys."""
+        """Build the queue from those ``items`` that ``is_entry`` accepts."""
         self.keys = keys
         self.revision = revision
-        self._counts = counts
-        self._records = {key: record for key, record in items if counts(key, record)}
-        self._order = sorted(_age(*item) for item in self._records.items())
+        self._is_entry = is_entry
+        self._records = {key: record for key, record in items if is_entry(key, record)}
+        self._order = sorted(_sort_key(*item) for item in self._records.items())
 
     def __len__(self) -> int:
         return len(self._order)
 
     def items(self, limit: int) -> list[Item]:
-        """The first so many."""
+        """Return the first ``limit`` entries."""
         return [(key, self._records[key]) for _, key in self._order[:limit]]
 
     def first(self) -> Item | None:
-        """Whoever holds, or leads."""
+        """Return the holder or leader, or None if the queue is empty."""
         return self.items(1)[0] if self._order else None
 
     def place(self, key: bytes) -> Place | None:
-        """Of the claim with that key, if there is one."""
+        """Return the place of the entry with this key, or None if there is none."""
         record = self._records.get(key)
         if record is None:
             return None
-        position = bisect_left(self._order, _age(key, record))
+        position = bisect_left(self._order, _sort_key(key, record))
         before = self._order[position - 1][1] if position else None
         return Place(position, record, before)
 
     def copy(self) -> "WaitQueue":
-        """One that changes by itself."""
-        return WaitQueue(self.keys, self.revision, self.items(len(self)), self._counts)
+        return WaitQueue(self.keys, self.revision, self.items(len(self)), self._is_entry)
 
     def apply(self, event: Event) -> None:
-        """A key of the range has changed."""
-        former, record = self._records.pop(event.key, None), event.record
-        if former is not None:
-            del self._order[bisect_left(self._order, _age(event.key, former))]
-        if record is not None and self._counts(event.key, record):
+        """Update the queue with a put or delete of one of its keys."""
+        previous, record = self._records.pop(event.key, None), event.record
+        if previous is not None:
+            del self._order[bisect_left(self._order, _sort_key(event.key, previous))]
+        if record is not None and self._is_entry(event.key, record):
             self._records[event.key] = record
-            insort(self._order, _age(event.key, record))
+            insort(self._order, _sort_key(event.key, record))
 
 
 async def wait_for_delete(store: LockStore, key: bytes, revision: int, timeout_s: float) -> None:
-    """Wait until ``key`` is deleted, at most so long; it was there at ``revision``.
+    """Wait up to ``timeout_s`` for a change to ``key``, which existed at ``revision``.
 
-    Only the claim right before one's own matters: not everyone is woken at every turn. It may end
-    earlier: whoever waits looks at the queue again.
+    Watching only the predecessor avoids waking every waiter on each release. This can return before
+    the key is deleted, so the caller must read the queue again.
     """
     try:
         watch = store.watch(single_key(key), from_revision=revision + 1)
     except Compacted:
-        return  # a long time passed since that revision was read
+        return  # the caller rereads the queue
     except Overloaded:
-        await asyncio.sleep(min(timeout_s, _CROWDED_S))
+        await asyncio.sleep(min(timeout_s, _OVERLOADED_POLL_S))
         return
     try:
         await watch.next(timeout_s)
@@ -213,139 +217,142 @@ async def wait_for_delete(store: LockStore, key: bytes, revision: int, timeout_s
         watch.close()
 
 
-# --- queues:
-# Reading queues of claims: all of one, since a part would not tell who holds.
-#
-# Whoever waits in a queue shares it with all others who wait in it on this node. It is read once,
-# and its changes keep it level; so each change costs the same, however long the queue is.
+# --- Reading queues ---------------------------------------------------------------------------
 
 PAGE_KEYS = 1000
 QUEUE_LENGTH_MAX = 10_000
-"""On one name, roughly: whoever asks for its holder makes the node look at all of them."""
+"""The approximate limit of entries per name. Finding the holder reads all of them."""
 _ATTEMPTS = 3
 
 
 class WaitQueues:
-    """For all callers of a node, each of whom looks by the ``store`` that is theirs.
+    """Reads queues for all callers on a node, and shares the results between them.
 
-    Whoever may not read all claims on a name is refused, also if others have read them already.
+    A queue is always read whole, because key order does not show which entry is oldest. While
+    callers wait in a queue, they share one copy that a watch keeps current, so the cost of a change
+    does not depend on the queue's length.
+
+    Each caller passes its own ``store``, and needs read permission even if the result is shared.
     """
 
-    def __init__(self, watch: Callable[..., Watch], counts: Counts = is_claim) -> None:
-        """``watch`` is the node's own, for what all share.
+    def __init__(self, watch: Callable[..., Watch], is_entry: EntryFilter = is_lease_entry) -> None:
+        """Use ``watch``, which has the node's own permissions, to follow shared queues.
 
-        ``counts`` tells claims among the keys below a name.
+        ``is_entry`` selects the keys under a name that count as entries.
         """
         self.watch = watch
-        self._counts = counts
-        # The last one of more than a page, for all who ask.
-        self._long = WaitQueue(KeyRange(b"", b""), 0, ())
-        self._looking = asyncio.Lock()
-        self._waited_in: dict[KeyRange, SharedQueue] = {}
+        self._is_entry = is_entry
+        # The most recently read queue that was longer than one page.
+        self._last_long = WaitQueue(KeyRange(b"", b""), 0, ())
+        self._read_lock = asyncio.Lock()
+        self._shared: dict[KeyRange, SharedQueue] = {}
 
-    async def has_room(self, store: LockStore, claims: KeyRange, key: bytes) -> bool:
-        """As this node has it: the bound need not be exact. Whoever is in the queue may stay."""
-        queue = await store.count(store.new_request_id(), claims, stale=True)
+    async def has_room(self, store: LockStore, keys: KeyRange, key: bytes) -> bool:
+        """Return whether the queue is below its limit or already has ``key``, by a stale read."""
+        queue = await store.count(store.new_request_id(), keys, stale=True)
         if queue.count < QUEUE_LENGTH_MAX:
             return True
         own = await store.count(store.new_request_id(), single_key(key), stale=True)
         return own.count > 0
 
-    async def read_linearizable(self, store: LockStore, claims: KeyRange) -> WaitQueue:
-        """With everything that was acknowledged before; use it before the next wait."""
+    async def read_linearizable(self, store: LockStore, keys: KeyRange) -> WaitQueue:
+        """Return the queue with all acknowledged writes. It is valid until the next await."""
         await store.catch_up()
-        return await self.read_local(store, claims)
+        return await self.read_local(store, keys)
 
-    async def read_local(self, store: LockStore, claims: KeyRange) -> WaitQueue:
-        """As this node has it: everything older than a claim is here once the claim is."""
-        shared = self._waited_in.get(claims)
+    async def read_local(self, store: LockStore, keys: KeyRange) -> WaitQueue:
+        """Return the queue as applied on this node. It is valid until the next await.
+
+        This is enough to find an applied entry's position, since all older entries are applied too.
+        """
+        shared = self._shared.get(keys)
         if shared is None:
-            return await self.read(store, claims)
-        with self.waiting(claims):  # the others may leave meanwhile, and it is closed with the last
-            return await shared.now(store)
+            return await self.read(store, keys)
+        with self.waiting(keys):  # keep it open if the other waiters leave
+            return await shared.read(store)
 
     @contextmanager
-    def waiting(self, claims: KeyRange) -> Iterator[None]:
-        """While somebody waits in a queue, looking at it costs no more than has changed there."""
-        shared = self._waited_in.setdefault(claims, SharedQueue(self, claims))
-        shared.users += 1
+    def waiting(self, keys: KeyRange) -> Iterator[None]:
+        """Keep a shared, incrementally updated copy of the queue for the duration of the block."""
+        shared = self._shared.setdefault(keys, SharedQueue(self, keys))
+        shared.references += 1
         try:
             yield
         finally:
-            shared.users -= 1
-            if not shared.users:
+            shared.references -= 1
+            if not shared.references:
                 shared.close()
-                del self._waited_in[claims]
+                del self._shared[keys]
 
     async def follow(
-        self, store: LockStore, claims: KeyRange, watch: Callable[..., Watch] | None = None
+        self, store: LockStore, keys: KeyRange, watch: Callable[..., Watch] | None = None
     ) -> tuple[WaitQueue, Watch]:
-        """A queue of one's own, and a watch of what changes from there on, to be closed.
+        """Return a private copy of the queue and a watch of its later changes.
 
-        Raises ``Overloaded``.
+        The caller must close the watch. Raises ``Overloaded``.
         """
         for _ in range(_ATTEMPTS):
-            queue = await self.read(store, claims)
+            queue = await self.read(store, keys)
             try:
-                changes = (watch or store.watch)(claims, from_revision=queue.revision + 1)
+                changes = (watch or store.watch)(keys, from_revision=queue.revision + 1)
             except Compacted:
-                continue  # that revision is forgotten already: read again
+                continue  # read again at a newer revision
             return queue.copy(), changes
-        raise Overloaded("history is compacted faster than it can be read; try again")
+        raise Overloaded("the history is compacted faster than the queue can be read; retry")
 
-    # --- reading ---------------------------------------------------------------------------
-
-    async def read(self, store: LockStore, claims: KeyRange) -> WaitQueue:
-        """As this node has it; it may be shared with others, so it must not be changed."""
-        for attempt in range(1, _ATTEMPTS + 1):
+    async def read(self, store: LockStore, keys: KeyRange) -> WaitQueue:
+        """Read the queue from the local store. The result may be shared, so do not modify it."""
+        for _ in range(_ATTEMPTS - 1):
             try:
-                return await self._read_pages(store, claims)
-            except Compacted:  # meanwhile: the look took a while
-                if attempt == _ATTEMPTS:
-                    raise
-        raise AssertionError("the last attempt returns or raises")
+                return await self._read_pages(store, keys)
+            except Compacted:
+                continue  # the revision was compacted between two pages
+        return await self._read_pages(store, keys)
 
-    async def _read_pages(self, store: LockStore, claims: KeyRange) -> WaitQueue:
-        """A long queue is read as of one revision; who asks at that one shares what is found."""
-        page = await _page(store, claims, 0)
+    async def _read_pages(self, store: LockStore, keys: KeyRange) -> WaitQueue:
+        """Read all pages at one revision. Callers at the same revision share a long queue."""
+        page = await _page(store, keys, 0)
         if not page.more:
-            return WaitQueue(claims, page.revision, page.items, self._counts)
-        async with self._looking:
-            long = self._long
-            if (long.keys, long.revision) == (claims, page.revision):
-                await _check_read_permission(store, claims)
+            return WaitQueue(keys, page.revision, page.items, self._is_entry)
+        async with self._read_lock:
+            long = self._last_long
+            if (long.keys, long.revision) == (keys, page.revision):
+                await _check_read_permission(store, keys)
             else:
-                items = await _further(store, claims, page)
-                long = self._long = WaitQueue(claims, page.revision, items, self._counts)
+                items = await _read_all_pages(store, keys, page)
+                long = self._last_long = WaitQueue(keys, page.revision, items, self._is_entry)
         return long
 
 
 class SharedQueue:
-    """One queue for all who wait in it; followed from the second look on: one is often enough."""
+    """The copy of a queue that its waiters on this node share.
 
-    def __init__(self, queues: WaitQueues, claims: KeyRange) -> None:
-        self.users = 0
+    The watch is opened on the second read, because an uncontended lock needs only one.
+    """
+
+    def __init__(self, queues: WaitQueues, keys: KeyRange) -> None:
+        self.references = 0
         self._queues = queues
-        self._claims = claims
-        self._looks = 0
+        self._keys = keys
+        self._reads = 0
         self._followed: tuple[WaitQueue, Watch] | None = None
-        self._looking = asyncio.Lock()
+        self._read_lock = asyncio.Lock()
 
-    async def now(self, store: LockStore) -> WaitQueue:
-        """As this node has it; the next call may change it."""
+    async def read(self, store: LockStore) -> WaitQueue:
+        """Return the queue as applied on this node. The next call may modify it."""
         revision = store.revision
-        self._looks += 1
-        if self._looks == 1:
-            return await self._queues.read(store, self._claims)
-        async with self._looking:
-            if self._followed is None or not await _reach(*self._followed, revision):
+        self._reads += 1
+        if self._reads == 1:
+            return await self._queues.read(store, self._keys)
+        async with self._read_lock:
+            if self._followed is None or not await _apply_changes(*self._followed, revision):
                 self.close()
                 queues = self._queues
                 try:
-                    self._followed = await queues.follow(store, self._claims, queues.watch)
-                except Overloaded:  # with watches
-                    return await queues.read(store, self._claims)
-            await _check_read_permission(store, self._claims)
+                    self._followed = await queues.follow(store, self._keys, queues.watch)
+                except Overloaded:  # no room for another watch
+                    return await queues.read(store, self._keys)
+            await _check_read_permission(store, self._keys)
             return self._followed[0]
 
     def close(self) -> None:
@@ -354,8 +361,8 @@ class SharedQueue:
             self._followed = None
 
 
-async def _reach(queue: WaitQueue, watch: Watch, revision: int) -> bool:
-    """Whether its changes led the queue there; if not, it has to be read anew."""
+async def _apply_changes(queue: WaitQueue, watch: Watch, revision: int) -> bool:
+    """Advance the queue to ``revision``. Return False if the watch ended first."""
     try:
         while queue.revision < revision:
             for change in await watch.next(0):
@@ -367,59 +374,57 @@ async def _reach(queue: WaitQueue, watch: Watch, revision: int) -> bool:
     return True
 
 
-async def _further(store: LockStore, claims: KeyRange, page: RangePage) -> list[Item]:
-    """That page and all that follow it, with turns for others in between."""
+async def _read_all_pages(store: LockStore, keys: KeyRange, page: RangePage) -> list[Item]:
+    """Return the items of ``page`` and of all later pages, yielding to the loop between them."""
     items, revision = list(page.items), page.revision
     while page.more:
         await asyncio.sleep(0)
-        assert page.last is not None, "a page that is not the last one tells where it ended"
-        page = await _page(store, KeyRange(page.last + b"\0", claims.end), revision)
+        assert page.last is not None, "a partial page reports its last key"
+        page = await _page(store, KeyRange(page.last + b"\0", keys.end), revision)
         items += page.items
     return items
 
 
-async def _check_read_permission(store: LockStore, claims: KeyRange) -> None:
-    """Refuses whoever may not read, or not any more, what others have read."""
-    await _page(store, claims, 0, limit=1)
+async def _check_read_permission(store: LockStore, keys: KeyRange) -> None:
+    """Raise if the caller may not read a queue that was loaded for another caller."""
+    await _page(store, keys, 0, limit=1)
 
 
 async def _page(
     store: LockStore, keys: KeyRange, revision: int, limit: int = PAGE_KEYS
 ) -> RangePage:
-    """From memory."""
+    """Read one page from the local store, without contacting the leader."""
     request_id = store.new_request_id()
     read = await store.range(request_id, keys, revision=revision, limit=limit, stale=True)
     return read.page
 
 
-# --- locks
-
-# --- leader_watch:
-# Following who leads: from the changes of the claims, without reading them again.
+# --- Observing the leader -----------------------------------------------------------------------
 
 Leader = TypeVar("Leader")
 
 
 class LeaderWatch(Generic[Leader]):
-    """For one reader, who closes it; front ends make it with what ``WaitQueues.follow`` gives."""
+    """A stream of an election's leaders. It has one reader, which must close it."""
 
     def __init__(
-        self, queue: WaitQueue, watch: Watch, show: Callable[[Item | None], Leader]
+        self, queue: WaitQueue, watch: Watch, convert: Callable[[Item | None], Leader]
     ) -> None:
-        """``watch`` begins right after the revision of ``queue``, which nobody else may change.
+        """Take ownership of the queue and the watch that ``WaitQueues.follow`` returned.
 
-        ``show`` makes of the first claim, or of none, what is told; equal ones are told once.
+        ``convert`` maps the first entry, or None, to the value to report. Consecutive equal values
+        are reported once.
         """
         self._queue = queue
         self._watch = watch
-        self._show = show
-        self.leader = show(queue.first())
-        """As of the last call of :meth:`next`."""
+        self._convert = convert
+        self.leader = convert(queue.first())
+        """The leader as of the last call of :meth:`next`."""
 
     async def next(self, timeout_s: float) -> list[Leader]:
-        """Every new leader, and every new value of one, in order; [] if there is none in time.
+        """Return each change of the leader or its value, or [] after ``timeout_s`` without one.
 
-        Raises :class:`~kvorum.errors.WatchEnded`.
+        Raises ``WatchEnded``.
         """
         loop = asyncio.get_running_loop()
         deadline_s = loop.time() + timeout_s
@@ -430,97 +435,94 @@ class LeaderWatch(Generic[Leader]):
                 return leaders
 
     def close(self) -> None:
-        """May be called twice."""
+        """End the watch. Calling this again has no effect."""
         self._watch.close()
 
     def _changes_leader(self, events: tuple[Event, ...]) -> bool:
+        """Apply the events of one revision, and return whether the leader changed."""
         for event in events:
             self._queue.apply(event)
-        former, self.leader = self.leader, self._show(self._queue.first())
-        return self.leader != former
+        previous, self.leader = self.leader, self._convert(self._queue.first())
+        return self.leader != previous
 
 
-# --- new_lease:
-# Leases that are granted for one claim: renewed while it waits, revoked if nobody can use them.
+# --- Leases and cleanup -----------------------------------------------------------------------
 
-_PAUSE_S = 1.0
-_PAUSE_S_MAX = 1800.0
-"""Pauses between attempts double: the last one is made after about half an hour."""
-_log = logging.getLogger("kvorum.node")
+_RETRY_S = 1.0
+_RETRY_S_MAX = 1800.0
+"""The delay between cleanup attempts doubles until it exceeds this."""
 
 
 def lease_id_for(request_id: str) -> str:
-    """The id of a lease that a request makes without naming it: repeated, it means the same."""
+    """Derive a lease ID from a request ID, so that a retry refers to the same lease."""
     return sha256(request_id.encode()).hexdigest()[:16]
 
 
-def claim_of_request(request_id: str) -> str:
-    """The id of the write that claims under that lease: repeated, it claims nothing again."""
-    return "claim-" + sha256(request_id.encode()).hexdigest()[:32]
+async def _grant_lease(store: LockStore, request_id: str, lease: str, ttl_ms: int) -> bool:
+    """Grant the lease, and return False if an earlier attempt of this request already did.
 
-
-async def grant(store: LockStore, request_id: str, lease: str, ttl_ms: int) -> bool:
-    """Whether it is new: a repeated request has it already.
-
-    Raises ``Full`` and ``Conflict``: there is no such lease for this request then.
+    Raises ``Full`` or ``Conflict`` if it cannot be granted.
     """
     outcome = await store.grant_lease(request_id, lease, ttl_ms)
     if outcome.status is Status.FULL:
         raise Full(outcome.message)
-    if outcome.changed:  # keys, which no grant does
+    if outcome.changed:  # a grant never changes keys
         raise Conflict(
-            f"a request of another kind used the Idempotency-Key {request_id} before; nothing "
-            "was applied now: choose a new key"
+            f"the Idempotency-Key {request_id} was already used by a different kind of request; "
+            "nothing was applied, so retry with a new key"
         )
     if outcome.status is not Status.SUCCESS:
-        raise Conflict(f"no lease could be made for this claim: {outcome.message}")
+        raise Conflict(f"cannot grant a lease for this request: {outcome.message}")
     return type(outcome) is not Repeated
 
 
 class LeaseRenewal:
-    """Of a lease whose client cannot renew it yet: the answer tells its id."""
+    """Keeps a new lease alive while its client waits and does not know the lease ID yet."""
 
     def __init__(self, store: LockStore, lease: str, ttl_ms: int, renewed_s: float) -> None:
-        """``renewed_s``: when its time began, by the event loop's clock."""
+        """Track a lease whose TTL started at ``renewed_s`` on the event loop's clock."""
         self._store = store
         self._lease = lease
         self._ttl_s = ttl_ms / 1000
         self._renewed_s = renewed_s
 
     async def renew_if_due(self) -> float:
-        """Renew the lease if a third of its time is over; the seconds until the next third is.
+        """Renew the lease after a third of its TTL, and return the seconds until the next renewal.
 
-        Raises ``Conflict`` if it has ended, and ``Rejected`` if nobody confirms that it lives on.
+        Raises ``Conflict`` if the lease has expired, and ``Rejected`` if the renewal is
+        unconfirmed.
         """
         if self._age_s() >= self._ttl_s / 3:
             await self._renew()
         return max(0.0, self._ttl_s / 3 - self._age_s())
 
     async def hand_over(self) -> None:
-        """To the client, which has nearly all of its time from now on. Raises as ``go_on``."""
+        """Renew the lease if needed, so that the client receives it with 90 % of its TTL left."""
         if self._age_s() > self._ttl_s / 10:
             await self._renew()
 
     async def _renew(self) -> None:
-        began_s = asyncio.get_running_loop().time()
+        started_s = asyncio.get_running_loop().time()
         try:
             outcome = await self._store.keep_alive(self._store.new_request_id(), self._lease)
-        except OutcomeUnknown as error:  # of the renewal, which says nothing of the claim
+        except OutcomeUnknown as error:  # must not be reported as the outcome of the acquire
             raise NoLeader(
-                f"the lease {self._lease} of the claim could not be renewed in time"
+                f"the waiter's lease {self._lease} could not be renewed in time"
             ) from error
         if outcome.status is Status.LEASE_NOT_FOUND:
-            raise Conflict(f"the claim is gone: its lease {self._lease} has ended")
-        self._renewed_s = began_s
+            raise Conflict(
+                f"the queue entry is gone: its lease {self._lease} expired or was revoked"
+            )
+        self._renewed_s = started_s
 
     def _age_s(self) -> float:
         return asyncio.get_running_loop().time() - self._renewed_s
 
 
-async def withdraw(store: LockStore, key: bytes, revision: int) -> bool:
-    """Whether the claim made at ``revision`` is certainly gone.
+async def _withdraw(store: LockStore, key: bytes, revision: int) -> bool:
+    """Delete the entry written at ``revision``, and return whether that is confirmed.
 
-    If not it goes later, unless :func:`keep` is faster. A later claim under the same key stays.
+    On failure it is retried in the background. An entry that has been written again since stays.
     """
     try:
         await _delete(store, key, revision)
@@ -531,8 +533,8 @@ async def withdraw(store: LockStore, key: bytes, revision: int) -> bool:
 
 
 def withdraw_in_background(store: LockStore, key: bytes, revision: int) -> None:
-    """As :func:`withdraw`, without waiting."""
-    _insist(lambda: _delete(store, key, revision), f"the claim {key!r}")
+    """Delete the entry written at ``revision`` without waiting, and retry on failure."""
+    _retry_in_background(lambda: _delete(store, key, revision), f"queue entry {key!r}")
 
 
 def _delete(store: LockStore, key: bytes, revision: int) -> "Future[Outcome]":
@@ -540,10 +542,10 @@ def _delete(store: LockStore, key: bytes, revision: int) -> "Future[Outcome]":
     return store.write(store.new_request_id(), (unchanged,), (DeleteOp(key),))
 
 
-async def keep(store: LockStore, key: bytes, lease: str) -> None:
-    """Once this is done :func:`withdraw` does nothing more, on any node.
+async def _cancel_withdrawal(store: LockStore, key: bytes, lease: str) -> None:
+    """Rewrite an entry unchanged, so that a pending withdrawal on any node has no effect.
 
-    The claim is written again as it is. What its holder has proclaimed since stays.
+    An entry that its holder has updated since it was created is left alone.
     """
     read = await store.range(store.new_request_id(), single_key(key), limit=1, stale=True)
     for _, record in read.page.items:
@@ -559,44 +561,50 @@ def _unchanged_since(key: bytes, revision: int) -> Compare:
 
 
 def revoke(store: LockStore, lease: str) -> None:
-    """Without waiting."""
-    _insist(lambda: store.revoke_lease(store.new_request_id(), lease), f"the lease {lease}")
+    """Revoke a lease without waiting, and retry on failure."""
+    _retry_in_background(
+        lambda: store.revoke_lease(store.new_request_id(), lease), f"the lease {lease}"
+    )
 
 
-def _insist(
-    attempt: Callable[[], "Future[Outcome]"], ended: str, pause_s: float = _PAUSE_S
+def _retry_in_background(
+    attempt: Callable[[], "Future[Outcome]"], subject: str, pause_s: float = _RETRY_S
 ) -> None:
-    """Nobody waits for the end of ``ended``; if an attempt fails, another follows after a pause."""
+    """Run a cleanup write, retrying with exponential backoff. ``subject`` is for the log."""
 
-    def follow_up(done: "Future[Outcome]") -> None:
+    def on_done(done: "Future[Outcome]") -> None:
         if not done.cancelled() and (error := done.exception()) is not None:
             again(error)
 
     def again(error: BaseException) -> None:
-        if pause_s > _PAUSE_S_MAX or isinstance(error, InvalidRequest):
-            _log.warning("%s, which nobody needs, lives until its time is over: %s", ended, error)
+        if pause_s > _RETRY_S_MAX or isinstance(error, InvalidRequest):
+            _log.warning("cannot remove %s, so it stays until the TTL expires: %s", subject, error)
             return
-        _log.debug("%s, which nobody needs, is still there: %s", ended, error)
-        asyncio.get_running_loop().call_later(pause_s, _insist, attempt, ended, 2 * pause_s)
+        _log.debug("cannot remove %s yet, retrying: %s", subject, error)
+        asyncio.get_running_loop().call_later(
+            pause_s, _retry_in_background, attempt, subject, 2 * pause_s
+        )
 
     try:
-        attempt().add_done_callback(follow_up)
+        attempt().add_done_callback(on_done)
     except KvorumError as error:
         again(error)
 
 
-# --- claims
+# --- Locks and elections ----------------------------------------------------------------------
 
-_LOOKS_PER_TURN = 64
-_LOOK_S = 3.0
-"""Whoever waits looks at the queue so often: the lease of the claim may have ended."""
+_READS_PER_YIELD = 64
+_POLL_S = 3.0
+"""How often a waiter rereads its queue, to notice that its own lease has expired."""
 
 
 class LockService:
-    """All claims under one prefix. Names are any text; requests fail as writes and reads do."""
+    """The locks or the elections under one key prefix, for one caller.
+
+    A name can be any text. Methods also raise the errors of ordinary reads and writes.
+    """
 
     def __init__(self, prefix: bytes, store: LockStore, queues: WaitQueues) -> None:
-        """For one caller; ``queues`` are those of the node."""
         self._prefix = prefix
         self._store = store
         self._queues = queues
@@ -611,27 +619,28 @@ class LockService:
         queue: bool = True,
         request_id: str = "",
     ) -> QueueEntry:
-        """Claim, and wait for at most ``wait_s`` until the claim holds.
+        """Join the queue, wait up to ``wait_s`` to become the holder, and return the entry.
 
-        The claim stays in the queue if it does not hold by then, as long as its lease lives;
-        whoever asks again with the same lease keeps the place. With ``queue`` False there is
-        no waiting, and no claim either unless it holds: ``Conflict`` names the holder.
-        Raises ``LeaseNotFound``, ``Overloaded`` if ``CLAIMS_MAX`` wait, ``Conflict`` if the
-        claim is gone while it waits, and ``OutcomeUnknown`` if this node cannot wait any longer.
+        After a timeout the entry stays queued for as long as its lease lives, and another call with
+        the same lease keeps its position. If ``queue`` is false and the lock is taken, no entry is
+        created and ``Conflict`` names the holder.
+
+        Raises ``LeaseNotFound``, ``Overloaded`` if the queue is full, ``Conflict`` if the entry is
+        deleted while waiting, and ``OutcomeUnknown`` if this node cannot continue to wait.
         """
         check_lease_id(lease)
         request_id = request_id or self._store.new_request_id()
-        await self._check_room(name, lease)
+        await self._check_capacity(name, lease)
         try:
-            outcome = await self._claim(request_id, name, lease, value, queue=queue)
+            outcome = await self._enqueue(request_id, name, lease, value, queue=queue)
         except OutcomeUnknown as error:
             raise OutcomeUnknown(str(error), request_id=request_id, is_told=False) from error
         try:
-            return await self._turn(name, lease, outcome, wait_s=wait_s, queue=queue)
+            return await self._wait_or_fail(name, lease, outcome, wait_s=wait_s, queue=queue)
         except Rejected as error:
             raise _still_queued(request_id) from error
 
-    async def _turn(
+    async def _wait_or_fail(
         self,
         name: str,
         lease: str,
@@ -641,44 +650,44 @@ class LockService:
         queue: bool,
         renewal: LeaseRenewal | None = None,
     ) -> QueueEntry:
-        """What follows a claim that was written; ``Rejected`` leaves it where it is."""
+        """Wait for the entry after its write, or raise ``Conflict`` if a try-lock failed."""
         if not queue and outcome.status is Status.OTHERWISE:
-            claim, _ = await self._place(name, lease)
-            if claim is None:
-                raise await self._taken(name)
+            entry, _ = await self._find(name, lease)
+            if entry is None:
+                raise await self._taken_error(name)
         with self._queues.waiting(self._range(name)):
             return await self._wait(name, lease, wait_s, renewal)
 
     async def _wait(
         self, name: str, lease: str, wait_s: float, renewal: LeaseRenewal | None
     ) -> QueueEntry:
-        """Until the claim holds or time is up; ``Conflict`` if there is none (any more)."""
-        is_first_look = True
+        """Wait up to ``wait_s`` for the entry to be first. Raise ``Conflict`` if it is deleted."""
+        is_first_check = True
         deadline_s = asyncio.get_running_loop().time() + wait_s
         while True:
-            claim, before = await self._place(name, lease)
+            entry, before = await self._find(name, lease)
             left_s = deadline_s - asyncio.get_running_loop().time()
-            if claim is not None and (claim.is_held or left_s <= 0):
+            if entry is not None and (entry.is_held or left_s <= 0):
                 if renewal is not None:
                     await renewal.hand_over()
-                return claim
-            if claim is None:
-                if is_first_look:
+                return entry
+            if entry is None:
+                if is_first_check:
                     raise Conflict(
-                        f"the claim of lease {lease} on {name!r} is gone: this request was carried "
-                        "out before, and the claim released since, or the lease has just ended; "
-                        "ask under a new key"
+                        f"the queue entry of lease {lease} for {name!r} is gone: this request was "
+                        "already applied and the entry was released since, or the lease has just "
+                        "expired; retry with a new Idempotency-Key"
                     )
                 raise Conflict(
-                    f"the claim of lease {lease} on {name!r} is gone: the lease has ended, or "
-                    "somebody released it"
+                    f"the queue entry of lease {lease} for {name!r} is gone: it was released, or "
+                    "the lease expired or was revoked"
                 )
-            assert before is not None, "whoever does not hold comes after somebody"
-            pause_s = min(left_s, _LOOK_S)
+            assert before is not None, "a waiter has a predecessor"
+            pause_s = min(left_s, _POLL_S)
             if renewal is not None:
                 pause_s = min(pause_s, await renewal.renew_if_due())
-            await wait_for_delete(self._store, before, claim.revision, pause_s)
-            is_first_look = False
+            await wait_for_delete(self._store, before, entry.revision, pause_s)
+            is_first_check = False
 
     async def acquire_with_new_lease(
         self,
@@ -691,35 +700,38 @@ class LockService:
         request_id: str,
         is_repeatable: bool,
     ) -> QueueEntry:
-        """As :meth:`acquire`, with a lease that is granted for it and revoked if it fails.
+        """Grant a lease and :meth:`acquire` with it, revoking the lease on failure.
 
-        The lease is renewed until this returns. Repeated under the same ``request_id`` it means the
-        same lease. If it is cancelled, the lease lives on only if ``is_repeatable``: the client
-        chose the id, and can ask again. If this node cannot wait any longer, the client is told the
-        id (``OutcomeUnknown``) unless the claim is certainly gone. Raises ``Full`` and ``Conflict``
-        also if no lease can be granted.
+        The lease is kept alive until this returns, and a retry with the same ``request_id`` uses
+        the same lease. ``is_repeatable`` means that the client chose that ID and can retry. Only
+        then does the lease survive cancellation.
+
+        If this node cannot continue to wait, it raises ``OutcomeUnknown`` with the request ID,
+        unless the entry is known to be deleted. Raises ``Full`` or ``Conflict`` if no lease can be
+        granted.
         """
         lease = lease_id_for(request_id)
-        await self._check_room(name, lease)  # or each refusal would leave a lease behind
+        await self._check_capacity(name, lease)  # first, so that a rejection leaves no lease
         try:
-            began_s = asyncio.get_running_loop().time()
-            is_new = await grant(self._store, request_id, lease, ttl_ms)
-            renewal = LeaseRenewal(self._store, lease, ttl_ms, began_s if is_new else -inf)
-            claimed: Outcome | None = None
+            started_s = asyncio.get_running_loop().time()
+            is_new = await _grant_lease(self._store, request_id, lease, ttl_ms)
+            renewal = LeaseRenewal(self._store, lease, ttl_ms, started_s if is_new else -inf)
+            enqueued: Outcome | None = None
             try:
-                claiming = claim_of_request(request_id)
-                claimed = await self._claim(claiming, name, lease, value, queue=queue)
+                # The id is derived from the request's, so a retry does not enqueue again.
+                enqueue_id = "claim-" + sha256(request_id.encode()).hexdigest()[:32]
+                enqueued = await self._enqueue(enqueue_id, name, lease, value, queue=queue)
                 if not is_new:
-                    await keep(self._store, self._key(name, lease), lease)
-                return await self._turn(
-                    name, lease, claimed, wait_s=wait_s, queue=queue, renewal=renewal
+                    await _cancel_withdrawal(self._store, self._key(name, lease), lease)
+                return await self._wait_or_fail(
+                    name, lease, enqueued, wait_s=wait_s, queue=queue, renewal=renewal
                 )
             except Rejected as error:
-                if claimed is not None:
+                if enqueued is not None:
                     key = self._key(name, lease)
-                    if is_repeatable or not await withdraw(self._store, key, claimed.revision):
+                    if is_repeatable or not await _withdraw(self._store, key, enqueued.revision):
                         raise _still_queued(request_id) from error
-                if not is_repeatable:  # else the same request comes again, and means this lease
+                if not is_repeatable:  # otherwise a retry needs this lease
                     revoke(self._store, lease)
                 raise
             except (Conflict, Full, PermissionDenied):
@@ -733,7 +745,7 @@ class LockService:
             raise
 
     async def release(self, name: str, lease: str, request_id: str = "") -> bool:
-        """Give up the claim, or the place in the queue; whether there was one."""
+        """Release the lock or leave its queue, and return whether the lease had an entry."""
         check_lease_id(lease)
         request_id = request_id or self._store.new_request_id()
         outcome = await self._store.write(request_id, (), (DeleteOp(self._key(name, lease)),))
@@ -742,28 +754,28 @@ class LockService:
     async def proclaim(
         self, name: str, lease: str, value: bytes, request_id: str = ""
     ) -> QueueEntry:
-        """The holder changes its value, and keeps its token. ``Conflict`` for anybody else."""
-        claim, _ = await self._place(name, lease)
-        if claim is None or not claim.is_held:
-            raise Conflict(f"the lease {lease} does not hold {name!r}: only its holder may speak")
+        """Update the leader's value, keeping its token. Raise ``Conflict`` for any other lease."""
+        entry, _ = await self._find(name, lease)
+        if entry is None or not entry.is_held:
+            raise Conflict(f"lease {lease} does not hold {name!r}; only the leader can proclaim")
         key = self._key(name, lease)
         outcome = await self._store.write(
             request_id or self._store.new_request_id(),
-            (Compare(key, Field.CREATE_REVISION, Relation.EQUAL, claim.token),),
+            (Compare(key, Field.CREATE_REVISION, Relation.EQUAL, entry.token),),
             (PutOp(key, value, lease),),
         )
         if outcome.status is Status.OTHERWISE:
-            raise Conflict(f"the lease {lease} does not hold {name!r} any more")
-        _check(outcome, lease)
-        return QueueEntry(name, lease, claim.token, 0, value, outcome.revision)
+            raise Conflict(f"lease {lease} no longer holds {name!r}")
+        _check_outcome(outcome, lease)
+        return QueueEntry(name, lease, entry.token, 0, value, outcome.revision)
 
     async def holder(self, name: str) -> QueueEntry | None:
-        """Whoever holds, or leads."""
-        claims = await self.queue(name, 1)
-        return claims[0] if claims else None
+        """Return the holder or leader, or None if there is none."""
+        entries = await self.queue(name, 1)
+        return entries[0] if entries else None
 
     async def queue(self, name: str, limit: int = PAGE_KEYS) -> tuple[QueueEntry, ...]:
-        """The holder, and those who wait in their order."""
+        """Return up to ``limit`` entries in queue order, starting with the holder."""
         found = await self._queues.read_linearizable(self._store, self._range(name))
         return tuple(
             QueueEntry(name, one.lease, one.create_revision, position, one.value, found.revision)
@@ -771,40 +783,40 @@ class LockService:
         )
 
     async def names(self, after: str = "", *, limit: int) -> tuple[str, ...]:
-        """Names that somebody claims, in the order of their quoted form."""
+        """Return the names after ``after`` that have entries, sorted by their URL-quoted form."""
         found: list[str] = []
         everything = prefix_range(self._prefix)
-        start, revision = self._end_of(after) if after else self._prefix, 0
-        looks = 0
+        start, revision = self._end_of_prefix(after) if after else self._prefix, 0
+        reads = 0
         while len(found) < limit:
-            looks += 1
-            if looks % _LOOKS_PER_TURN == 0:
-                await asyncio.sleep(0)  # reading from memory leaves no turn to others
+            reads += 1
+            if reads % _READS_PER_YIELD == 0:
+                await asyncio.sleep(0)  # local reads never yield
             rest = KeyRange(start, everything.end)
             request_id = self._store.new_request_id()
             read = await self._store.range(
                 request_id, rest, revision=revision, limit=1, stale=revision > 0
             )
-            revision = read.page.revision  # the others are read from memory, as of the first
+            revision = read.page.revision  # later pages are local reads at this revision
             if not read.page.items:
                 if read.page.last is None:
                     break
-                start = read.page.last + b"\0"  # the page ended early: much has changed since
+                start = read.page.last + b"\0"  # the page ended early because of many later changes
                 continue
             key = read.page.items[0][0]
             quoted, slash, _ = key[len(self._prefix) :].rpartition(b"/")
             name = unquote(quoted.decode("ascii", "replace"))
-            if name and slash and self.stem(name) == self._prefix + quoted + slash:
+            if name and slash and self.key_prefix(name) == self._prefix + quoted + slash:
                 found.append(name)
-                start = self._end_of(name)
+                start = self._end_of_prefix(name)
             else:
-                start = key + b"\0"  # somebody put a key here that is no claim
+                start = key + b"\0"  # skip a key that is not an entry
         return tuple(found)
 
     async def observe(self, name: str) -> LeaderWatch[QueueEntry | None]:
-        """Who holds, or leads, and each change from there on; the caller closes it.
+        """Watch the leader, starting from a linearizable read. The caller must close the watch.
 
-        Sees every claim that was acknowledged before. Raises ``Overloaded``.
+        Raises ``Overloaded``.
         """
         await self._store.catch_up()
         return LeaderWatch(
@@ -812,26 +824,26 @@ class LockService:
             lambda first: _leader(name, first),
         )
 
-    # --- parts -------------------------------------------------------------------------
+    # --- Helpers --------------------------------------------------------------------------
 
-    async def _check_room(self, name: str, lease: str) -> None:
+    async def _check_capacity(self, name: str, lease: str) -> None:
         if not await self._queues.has_room(self._store, self._range(name), self._key(name, lease)):
             raise Overloaded(f"{QUEUE_LENGTH_MAX} waiters are queued for {name!r}; retry later")
 
-    async def _claim(
+    async def _enqueue(
         self, request_id: str, name: str, lease: str, value: bytes, *, queue: bool
     ) -> Outcome:
-        """Make the claim, unless it is there; without ``queue``, unless there is any."""
-        key, claims = self._key(name, lease), self._range(name)
+        """Create the entry unless it exists. If ``queue`` is false, the queue must be empty."""
+        key, keys = self._key(name, lease), self._range(name)
         free = [Compare(key, Field.VERSION, Relation.EQUAL, 0)]
-        if not queue:  # keys without a lease are no claims
-            free.append(Compare(claims.start, Field.LEASE, Relation.EQUAL, b"", claims.end))
+        if not queue:  # keys without a lease are not entries
+            free.append(Compare(keys.start, Field.LEASE, Relation.EQUAL, b"", keys.end))
         outcome = await self._store.write(request_id, free, (PutOp(key, value, lease),))
-        _check(outcome, lease)
+        _check_outcome(outcome, lease)
         return outcome
 
-    async def _place(self, name: str, lease: str) -> tuple[QueueEntry | None, bytes | None]:
-        """The claim of ``lease`` with its position, and the key before it."""
+    async def _find(self, name: str, lease: str) -> tuple[QueueEntry | None, bytes | None]:
+        """Return the lease's entry and the key of its predecessor. Either can be None."""
         found = await self._queues.read_linearizable(self._store, self._range(name))
         place = found.place(self._key(name, lease))
         if place is None:
@@ -840,48 +852,53 @@ class LockService:
         token, value = record.create_revision, record.value
         return QueueEntry(name, lease, token, position, value, found.revision), before
 
-    async def _taken(self, name: str) -> Conflict:
+    async def _taken_error(self, name: str) -> Conflict:
         holder = await self.holder(name)
         if holder is None:
             return Conflict(
-                f"{name!r} was taken when this request was carried out; it is free now: ask again "
-                "under a new key"
+                f"{name!r} was taken when this request was applied, but is free now; retry with a "
+                "new Idempotency-Key"
             )
         return Conflict(f"{name!r} is taken by lease {holder.lease} (token {holder.token})")
 
     def _range(self, name: str) -> KeyRange:
-        return prefix_range(self.stem(name))
+        return prefix_range(self.key_prefix(name))
 
-    def stem(self, name: str) -> bytes:
-        """What the keys of all claims on ``name`` begin with; the rest is the lease."""
+    def key_prefix(self, name: str) -> bytes:
+        """Return the common prefix of a name's entries. The lease ID follows it."""
         return self._prefix + quote_from_bytes(name.encode(), safe="").encode() + b"/"
 
-    def _end_of(self, name: str) -> bytes:
-        return self.stem(name)[:-1] + b"0"
+    def _end_of_prefix(self, name: str) -> bytes:
+        return self.key_prefix(name)[:-1] + b"0"
 
     def _key(self, name: str, lease: str) -> bytes:
-        return self.stem(name) + lease.encode()
+        return self.key_prefix(name) + lease.encode()
 
 
-def _check(outcome: Outcome, lease: str) -> None:
+def _check_outcome(outcome: Outcome, lease: str) -> None:
     if outcome.status is Status.LEASE_NOT_FOUND:
-        raise LeaseNotFound(f"there is no lease {lease!r}: it never was, or it has ended")
+        raise LeaseNotFound(
+            f"there is no lease {lease!r}: it expired, was revoked or never existed"
+        )
     if outcome.status is Status.FULL:
         raise Full(outcome.message)
 
 
 def _still_queued(request_id: str) -> OutcomeUnknown:
-    """Whoever is told that nothing was applied would ask anew, and wait behind itself."""
+    """Return the error for an entry that may still be queued.
+
+    If the client were told that nothing was applied, it would enqueue again and wait behind itself.
+    """
     return OutcomeUnknown(
-        "this node cannot tell any more when it is the claim's turn, and the claim may stand in "
-        "the queue: repeat the request under the same id to keep its place",
+        "this node can no longer wait, and the request may still be queued; retry with the same "
+        "request id to keep its place",
         request_id=request_id,
         is_told=False,
     )
 
 
 def _leader(name: str, first: Item | None) -> QueueEntry | None:
-    """As of its creation, so that the same value proclaimed again is nothing new."""
+    """Describe the leader as of its creation, so that proclaiming the same value is no change."""
     if first is None:
         return None
     _, record = first

@@ -17,7 +17,7 @@ from kvorum.errors import Conflict, Rejected, Stopped
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.applier import Applier, LogMemory
 from kvorum.node.audit import Audit
-from kvorum.node.auth.admin import AdminContext, Revocations, obstacle
+from kvorum.node.auth.admin import AdminContext, Revocations, upgrade_blocker
 from kvorum.node.auth.login import Passwords, TokenUsage
 from kvorum.node.authenticator import Authenticator
 from kvorum.node.context import NodeContext
@@ -54,7 +54,7 @@ from kvorum.node.snapshots import Backups, SnapshotReceiver, SnapshotSender, Sna
 from kvorum.node.tracing import (
     NodeTracing,
 )
-from kvorum.node.watches.hub import CutOff, UserWatches, WatchHub
+from kvorum.node.watches.hub import IsolationMonitor, UserWatchLimit, WatchHub
 from kvorum.raft.core import Core
 from kvorum.raft.messages import Message, Snapshot
 from kvorum.raft.types import CoreOptions, Index, NodeId, RandomTicks, Role
@@ -153,21 +153,21 @@ class Member:
             watchers_max=options.watchers_max,
             buffer_events_max=options.watch_buffer_events_max,
             metrics=metrics.watches,
-            of_users=UserWatches(per_user, machine, metrics.users) if per_user else None,
+            user_limit=UserWatchLimit(per_user, machine, metrics.users) if per_user else None,
         )
         self._revocations = Revocations(context, self.proposals, self.hub)
         self.membership_changes = MembershipChanges(context)
         self.handover = LeadershipTransfer(context)
 
         # Snapshots
-        self._freezing = freezing = asyncio.Lock()
+        self._state_lock = state_lock = asyncio.Lock()
         self._log_memory = LogMemory(context)
-        self._taker = SnapshotTaker(context, taken=self._on_snapshot, freezing=freezing)
-        self._backups = Backups(context, freezing=freezing)
+        self._taker = SnapshotTaker(context, taken=self._on_snapshot, state_lock=state_lock)
+        self._backups = Backups(context, state_lock=state_lock)
         self._receiver = SnapshotReceiver(
             context,
             install=lambda *loaded: self.driver.install(*loaded),  # noqa: PLW0108 - created below
-            freezing=freezing,
+            state_lock=state_lock,
         )
 
         self.periodic = self._periodic_work()
@@ -273,11 +273,11 @@ class Member:
             introduction=SelfIntroduction(context, proposals=self.proposals),
             first_revision=FirstRevision(context, proposals=self.proposals),
             availability=self.availability,
-            cut_off=CutOff(context, self.stall, self.hub),
+            cut_off=IsolationMonitor(context, self.stall, self.hub),
             token_uses=TokenUsage(context, self.proposals, self.hub),
             format_level=FormatLevel(context),
             full_store=FullStore(context),
-            sender=SnapshotSender(context, take_another=self._taker.take_another),
+            sender=SnapshotSender(context, request_snapshot=self._taker.request_snapshot),
             roles=roles,
             reports=Reports(context, own_report),
         )
@@ -298,7 +298,7 @@ class Member:
             machine=self.machine,
             passwords=Passwords(),
             now_ms=self.log_time.now_ms,
-            obstacle=lambda: obstacle(context.core, context.peers, context.name_of),
+            upgrade_blocker=lambda: upgrade_blocker(context.core, context.peers, context.name_of),
             new_request_id=self._new_request_id,
             pause=self._revocations.pause,
             wait_ms=int(2 * options.request_timeout_s * 1000),  # doubled in a slow cluster

@@ -1,9 +1,15 @@
-"""Taking snapshots, so that the log need not grow for ever (§5.1).
+"""Taking, sending and installing snapshots (thesis §5.1, §5.3), and creating backups.
 
-The state machine is frozen at one entry, and while its blocks are made one by one, each in
-about a millisecond, the node goes on: what changes is copied before. When the file is
-durable the core may forget the entries it covers, and the disk those that the older of the
-two snapshots kept covers too.
+To take a snapshot, the state machine is frozen at one entry and serialized in blocks of about a
+millisecond each. The node keeps serving meanwhile, and copies data before it changes. Once the file
+is durable, the core can drop the entries that it covers. The log on disk is trimmed only up to the
+older of the two retained snapshots.
+
+A leader sends its snapshot in InstallSnapshot chunks to a follower that needs trimmed entries. The
+follower stores them, loads a second state machine, and installs it in one step.
+
+The components share a ``state_lock``, which is held while a frozen state is read or an old state is
+freed.
 """
 
 import asyncio
@@ -24,36 +30,35 @@ from kvorum.raft.core import Core
 from kvorum.raft.messages import ChunkWanted, InstallSnapshot, InstallSnapshotResponse, Snapshot
 from kvorum.raft.types import EntryId, Index, NodeId
 
-# --- taker
-
 _log = logging.getLogger("kvorum.node")
 
 RETRY_S = 30.0
-"""A snapshot that could not be written, or not be read again, is tried again after so long."""
+"""The delay before retrying after a snapshot could not be written or read."""
 QUIET_S: Final = 10.0
-"""So long little is written before a snapshot is taken early."""
+"""A node is idle if it applies fewer than ``QUIET_ENTRIES`` entries in this time."""
 QUIET_ENTRIES: Final = 20
-"""Little: fewer entries than that."""
 EARLY_SHARE: Final = 4
-"""An early snapshot is worth its while from one part in so many of the usual log on."""
+"""An idle node takes a snapshot once the log reaches 1/``EARLY_SHARE`` of the usual size."""
 OUTCOME_BYTES: Final = 64
-"""Roughly what the outcome of a command takes in a snapshot."""
+"""The approximate size of one command's outcome in a snapshot."""
 SHARE: Final = 8
-"""Making the blocks gets one part in so many of a busy event loop's time."""
+"""Serialization uses at most 1/``SHARE`` of a busy event loop's time."""
 IDLE_S: Final = 200e-6
-"""An event loop that comes back within this time had little else to do."""
+"""The event loop counts as idle if one iteration takes less than this."""
+
+
+# --- Taking snapshots -------------------------------------------------------------------------
 
 
 class SnapshotTaker:
-    """``taken`` is called with each new snapshot once it is durable.
+    """Takes a snapshot when the log has grown enough, and calls ``taken`` once it is durable.
 
-    One is due when the log has grown enough, and early when little is written any more: a state is
-    loaded in a third of the time that its log takes, should the node start again.
-    ``freezing`` is held while the state is read.
+    An idle node takes one early. That speeds up a restart, because loading a snapshot takes about a
+    third as long as replaying its log.
     """
 
     def __init__(
-        self, context: NodeContext, *, taken: Callable[[Snapshot], None], freezing: asyncio.Lock
+        self, context: NodeContext, *, taken: Callable[[Snapshot], None], state_lock: asyncio.Lock
     ) -> None:
         self._options = context.options
         self._core = context.core
@@ -62,28 +67,29 @@ class SnapshotTaker:
         self._clock = context.clock
         self._metrics = context.metrics.state
         self._taken = taken
-        self._freezing = freezing
+        self._state_lock = state_lock
         self._wanted = asyncio.Event()
         self._log_bytes = 0  # applied since the last snapshot
-        self._retry_s = 0.0  # not before
-        self._reached = Index(0)  # by the last one, written or not
+        self._retry_s = 0.0  # no snapshot starts before this time
+        self._last_attempted = Index(0)  # the index of the last attempt, even if it failed
 
     def applied(self, _index: Index, size_bytes: int) -> None:
-        """Look whether the log has grown enough."""
+        """Count an applied entry, and start a snapshot if one is due."""
         self._log_bytes += size_bytes
         if not self._wanted.is_set() and self._is_due():
             self._wanted.set()
 
     def restored(self) -> None:
-        """A snapshot from the leader took the place of everything."""
+        """Reset the log size after a snapshot from the leader was installed."""
         self._log_bytes = 0
 
-    def take_another(self, reaching: Index) -> None:
-        """One that reaches so far is needed: at once.
+    def request_snapshot(self, min_index: Index) -> None:
+        """Start a snapshot now, because one that covers ``min_index`` is needed.
 
-        If there was one it proved unreadable: then no two within ``RETRY_S``.
+        If an earlier one covered it, that one was unusable. Retry at most once per ``RETRY_S``
+        then.
         """
-        if reaching <= self._reached:
+        if min_index <= self._last_attempted:
             now_s = self._clock.monotonic_s()
             if now_s < self._retry_s:
                 return
@@ -91,10 +97,11 @@ class SnapshotTaker:
         self._wanted.set()
 
     def _is_due(self, *, early: bool = False) -> bool:
-        """The log has grown enough; writing the state costs no more than the log itself did.
+        """Return whether the log has reached the entry limit or the size limit.
 
-        Early it may cost up to ``EARLY_SHARE`` times that. Once much was deleted it costs less than
-        last time, and the disk gets rid of what the last snapshots have of it.
+        The size limit is at least the size of the state, so that a snapshot costs no more than
+        writing the log did (``EARLY_SHARE`` times that, if ``early``). After large deletes the
+        limit shrinks with the state, which frees the disk space of old snapshots sooner.
         """
         newest, machine = self._store.newest, self._machine
         covered, size_bytes = (newest.last.index, newest.size_bytes) if newest else (0, 0)
@@ -109,10 +116,10 @@ class SnapshotTaker:
         return is_due and self._clock.monotonic_s() >= self._retry_s
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Take snapshots as they become due, until cancelled."""
         while True:
             await self._until_due()
-            async with self._freezing:
+            async with self._state_lock:
                 await self._take()
             self._wanted.clear()
 
@@ -129,19 +136,19 @@ class SnapshotTaker:
 
     async def _take(self) -> None:
         last = last_applied(self._core, self._machine)
-        self._reached = last.index
-        began_s, log_bytes = self._clock.monotonic_s(), self._log_bytes
+        self._last_attempted = last.index
+        started_s, log_bytes = self._clock.monotonic_s(), self._log_bytes
         try:
             snapshot = await self._write(last)
         except OSError as error:
             self._retry_s = self._clock.monotonic_s() + RETRY_S
             self._metrics.snapshot_failures.inc()
             _log.error(
-                "cannot write a snapshot; the log stays until one succeeds",
+                "cannot write a snapshot; the log is not trimmed until one succeeds",
                 extra={"why": str(error), "retry_s": RETRY_S},
             )
             return
-        seconds = self._clock.monotonic_s() - began_s
+        seconds = self._clock.monotonic_s() - started_s
         self._log_bytes -= min(log_bytes, self._log_bytes)
         self._metrics.snapshot_taken(seconds, snapshot.size_bytes)
         _log.info(
@@ -161,7 +168,7 @@ class SnapshotTaker:
 
 
 def last_applied(core: Core, machine: StateMachine) -> EntryId:
-    """The entry whose state it is."""
+    """Return the term and index of the last applied entry."""
     index = Index(machine.applied_index)
     term = core.state.log.term_at(index)
     assert term is not None, "the last entry applied is in the log or right before it"
@@ -169,7 +176,7 @@ def last_applied(core: Core, machine: StateMachine) -> EntryId:
 
 
 async def write_state(frozen: FrozenState, sink: SnapshotSink, clock: Clock) -> Snapshot:
-    """All of it; nothing is left on the disk if that raises ``OSError``."""
+    """Write a frozen state to ``sink`` and close it. On ``OSError``, remove the partial file."""
     try:
         await write_paced(frozen.blocks(), sink, clock)
         return await sink.finish()
@@ -181,11 +188,11 @@ async def write_state(frozen: FrozenState, sink: SnapshotSink, clock: Clock) -> 
 
 
 async def write_paced(blocks: Iterator[bytes], sink: SnapshotSink, clock: Clock) -> None:
-    """All blocks; making them takes at most one ``SHARE``-th of a busy event loop's time.
+    """Write all blocks, using at most 1/``SHARE`` of a busy event loop's time.
 
-    A snapshot can wait longer than requests can. An idle loop goes on at once.
+    Requests take priority over the snapshot. On an idle loop there is no pause.
     """
-    began_s = clock.monotonic_s()
+    started_s = clock.monotonic_s()
     for block in blocks:
         made_s = clock.monotonic_s()
         await sink.write(block)
@@ -193,367 +200,60 @@ async def write_paced(blocks: Iterator[bytes], sink: SnapshotSink, clock: Clock)
         await asyncio.sleep(0)
         now_s = clock.monotonic_s()
         if now_s - written_s > IDLE_S:
-            rest_s = (made_s - began_s) * (SHARE - 1) - (now_s - made_s)
+            rest_s = (made_s - started_s) * (SHARE - 1) - (now_s - made_s)
             await asyncio.sleep(max(0.0, rest_s))
-        began_s = clock.monotonic_s()
+        started_s = clock.monotonic_s()
 
 
-# --- backup:
-# The whole store as one file, while the node goes on serving.
-#
-# A file of its own, and not the newest snapshot: that has history and outcomes in it, which may be
-# much more than the data, and which a restore forgets.
-
-_STOPPED = "this node makes no backups any more: it is stopping; ask another one"
-
-
-class _File:
-    """Goes when nobody reads it any more; whoever made it is the first reader."""
-
-    def __init__(self, store: SnapshotStore, snapshot: Snapshot) -> None:
-        self.store = store
-        self.snapshot = snapshot
-        self._readers = 1
-
-    def join(self) -> None:
-        self._readers += 1
-
-    def leave(self) -> None:
-        self._readers -= 1
-        if not self._readers:
-            self.store.done_with(self.snapshot)
-
-
-class Backup:
-    """A verified file, to be read in pieces until it is closed."""
-
-    def __init__(self, file: _File, revision: int) -> None:
-        self._file = file
-        self._is_open = True
-        self.revision = revision
-        """Of the store when the backup was asked for: all of that is in it."""
-
-    @property
-    def name(self) -> str:
-        """For a file."""
-        return f"kvorum-{self._file.snapshot.last.index}.snapshot"
-
-    @property
-    def size_bytes(self) -> int:
-        return self._file.snapshot.size_bytes
-
-    async def read(self, offset: int, size_bytes: int) -> bytes:
-        """Fewer bytes only at the end. Raises ``OSError``."""
-        return await self._file.store.read(self._file.snapshot, offset, size_bytes)
-
-    def close(self) -> None:
-        if self._is_open:
-            self._is_open = False
-            self._file.leave()
-
-
-class Backups:
-    """Makes one at a time; whoever asks before it is begun shares it.
-
-    ``freezing`` is held while the state is read.
-    """
-
-    def __init__(self, context: NodeContext, *, freezing: asyncio.Lock) -> None:
-        self._core = context.core
-        self._machine = context.machine
-        self._store = context.snapshots
-        self._clock = context.clock
-        self._freezing = freezing
-        self._asked: list[Future[_File]] = []
-        self._wake = asyncio.Event()
-        self._is_stopped = False
-
-    async def open(self) -> Backup:
-        """What is applied now, at least. Raises ``OSError``, ``SnapshotDamaged``.
-
-        ``Rejected`` if the node stops.
-        """
-        if self._is_stopped:
-            raise Stopped(_STOPPED)
-        revision = self._machine.revision
-        asked: Future[_File] = asyncio.get_running_loop().create_future()
-        self._asked.append(asked)
-        self._wake.set()
-        try:
-            return Backup(await asked, revision)
-        except asyncio.CancelledError:
-            if asked.done() and not asked.cancelled() and asked.exception() is None:
-                asked.result().leave()  # it was done at the same moment
-            raise
-
-    async def run(self) -> None:
-        """Until cancelled. Then nobody is left waiting, or may begin to."""
-        asked: list[Future[_File]] = []
-        try:
-            while True:
-                await self._wake.wait()
-                self._wake.clear()
-                async with self._freezing:
-                    asked, self._asked = self._asked, []  # from here on they want the next one
-                    if not all(one.done() for one in asked):
-                        await self._make(asked)
-        finally:
-            self._is_stopped = True
-            _fail(asked + self._asked, Stopped(_STOPPED))
-
-    async def _make(self, asked: "Sequence[Future[_File]]") -> None:
-        last = last_applied(self._core, self._machine)
-        sink = self._store.create(last, self._core.membership_at(last.index), keep=False)
-        try:
-            snapshot = await write_state(self._machine.freeze(with_past=False), sink, self._clock)
-        except (OSError, SnapshotDamaged) as error:
-            _fail(asked, error)
-            return
-        file = _File(self._store, snapshot)
-        for one in asked:
-            if not one.done():
-                file.join()
-                one.set_result(file)
-        file.leave()
-
-
-def _fail(asked: "Sequence[Future[_File]]", error: Exception) -> None:
-    for one in asked:
-        if not one.done():
-            one.set_exception(error)
-
-
-# --- loader:
-# A snapshot's blocks into a state machine.
-
-
-async def load_state(snapshot: Snapshot, blocks: AsyncIterator[bytes]) -> StateMachine:
-    """The state of ``snapshot``; raises SnapshotDamaged. Other work goes on between blocks."""
-    restore = Restore()
-    async for block in blocks:
-        restore.add(block)
-    machine = restore.finish()
-    if machine.applied_index != snapshot.last.index:
-        raise SnapshotDamaged(
-            f"the snapshot of entry {snapshot.last.index} holds the state of "
-            f"entry {machine.applied_index}"
-        )
-    return machine
-
-
-# --- receiver:
-# A follower collects a snapshot in chunks and installs it (§5.3).
-#
-# The chunks are stored, verified and turned into a state machine beside the one that serves.
-
-
-class SnapshotReceiver:
-    """Stores the leader's chunks; a complete snapshot is loaded, then ``install`` is called.
-
-    Only once its state is there does a snapshot take the place of the node's own ones: it
-    might be sound and yet hold what this release cannot read, and the own ones are what the
-    node starts from. It does so before ``install``, so that it is durable before the log
-    says that it begins there.
-
-    ``install`` takes both over in one step, or ignores them if they came too late. What then
-    is not needed any more is given back little by little: freeing a million keys at once
-    would be a pause. ``freezing`` is held by whoever reads the state.
-    """
-
-    def __init__(
-        self,
-        context: NodeContext,
-        *,
-        install: Callable[[Snapshot, StateMachine], Awaitable[None]],
-        freezing: asyncio.Lock,
-    ) -> None:
-        self._core = context.core
-        self._machine = context.machine
-        self._log = context.log
-        self._store = context.snapshots
-        self._peers = context.peers
-        self._clock = context.clock
-        self._metrics = context.metrics.state
-        self._install = install
-        self._freezing = freezing
-        self._unreadable: Snapshot | None = None  # sound, but this release cannot load it
-        self._retry_s = 0.0  # nothing is fetched before
-        self._told_s = -RETRY_S  # when it was last said that nothing can be stored
-        self._chunk: InstallSnapshot | None = None  # the newest one that waits
-        self._wake = asyncio.Event()
-
-    def collect(self, chunk: InstallSnapshot) -> None:
-        """Leaders send one at a time, so one place is enough."""
-        self._chunk = chunk
-        self._wake.set()
-
-    async def run(self) -> None:
-        """Until cancelled."""
-        while True:
-            await self._wake.wait()
-            self._wake.clear()
-            while self._chunk is not None:
-                chunk, self._chunk = self._chunk, None
-                await self._store_chunk(chunk)
-
-    async def _store_chunk(self, chunk: InstallSnapshot) -> None:
-        snapshot = chunk.snapshot
-        if snapshot.last.index <= self._machine.applied_index:
-            return  # the leader learns how far we are from the next heartbeat's answer
-        if snapshot == self._unreadable:
-            self._answer(chunk, snapshot.size_bytes)  # so that it sends no bytes
-            return
-        if self._clock.monotonic_s() < self._retry_s:
-            return
-        try:
-            here = await self._store.received(snapshot)
-            if chunk.offset == here and chunk.data:
-                here = await self._store.receive(snapshot, chunk.offset, chunk.data)
-            if here >= snapshot.size_bytes and await self._complete(chunk):
-                return
-        except SnapshotDamaged as error:
-            here = 0
-            self._failed("a snapshot from the leader arrived damaged: it is fetched anew", error)
-        except OSError as error:
-            self._cannot_store(error)
-            return
-        self._answer(chunk, here)
-
-    def _cannot_store(self, error: OSError) -> None:
-        """The leader sends again and again: often enough to go on soon, too often to tell."""
-        now_s = self._clock.monotonic_s()
-        if now_s < self._told_s + RETRY_S:
-            self._metrics.snapshot_failures.inc()
-            return
-        self._told_s = now_s
-        self._failed("cannot store a snapshot from the leader; it will send again", error)
-
-    def _failed(self, what: str, error: Exception) -> None:
-        self._metrics.snapshot_failures.inc()
-        _log.error(what, extra={"why": str(error)})
-
-    def _answer(self, chunk: InstallSnapshot, here: int) -> None:
-        state = self._core.state
-        response = InstallSnapshotResponse(
-            to=chunk.sender,
-            sender=state.node,
-            term=state.term,
-            last=chunk.snapshot.last,
-            checksum=chunk.snapshot.checksum,
-            offset=here,
-        )
-        self._peers.send([response])
-
-    async def _complete(self, chunk: InstallSnapshot) -> bool:
-        """All bytes are here; false if this release cannot read them."""
-        snapshot = chunk.snapshot
-        await self._store.complete(snapshot)
-        machine = await self._load(chunk)
-        if machine is None:
-            return False
-        self._metrics.snapshots_installed.inc()
-        _log.info(
-            "loaded a snapshot from the leader",
-            extra={"index": snapshot.last.index, "bytes": snapshot.size_bytes},
-        )
-        try:
-            await self._take_over(snapshot, machine)
-        except OSError:
-            await self._free(machine)
-            raise
-        await self._free(machine)
-        return True
-
-    async def _take_over(self, snapshot: Snapshot, machine: StateMachine) -> None:
-        if snapshot.last.index <= self._core.state.log.commit:
-            await self._store.discard(snapshot)  # the log came as far by itself
-            return
-        await self._log.use_level(machine.level)
-        if await self._store.adopt(snapshot):
-            await self._install(snapshot, machine)
-
-    async def _free(self, machine: StateMachine) -> None:
-        async with self._freezing:
-            for _ in machine.drain():
-                await asyncio.sleep(0)
-
-    async def _load(self, chunk: InstallSnapshot) -> StateMachine | None:
-        """None if the bytes are sound, but not a state that this release can read."""
-        snapshot = chunk.snapshot
-        try:
-            async with aclosing(self._store.load(snapshot)) as blocks:
-                return await load_state(snapshot, blocks)
-        except SnapshotDamaged as error:
-            if await self._store.received(snapshot) < snapshot.size_bytes:
-                raise  # the bytes have changed since they were verified
-            self._unreadable = snapshot
-            self._retry_s = self._clock.monotonic_s() + RETRY_S
-            self._metrics.snapshot_failures.inc()
-            _log.error(
-                "a snapshot from the leader arrived whole, but its state cannot be loaded: this "
-                "node cannot follow until it runs a release that can, the leader's own",
-                extra={
-                    "leader": chunk.sender,
-                    "index": snapshot.last.index,
-                    "why": str(error),
-                    "retry_s": RETRY_S,
-                },
-            )
-            return None
-
-
-# --- sender:
-# A leader reads its snapshots and sends them in chunks (§5.3).
-#
-# The core decides who needs one, and from which byte.
+# --- Sending snapshots ------------------------------------------------------------------------
 
 CHUNK_BYTES = 256 << 10
-"""Of the smallest chunk; the core says how many times as much is to be sent at once."""
+"""The smallest chunk size. The core chooses the multiple to send."""
 
 
 class SnapshotSender:
-    """Reads what the core wants sent; one chunk per follower is under way.
+    """Reads and sends the snapshot chunks that the leader's core requests, one per follower.
 
-    A file is read as a whole before its first chunk leaves, and again if a follower that had
-    all of it wants all of it: what has rotted on the disk is not sent but replaced.
-    ``take_another`` asks for a snapshot that reaches so far, at every tick until there is one.
+    The whole file is verified before its first chunk is sent, and again if a follower restarts a
+    completed transfer. A corrupt file is not sent. ``request_snapshot`` is then called on every
+    tick until a replacement exists.
     """
 
-    def __init__(self, context: NodeContext, *, take_another: Callable[[Index], None]) -> None:
+    def __init__(self, context: NodeContext, *, request_snapshot: Callable[[Index], None]) -> None:
         self._core = context.core
         self._store = context.snapshots
         self._peers = context.peers
         self._metrics = context.metrics.state
-        self._take_another = take_another
+        self._request_snapshot = request_snapshot
         self._wanted: dict[NodeId, ChunkWanted] = {}
         self._wake = asyncio.Event()
-        self._reading: list[Snapshot] = []  # sound; their files are held open
-        self._ended: dict[NodeId, Snapshot] = {}  # whose last bytes left for it
-        self._unusable: list[Snapshot] = []  # the core does not know it yet
+        self._reading: list[Snapshot] = []  # verified, and held open
+        self._fully_sent: dict[NodeId, Snapshot] = {}  # followers that were sent the last chunk
+        self._unusable: list[Snapshot] = []  # not yet withdrawn from the core
 
     def want(self, chunk: ChunkWanted) -> None:
-        """A later wish for the same follower replaces an earlier one."""
+        """Queue a chunk to send, replacing any queued chunk for the same follower."""
         self._wanted[chunk.to] = chunk
         self._wake.set()
 
-    def look(self) -> None:
-        """Let go of what nobody needs, or may get, any more; called in turns, at every tick."""
+    def tick(self) -> None:
+        """Withdraw unusable snapshots and close unneeded files. Call this within a driver step."""
         for snapshot in self._unusable:
             self._core.withdraw(snapshot)
             self._wanted = {to: one for to, one in self._wanted.items() if one.snapshot != snapshot}
         self._unusable.clear()
         if self._core.lacks_snapshot:
-            self._take_another(self._core.state.log.base.index)
+            self._request_snapshot(self._core.state.log.base.index)
         if not self._reading:
             return
-        still = self._core.sending
-        for snapshot in [snapshot for snapshot in self._reading if snapshot not in still]:
+        sending = self._core.sending
+        for snapshot in [snapshot for snapshot in self._reading if snapshot not in sending]:
             self._reading.remove(snapshot)
             self._store.done_with(snapshot)
-        self._ended = {peer: one for peer, one in self._ended.items() if one in still}
+        self._fully_sent = {peer: one for peer, one in self._fully_sent.items() if one in sending}
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Send queued chunks until cancelled."""
         while True:
             await self._wake.wait()
             self._wake.clear()
@@ -567,14 +267,15 @@ class SnapshotSender:
             return
         size_bytes = min(chunk.parts * CHUNK_BYTES, max(0, snapshot.size_bytes - chunk.offset))
         try:
-            await self._check(chunk)
+            await self._verify(chunk)
             data = await self._store.read(snapshot, chunk.offset, size_bytes)
         except (OSError, SnapshotDamaged) as error:
-            if not _is_for_later(error):
-                await self._give_up(snapshot, error)
+            # ENOSPC is temporary: the log needed the space. The core asks again after a timeout.
+            if not (isinstance(error, OSError) and error.errno == errno.ENOSPC):
+                await self._discard(snapshot, error)
             return
         if chunk.offset + len(data) >= snapshot.size_bytes:
-            self._ended[peer] = snapshot
+            self._fully_sent[peer] = snapshot
         self._metrics.snapshot_bytes_sent.inc(len(data))
         message = InstallSnapshot(
             to=peer,
@@ -586,32 +287,326 @@ class SnapshotSender:
         )
         self._peers.send([message])
 
-    async def _check(self, chunk: ChunkWanted) -> None:
-        """Before the first chunk, and before a first chunk that follows a last one."""
+    async def _verify(self, chunk: ChunkWanted) -> None:
+        """Verify the file before its first chunk, or when a follower restarts a full transfer."""
         peer, snapshot = chunk.to, chunk.snapshot
-        is_again = not chunk.offset and self._ended.get(peer) == snapshot
-        if snapshot not in self._reading or is_again:
+        is_restart = not chunk.offset and self._fully_sent.get(peer) == snapshot
+        if snapshot not in self._reading or is_restart:
             await self._store.check(snapshot)
             if snapshot in self._reading:
-                self._store.done_with(snapshot)  # all followers together are one reader
+                self._store.done_with(snapshot)  # keep one reference for all followers
             else:
                 self._reading.append(snapshot)
-        if is_again:
-            self._ended.pop(peer, None)  # unless nobody was sent it any more meanwhile
+        if is_restart:
+            self._fully_sent.pop(peer, None)  # tick() may have removed it meanwhile
 
-    async def _give_up(self, snapshot: Snapshot, error: Exception) -> None:
+    async def _discard(self, snapshot: Snapshot, error: Exception) -> None:
+        """Stop using a snapshot that cannot be read."""
         self._metrics.snapshot_failures.inc()
         _log.error(
-            "a snapshot to be sent cannot be read: it is not used any more, another one is taken",
+            "cannot read the snapshot to send to a follower; taking a new one",
             extra={"index": snapshot.last.index, "why": str(error)},
         )
         self._unusable.append(snapshot)
         if snapshot in self._reading:
             self._reading.remove(snapshot)
-        self._ended = {peer: one for peer, one in self._ended.items() if one != snapshot}
+        self._fully_sent = {peer: one for peer, one in self._fully_sent.items() if one != snapshot}
         await self._store.distrust(snapshot)
 
 
-def _is_for_later(error: Exception) -> bool:
-    """The log needed room before all was read; the core asks again if no answer comes."""
-    return isinstance(error, OSError) and error.errno == errno.ENOSPC
+# --- Installing snapshots ---------------------------------------------------------------------
+
+
+async def load_state(snapshot: Snapshot, blocks: AsyncIterator[bytes]) -> StateMachine:
+    """Build a state machine from a snapshot's blocks. Raise ``SnapshotDamaged`` if invalid."""
+    restore = Restore()
+    async for block in blocks:
+        restore.add(block)
+    machine = restore.finish()
+    if machine.applied_index != snapshot.last.index:
+        raise SnapshotDamaged(
+            f"the snapshot of entry {snapshot.last.index} holds the state of "
+            f"entry {machine.applied_index}"
+        )
+    return machine
+
+
+class SnapshotReceiver:
+    """Receives a snapshot from the leader on a follower, and installs it.
+
+    The order of the steps matters:
+
+    1. Store and verify the chunks.
+    2. Load a second state machine. An intact snapshot can be unreadable for this release, and must
+       not replace the snapshots that the node restarts from.
+    3. Adopt the file, so that it is durable before the log says that it starts there.
+    4. Call ``install``, which switches state and log in one step, or ignores an outdated snapshot.
+    5. Free the unused state gradually, since freeing a million keys at once would stall the node.
+    """
+
+    def __init__(
+        self,
+        context: NodeContext,
+        *,
+        install: Callable[[Snapshot, StateMachine], Awaitable[None]],
+        state_lock: asyncio.Lock,
+    ) -> None:
+        self._core = context.core
+        self._machine = context.machine
+        self._log = context.log
+        self._store = context.snapshots
+        self._peers = context.peers
+        self._clock = context.clock
+        self._metrics = context.metrics.state
+        self._install = install
+        self._state_lock = state_lock
+        self._unreadable: Snapshot | None = None  # intact, but this release cannot load it
+        self._retry_s = 0.0  # chunks are ignored until this time
+        self._logged_s = -RETRY_S  # when a disk error was last logged
+        self._chunk: InstallSnapshot | None = None  # the queued chunk
+        self._wake = asyncio.Event()
+
+    def collect(self, chunk: InstallSnapshot) -> None:
+        """Queue a chunk, replacing any queued one. A leader sends only one at a time."""
+        self._chunk = chunk
+        self._wake.set()
+
+    async def run(self) -> None:
+        """Process queued chunks until cancelled."""
+        while True:
+            await self._wake.wait()
+            self._wake.clear()
+            while self._chunk is not None:
+                chunk, self._chunk = self._chunk, None
+                await self._store_chunk(chunk)
+
+    async def _store_chunk(self, chunk: InstallSnapshot) -> None:
+        snapshot = chunk.snapshot
+        if snapshot.last.index <= self._machine.applied_index:
+            return  # the next heartbeat response reports our index
+        if snapshot == self._unreadable:
+            self._respond(chunk, snapshot.size_bytes)  # stops the leader from sending data
+            return
+        if self._clock.monotonic_s() < self._retry_s:
+            return
+        try:
+            received = await self._store.received(snapshot)
+            if chunk.offset == received and chunk.data:
+                received = await self._store.receive(snapshot, chunk.offset, chunk.data)
+            if received >= snapshot.size_bytes and await self._load_and_install(chunk):
+                return
+        except SnapshotDamaged as error:
+            received = 0
+            self._metrics.snapshot_failures.inc()
+            _log.error(
+                "a snapshot from the leader arrived damaged; fetching it again",
+                extra={"why": str(error)},
+            )
+        except OSError as error:
+            self._cannot_store(error)
+            return
+        self._respond(chunk, received)
+
+    def _cannot_store(self, error: OSError) -> None:
+        """Count a disk error. The leader retries often, so log at most once per ``RETRY_S``."""
+        now_s = self._clock.monotonic_s()
+        self._metrics.snapshot_failures.inc()
+        if now_s >= self._logged_s + RETRY_S:
+            self._logged_s = now_s
+            _log.error(
+                "cannot store a snapshot from the leader; the leader will retry",
+                extra={"why": str(error)},
+            )
+
+    def _respond(self, chunk: InstallSnapshot, received: int) -> None:
+        """Report to the leader how many bytes of the snapshot have been received."""
+        state = self._core.state
+        response = InstallSnapshotResponse(
+            to=chunk.sender,
+            sender=state.node,
+            term=state.term,
+            last=chunk.snapshot.last,
+            checksum=chunk.snapshot.checksum,
+            offset=received,
+        )
+        self._peers.send([response])
+
+    async def _load_and_install(self, chunk: InstallSnapshot) -> bool:
+        """Load and install a complete snapshot. Return False if this release cannot read it."""
+        snapshot = chunk.snapshot
+        await self._store.complete(snapshot)
+        machine = await self._load(chunk)
+        if machine is None:
+            return False
+        self._metrics.snapshots_installed.inc()
+        _log.info(
+            "loaded a snapshot from the leader",
+            extra={"index": snapshot.last.index, "bytes": snapshot.size_bytes},
+        )
+        try:
+            await self._install_snapshot(snapshot, machine)
+        except OSError:
+            await self._free(machine)
+            raise
+        await self._free(machine)
+        return True
+
+    async def _install_snapshot(self, snapshot: Snapshot, machine: StateMachine) -> None:
+        """Make the snapshot durable and install it, unless the log has overtaken it."""
+        if snapshot.last.index <= self._core.state.log.commit:
+            await self._store.discard(snapshot)  # the log has caught up meanwhile
+            return
+        await self._log.use_level(machine.level)
+        if await self._store.adopt(snapshot):
+            await self._install(snapshot, machine)
+
+    async def _free(self, machine: StateMachine) -> None:
+        async with self._state_lock:
+            for _ in machine.drain():
+                await asyncio.sleep(0)
+
+    async def _load(self, chunk: InstallSnapshot) -> StateMachine | None:
+        """Load the snapshot, or return None if it is intact but this release cannot read it."""
+        snapshot = chunk.snapshot
+        try:
+            async with aclosing(self._store.load(snapshot)) as blocks:
+                return await load_state(snapshot, blocks)
+        except SnapshotDamaged as error:
+            if await self._store.received(snapshot) < snapshot.size_bytes:
+                raise  # the bytes have changed since they were verified
+            self._unreadable = snapshot
+            self._retry_s = self._clock.monotonic_s() + RETRY_S
+            self._metrics.snapshot_failures.inc()
+            _log.error(
+                "a snapshot from the leader is intact but cannot be loaded by this release; "
+                "upgrade this node to the leader's release",
+                extra={
+                    "leader": chunk.sender,
+                    "index": snapshot.last.index,
+                    "why": str(error),
+                    "retry_s": RETRY_S,
+                },
+            )
+            return None
+
+
+# --- Backups ----------------------------------------------------------------------------------
+
+_STOPPED = "this node is stopping; request the backup from another node"
+
+
+class _SharedFile:
+    """A reference-counted backup file. Its creator holds the first reference."""
+
+    def __init__(self, store: SnapshotStore, snapshot: Snapshot) -> None:
+        self.store = store
+        self.snapshot = snapshot
+        self._readers = 1
+
+    def acquire(self) -> None:
+        self._readers += 1
+
+    def release(self) -> None:
+        self._readers -= 1
+        if not self._readers:
+            self.store.done_with(self.snapshot)
+
+
+class Backup:
+    """A verified backup file that is open for reading. The caller must close it."""
+
+    def __init__(self, file: _SharedFile, revision: int) -> None:
+        self._file = file
+        self._is_open = True
+        self.revision = revision
+        """The store's revision when the backup was requested. The file has at least that."""
+
+    @property
+    def name(self) -> str:
+        """The suggested file name."""
+        return f"kvorum-{self._file.snapshot.last.index}.snapshot"
+
+    @property
+    def size_bytes(self) -> int:
+        return self._file.snapshot.size_bytes
+
+    async def read(self, offset: int, size_bytes: int) -> bytes:
+        """Read bytes at ``offset``, fewer only at the end of the file. Raises ``OSError``."""
+        return await self._file.store.read(self._file.snapshot, offset, size_bytes)
+
+    def close(self) -> None:
+        if self._is_open:
+            self._is_open = False
+            self._file.release()
+
+
+class Backups:
+    """Creates backups one at a time. Requests that arrive before one starts share it.
+
+    A backup is written separately instead of reusing the latest snapshot. A snapshot includes the
+    history and request outcomes, which can be much larger than the data and are not restored.
+    """
+
+    def __init__(self, context: NodeContext, *, state_lock: asyncio.Lock) -> None:
+        self._core = context.core
+        self._machine = context.machine
+        self._store = context.snapshots
+        self._clock = context.clock
+        self._state_lock = state_lock
+        self._waiters: list[Future[_SharedFile]] = []
+        self._wake = asyncio.Event()
+        self._is_stopped = False
+
+    async def open(self) -> Backup:
+        """Create a backup that contains at least everything applied so far.
+
+        Raises ``OSError``, ``SnapshotDamaged``, or ``Stopped`` if the node is stopping.
+        """
+        if self._is_stopped:
+            raise Stopped(_STOPPED)
+        revision = self._machine.revision
+        waiter: Future[_SharedFile] = asyncio.get_running_loop().create_future()
+        self._waiters.append(waiter)
+        self._wake.set()
+        try:
+            return Backup(await waiter, revision)
+        except asyncio.CancelledError:
+            if waiter.done() and not waiter.cancelled() and waiter.exception() is None:
+                waiter.result().release()  # it completed just as the caller was cancelled
+            raise
+
+    async def run(self) -> None:
+        """Create requested backups until cancelled, then fail all pending and future requests."""
+        waiters: list[Future[_SharedFile]] = []
+        try:
+            while True:
+                await self._wake.wait()
+                self._wake.clear()
+                async with self._state_lock:
+                    waiters, self._waiters = self._waiters, []  # later requests get the next backup
+                    if not all(one.done() for one in waiters):
+                        await self._make(waiters)
+        finally:
+            self._is_stopped = True
+            _fail(waiters + self._waiters, Stopped(_STOPPED))
+
+    async def _make(self, waiters: "Sequence[Future[_SharedFile]]") -> None:
+        last = last_applied(self._core, self._machine)
+        sink = self._store.create(last, self._core.membership_at(last.index), keep=False)
+        try:
+            snapshot = await write_state(self._machine.freeze(with_past=False), sink, self._clock)
+        except (OSError, SnapshotDamaged) as error:
+            _fail(waiters, error)
+            return
+        file = _SharedFile(self._store, snapshot)
+        for one in waiters:
+            if not one.done():
+                file.acquire()
+                one.set_result(file)
+        file.release()
+
+
+def _fail(waiters: "Sequence[Future[_SharedFile]]", error: Exception) -> None:
+    for one in waiters:
+        if not one.done():
+            one.set_exception(error)

@@ -281,7 +281,7 @@ async def _acquire(
 ) -> Claimed:
     locks = service.locks
     claim = await locks.acquire(name, lease, wait_s=wait_s, queue=queue, request_id=request_id)
-    return Claimed(locks.stem(name), lease, claim.token, claim.position, claim.revision)
+    return Claimed(locks.key_prefix(name), lease, claim.token, claim.position, claim.revision)
 
 
 def _same(outcome: Outcome) -> Outcome:

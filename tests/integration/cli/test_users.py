@@ -58,7 +58,7 @@ def test_from_the_first_user_to_the_owners_door(
     assert "--open-peers" in anybody("auth", "enable", stdin=ROOT.encode(), code=1).err
     anybody("auth", "enable", "--open-peers", stdin=ROOT.encode())
     refused = anybody("get", "jobs/1", code=1).err
-    assert "serves its users only" in refused
+    assert "authentication is required" in refused
     assert "kvorum login" in refused
     assert "kvorum login" in anybody("status", code=1).err
 

@@ -187,7 +187,7 @@ async def test_keys_that_hang_on_no_lease_are_no_claims() -> None:
         leader = await cluster.leader()
         await leases(cluster, leader, "a")
         service = cluster[leader].service
-        await service.put("stray", service.locks.stem(NAME) + b"nobody", b"1")
+        await service.put("stray", service.locks.key_prefix(NAME) + b"nobody", b"1")
         for queue in (True, False):
             claim = await service.locks.acquire(NAME, "a", wait_s=0, queue=queue)
             assert claim.is_held

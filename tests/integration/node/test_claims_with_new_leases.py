@@ -118,7 +118,7 @@ async def test_a_claim_at_a_node_that_is_cut_off_does_not_outlast_that_for_long(
         cluster.network.heal()
         await asyncio.sleep(8)
         assert await queue(cluster, leader) == 0
-        with pytest.raises(Conflict, match="ask under a new key"):
+        with pytest.raises(Conflict, match="new Idempotency-Key"):
             await ask(cluster, leader, ttl_s=600, is_repeatable=True)
 
 

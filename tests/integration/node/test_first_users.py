@@ -66,7 +66,7 @@ async def setting_up(cluster: NodeCluster) -> AsyncIterator[None]:
 async def test_a_store_in_use_that_holds_no_key_goes_on_serving_everybody(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(admin, "_USE_MS", 2000)
+    monkeypatch.setattr(admin, "_MARKER_TTL_MS", 2000)
     async with cluster_of(3) as cluster:
         await cluster.leader()
         one = cluster.ids[0]
@@ -120,7 +120,7 @@ async def test_it_is_told_who_has_to_start_before_a_new_cluster_serves(
         await cluster.leader()
         async with setting_up(cluster):
             await cluster.until(lambda: "start n3" in cluster[one].service.is_ready()[1])
-            with pytest.raises(Rejected, match="gets its users first"):
+            with pytest.raises(Rejected, match="initial users"):
                 await cluster[one].member.auth.service_for(Caller())
             await asyncio.sleep(5)
             assert not caplog.records
@@ -177,10 +177,10 @@ async def test_clients_of_etcd_do_not_begin_a_store_that_awaits_users() -> None:
 async def test_no_password_is_called_wrong_or_needless_before_there_are_users() -> None:
     async with cluster_of(1, begins_with_users=True) as cluster:
         auth = cluster[await cluster.leader()].member.auth
-        with pytest.raises(Rejected, match="gets its users first"):
+        with pytest.raises(Rejected, match="initial users"):
             await auth.login("jobs", "battery staple")
         request = pb.AuthenticateRequest(name="jobs", password="battery staple")
-        with pytest.raises(CallFailed, match="gets its users first") as failed:
+        with pytest.raises(CallFailed, match="initial users") as failed:
             await ClosedNode(auth).ask("Authenticate", "stranger", request)
         assert failed.value.status is Status.UNAVAILABLE
 
@@ -194,6 +194,6 @@ async def test_no_password_is_hashed_while_there_can_be_no_users(hashed: list[st
             users.set_password("ann", "correct horse"),
             users.set_up(USERS),
         ):
-            with pytest.raises(Conflict, match="there can be no users yet"):
+            with pytest.raises(Conflict, match="not supported yet"):
                 await change
         assert not hashed

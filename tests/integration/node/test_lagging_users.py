@@ -126,7 +126,7 @@ async def test_a_node_that_lags_serves_no_stale_reads_for_long_though_it_hears_a
             lambda: ann.range("c", prefix_range(b"jobs/"), limit=9, stale=True),
             lambda: ann.watch(prefix_range(b"jobs/")),
         ):
-            with pytest.raises(Rejected, match="longer than STALE_RIGHTS_S_MAX ago"):
+            with pytest.raises(Rejected, match="STALE_RIGHTS_S_MAX"):
                 act()
         cluster.network.release()
 
@@ -145,7 +145,7 @@ async def test_a_node_that_starts_serves_no_stale_reads_before_it_has_caught_up(
         await cluster.until(lambda: machine.users.mode is Mode.ON)
         await cluster.until(lambda: cluster[follower].leadership.leader)
         ann = await bench.service(ANN, follower)
-        with pytest.raises(Rejected, match="has not caught up with a leader since its start"):
+        with pytest.raises(Rejected, match="has not caught up"):
             ann.get_stale("a", b"jobs/1")
         cluster.network.release()
         await cluster.until(lambda: ann.staleness().behind_ms is not None)

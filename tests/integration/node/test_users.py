@@ -43,7 +43,7 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.format_level import OUTCOMES_BYTES_LEVEL, USERS_LEVEL
 from kvorum.mvcc.types import EVERYTHING, KeyRange, Status, prefix_range, single_key
 from kvorum.node.auth.admin import NewUser, UsersStatus
-from kvorum.node.auth.login import STRANGERS_MAX, Caller
+from kvorum.node.auth.login import UNTRUSTED_MAX, Caller
 from kvorum.raft.membership import AddLearner
 from kvorum.security import MergedRanges
 from kvorum.tls.peer_certificate import PeerCertificate
@@ -149,7 +149,7 @@ async def test_whose_password_has_to_wait_is_no_stranger_while_users_are_optiona
     async with bench_of(1, Mode.OPTIONAL) as bench:
         places = bench.cluster[bench.leader].member.auth._sign_in._places
         with ExitStack() as crowd:
-            for number in range(STRANGERS_MAX):
+            for number in range(UNTRUSTED_MAX):
                 crowd.enter_context(places.taken(f"{number}", is_trusted=False))
             with pytest.raises(PasswordsWait):
                 await bench.service(caller)
@@ -488,8 +488,8 @@ async def test_an_older_member_is_named_to_who_wants_users() -> None:
         cluster.start(old)
         await cluster.leader()
         await cluster.until(lambda: cluster[one].machine.level == OUTCOMES_BYTES_LEVEL)
-        with pytest.raises(Conflict, match=f"{old} runs a release that does not know them"):
+        with pytest.raises(Conflict, match=f"{old} runs a release without"):
             await cluster[one].service.users.change(AddUser("ann"))
         await cluster.crash(old)
-        with pytest.raises(Conflict, match="no users yet"):
+        with pytest.raises(Conflict, match="not supported yet"):
             await cluster[one].service.users.change(AddUser("ann"))

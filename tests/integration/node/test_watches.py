@@ -14,7 +14,7 @@ import pytest
 from kvorum.errors import NoLeader, OutcomeUnknown, Rejected, WatchEnded
 from kvorum.mvcc.types import Event, KeyRange, prefix_range, single_key
 from kvorum.node.types import reach_present
-from kvorum.node.watches.hub import AFTER_S
+from kvorum.node.watches.hub import ISOLATION_S
 from kvorum.node.watches.watch import Watch
 from kvorum.raft.messages import AppendEntries
 from kvorum.raft.types import NodeId
@@ -279,5 +279,5 @@ async def test_a_watch_that_begins_at_a_node_that_is_cut_off_is_soon_sent_on() -
             await asyncio.sleep(pause_s)
             watch = cluster[cut].service.watch(ALL)
             with pytest.raises(WatchEnded) as ended:
-                await watch.next(AFTER_S + 1.0)
+                await watch.next(ISOLATION_S + 1.0)
             assert (ended.value.reason, ended.value.resume_revision) == ("stopping", 2)

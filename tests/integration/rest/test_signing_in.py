@@ -34,8 +34,8 @@ Header = tuple[bytes, bytes]
 @pytest.fixture(autouse=True)
 def nothing_is_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
     """Hashing takes real time, in which many minutes of the virtual one pass."""
-    monkeypatch.setattr(authenticator, "REMEMBERED_S", inf)
-    monkeypatch.setattr(failed_logins, "FORGOTTEN_S", inf)
+    monkeypatch.setattr(authenticator, "PASSWORD_CACHE_S", inf)
+    monkeypatch.setattr(failed_logins, "FAILURE_RETENTION_S", inf)
 
 
 class Client:

@@ -117,7 +117,7 @@ async def test_whoever_waits_hears_soon_that_the_lease_has_ended() -> None:
     client = waiting(app, b"/locks/n", b'{"lease":"b","waitSeconds":60}')
     await service.watched()
     end(service, "b")
-    assert b"the lease has ended" in await client.end()
+    assert b"expired" in await client.end()
     assert (client.status, service.hub.watchers) == (409, 0)
     assert loop.time() - begin_s < 4
 

@@ -1,1 +1,4 @@
-"""TODO: describe this package."""
+"""Credentials, permissions, and the administration of users, roles and tokens.
+
+:mod:`kvorum.node.authenticator` combines them to give each caller its service.
+"""

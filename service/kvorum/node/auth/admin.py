@@ -1,4 +1,9 @@
-"""Changing and listing users, roles and tokens, on behalf of somebody."""
+"""Administration of users, roles and tokens, and the local effects of a revocation.
+
+``AuthAdmin`` changes and lists them on behalf of one caller. Listings return views, which contain
+no password hashes or token secrets. ``Revocations`` runs on every node and re-checks pending writes
+and open watches when a permission is revoked.
+"""
 
 import asyncio
 import secrets
@@ -32,7 +37,7 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.format_level import USERS_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.types import EVERYTHING, KeyRange, Outcome, Status, single_key
+from kvorum.mvcc.types import EVERYTHING, KeyRange, Status, single_key
 from kvorum.node.access import Permissions
 from kvorum.node.auth.login import Passwords
 from kvorum.node.context import NodeContext
@@ -55,49 +60,21 @@ from kvorum.security import (
     token_text,
 )
 
-# --- all_keys:
-# All keys as roles may have them: from the empty key on, or from ``\0`` on, as in etcd.
-#
-# No key is empty, so both ranges hold the same keys. New permissions are to the first one;
-# roles may
-# have the other, or both, from older releases.
-
-FORMS: Final = (EVERYTHING, KeyRange(b"\0", None))
-
-
-def as_held(
-    change: GrantPermission | RevokePermission, roles: Mapping[str, Role]
-) -> tuple[Change, ...]:
-    """The same for each range by which the role has all keys; for the first one if it has none."""
-    role = roles.get(change.role)
-    held = [one.keys for one in role.permissions if one.keys in FORMS] if role else []
-    return tuple(_to(change, keys) for keys in held or (EVERYTHING,))
-
-
-def _to(change: GrantPermission | RevokePermission, keys: KeyRange) -> Change:
-    if isinstance(change, RevokePermission):
-        return replace(change, keys=keys)
-    return replace(change, permission=replace(change.permission, keys=keys))
-
-
-def shown(permissions: tuple[Permission, ...]) -> tuple[Permission, ...]:
-    """All keys by the first range; one permission of several that are equal then."""
-    plain = (replace(one, keys=EVERYTHING) if one.keys in FORMS else one for one in permissions)
-    return tuple(dict.fromkeys(plain))
-
-
-# --- views:
-# What is told of users, roles and tokens: nothing that could be used to sign in.
+# --- Listings ---------------------------------------------------------------------------------
 
 ROLES_PER_BATCH: Final = 10
-"""Each may have a thousand permissions."""
-_ROWS_PER_TURN: Final = 1000
+"""Roles converted per event loop iteration. Each can have a thousand permissions."""
+_ROWS_PER_BATCH: Final = 1000
 _Row = TypeVar("_Row")
-_Shown = TypeVar("_Shown")
+_Result = TypeVar("_Result")
 
 
 class UsersStatus(Struct, frozen=True, gc=False):
-    """``revision`` is etcd's. ``has_changed`` False: nobody ever made a user or role."""
+    """The state of authentication in the cluster.
+
+    ``revision`` is etcd's auth revision. ``has_changed`` is false if no user or role was ever
+    created.
+    """
 
     mode: Mode
     revision: int
@@ -112,7 +89,7 @@ class UserView(Struct, frozen=True, gc=False):
 
 
 class RoleView(Struct, frozen=True, gc=False):
-    """``is_fixed``: nobody can change it, and it allows more than keys."""
+    """A role. If ``is_fixed``, it is built in, immutable, and grants more than key access."""
 
     name: str
     permissions: tuple[Permission, ...]
@@ -120,9 +97,10 @@ class RoleView(Struct, frozen=True, gc=False):
 
 
 class TokenView(Struct, frozen=True, gc=False):
-    """Times in milliseconds from now on, or ago.
+    """A token without its secret. Times are in milliseconds, relative to now.
 
-    ``ends_in_ms`` None: never. ``unused_ms`` may be a minute too much; None: not used yet.
+    ``ends_in_ms`` is None if it never expires. ``unused_ms`` is None if it was never used, and can
+    be up to a minute too high.
     """
 
     id: str
@@ -136,7 +114,10 @@ class TokenView(Struct, frozen=True, gc=False):
 
 
 class NewToken(Struct, frozen=True, gc=False):
-    """``text`` is told this once. ``ends_in_ms`` None: never, or when nobody uses it."""
+    """A newly issued token. ``text`` contains the secret and is returned only once.
+
+    ``ends_in_ms`` is None if the token has no fixed expiry. A login token still expires when idle.
+    """
 
     id: str
     text: str
@@ -144,15 +125,15 @@ class NewToken(Struct, frozen=True, gc=False):
 
 
 async def map_in_batches(
-    show: Callable[[_Row], _Shown], rows: Sequence[_Row], per_turn: int = _ROWS_PER_TURN
-) -> tuple[_Shown, ...]:
-    """What ``show`` makes of each; between many of them others have their turns."""
-    shown = list[_Shown]()
-    for start in range(0, len(rows), per_turn):
+    convert: Callable[[_Row], _Result], rows: Sequence[_Row], batch_size: int = _ROWS_PER_BATCH
+) -> tuple[_Result, ...]:
+    """Apply ``convert`` to each row, yielding to the event loop between batches."""
+    results = list[_Result]()
+    for start in range(0, len(rows), batch_size):
         if start:
             await asyncio.sleep(0)
-        shown += map(show, rows[start : start + per_turn])
-    return tuple(shown)
+        results += map(convert, rows[start : start + batch_size])
+    return tuple(results)
 
 
 def user_view(user: User) -> UserView:
@@ -160,14 +141,18 @@ def user_view(user: User) -> UserView:
 
 
 def role_view(role: Role) -> RoleView:
-    return RoleView(role.name, shown(role.permissions), role.name == ROOT)
+    """Return the view of a role, with both encodings of "all keys" shown as one."""
+    normalized = (
+        replace(one, keys=EVERYTHING) if one.keys in _ALL_KEYS else one for one in role.permissions
+    )
+    return RoleView(role.name, tuple(dict.fromkeys(normalized)), role.name == ROOT)
 
 
 FIXED_ROLE_VIEWS = tuple(RoleView(name, (), True) for name in sorted(FIXED_ROLES))
 
 
-def token_view(token: Token, name_of: Callable[[int], User | None], now_ms: int) -> TokenView:
-    user = name_of(token.user)
+def token_view(token: Token, user_of: Callable[[int], User | None], now_ms: int) -> TokenView:
+    user = user_of(token.user)
     return TokenView(
         id=token.id,
         user="" if user is None else user.name,
@@ -180,88 +165,61 @@ def token_view(token: Token, name_of: Callable[[int], User | None], now_ms: int)
     )
 
 
-# --- token_bounds:
-# A token ends no later than what its maker came by: whoever finds that does not keep the user.
-#
-# Its end is worked out before the command is proposed, so the log has no rule for it.
-
-
-def bounded(change: Change, tokens: Tokens, *, now_ms: int, end_ms: int, wait_ms: int) -> Change:
-    """The change with an end before ``end_ms``, 0: none is needed.
-
-    Times are the log's; on a node that has just started ``now_ms`` is late by a checkpoint at most.
-    ``wait_ms``: no command waits longer for its outcome.
-    """
-    if not end_ms:
-        return change
-    left_ms = max(1, end_ms - now_ms - wait_ms - TOKENS_CHECKPOINT_MS)
-    match change:
-        case AddToken(lasts_ms=lasts_ms):
-            return replace(change, lasts_ms=min(lasts_ms or left_ms, left_ms))
-        case RotateToken(token_id, lasts_ms=lasts_ms):
-            token = tokens.by_id.get(token_id)
-            if token is not None and not lasts_ms and 0 < token.end_ms <= end_ms:
-                return change
-            return replace(change, lasts_ms=min(lasts_ms or left_ms, left_ms))
-    return change
-
-
-# --- administration
+# --- Administration ---------------------------------------------------------------------------
 
 DAY_MS = 86_400_000
-_NARROWING: Final = (
+_REVOKING: Final = (
     DeleteUser,
     SetPassword,
     RevokeRole,
     DeleteRole,
-    GrantPermission,  # in place of a wider one
+    GrantPermission,  # can replace a wider permission
     RevokePermission,
     RotateToken,
     RevokeTokens,
     RevokeAllTokens,
 )
-"""Changes that can take something away, and that can be made again and again."""
-_USE_KEY: Final = b"_first_users"
-_USE_MS: Final = 60_000
-"""How long that key stays, beyond the time that a change may take."""
+"""The repeatable changes that can revoke a permission or a credential."""
+_MARKER_KEY: Final = b"_first_users"
+_MARKER_TTL_MS: Final = 60_000
+"""How long the marker key lives, in addition to the write timeout."""
 
-TOKEN_MADE_BEFORE: Final = (
-    "already carried out: the token was made, and its secret was told only once. Nothing was "
-    "changed now. If that answer was lost, renew the token: that gives it another secret"
+_TOKEN_ALREADY_CREATED: Final = (
+    "already carried out: the token was created, and its secret is returned only once. Nothing "
+    "was changed. If the response was lost, rotate the token to get a new secret"
 )
-TOKEN_RENEWED_BEFORE: Final = (
-    "already carried out: the token was renewed, and its new secret was told only once. Nothing "
-    "was changed now. If that answer was lost, make another token for the program, then revoke "
-    "this one: to renew it again would end its former secret at once"
+_TOKEN_ALREADY_ROTATED: Final = (
+    "already carried out: the token was rotated, and its new secret is returned only once. "
+    "Nothing was changed. If the response was lost, create another token and then revoke this "
+    "one: rotating it again would invalidate its previous secret at once"
 )
-TOKEN_REVOKED: Final = (
-    "the token was made or renewed, but has been revoked since. Make another one if it is still "
-    "needed"
+_TOKEN_REVOKED: Final = (
+    "the token was created or rotated, but has been revoked since; create a new one"
 )
 
 
 class AdminContext(Struct, frozen=True):
-    """What all users of a node share."""
+    """The dependencies that all ``AuthAdmin`` objects of a node share."""
 
     machine: StateMachine
     passwords: Passwords
-    now_ms: Callable[[], int]  # the log's time
-    obstacle: Callable[[], str]  # who has to be upgraded before there can be users
+    now_ms: Callable[[], int]  # the log's clock
+    upgrade_blocker: Callable[[], str]  # explains why users are not supported yet
     new_request_id: Callable[[], str]
-    pause: Callable[[], Awaitable[None]]  # before a right is taken away
-    wait_ms: int  # for a command's outcome
-    key_bytes_max: int  # of new permissions; those that are there stay
+    pause: Callable[[], Awaitable[None]]  # awaited before each revocation
+    wait_ms: int  # the write timeout
+    key_bytes_max: int  # applies to new permissions only
 
-    async def check_level(self, catch_up: Callable[[], Awaitable[None]]) -> None:
-        """Raises ``Conflict`` while there can be no users."""
+    async def check_format_version(self, catch_up: Callable[[], Awaitable[None]]) -> None:
+        """Raise ``Conflict`` if the cluster's format version does not support users yet."""
         if self.machine.level < USERS_LEVEL:
-            await catch_up()  # a new member has yet to hear of the level
+            await catch_up()  # a new member may not have seen the version yet
         if self.machine.level < USERS_LEVEL:
-            raise Conflict(f"there can be no users yet: {self.obstacle()}")
+            raise Conflict(f"users are not supported yet: {self.upgrade_blocker()}")
 
 
 class NewUser(Struct, frozen=True):
-    """``password`` "": none."""
+    """An initial user of a cluster. An empty ``password`` means that it has none."""
 
     name: str
     password: str = ""
@@ -269,72 +227,77 @@ class NewUser(Struct, frozen=True):
 
 
 class AuthAdmin:
-    """For one caller, who may do what their rights allow.
+    """Manages users, roles and tokens with the permissions of one caller.
 
-    All calls see what was acknowledged before. They raise ``Unauthenticated`` and
-    ``PermissionDenied``; changes also ``UserChangeRefused`` (with etcd's reason),
-    ``InvalidRequest`` (a name, password or key that is not taken), ``Conflict`` while a member runs
-    an older release, and what writes raise. A ``request_id`` makes it safe to try again.
+    Reads are linearizable. Any method can raise ``Unauthenticated`` or ``PermissionDenied``.
+    Changes can also raise ``UserChangeRefused`` (with etcd's reason), ``InvalidRequest`` (for an
+    invalid name, password or key), ``Conflict`` (while a member runs a release without users), and
+    the errors of a write. Passing a ``request_id`` makes a change safe to retry.
     """
 
     def __init__(
         self,
-        parts: AdminContext,
+        context: AdminContext,
         permissions: Permissions,
         writes: WriteService,
         catch_up: Callable[[], Awaitable[None]],
     ) -> None:
-        self._parts = parts
+        self._context = context
         self._permissions = permissions
         self._writes = writes
         self._catch_up = catch_up
 
-    # --- changing ----------------------------------------------------------------------
+    # --- Changes --------------------------------------------------------------------------
 
     def check(self, change: Change) -> None:
-        """Whether the caller may do that: for who asks something else first."""
+        """Raise if the caller may not make this change, without making it."""
         self._permissions.check_change(change)
 
     async def change(self, change: Change, request_id: str = "") -> None:
-        """Any of :mod:`kvorum.mvcc.commands` that needs neither a hash nor a secret."""
+        """Validate and commit a change. Passwords and secrets in it must already be hashed."""
         _check_names(change)
         if isinstance(change, GrantPermission):
-            _check_keys(change.permission.keys, self._parts.key_bytes_max)
-        await self._parts.check_level(self._catch_up)
-        *others, last = await self._steps(change)
+            _check_keys(change.permission.keys, self._context.key_bytes_max)
+        await self._context.check_format_version(self._catch_up)
+        *others, last = await self._expand(change)
         for other in others:
-            await self._make(other, self._parts.new_request_id())
-        await self._make(last, request_id or self._parts.new_request_id())
+            await self._propose(other, self._context.new_request_id())
+        await self._propose(last, request_id or self._context.new_request_id())
 
-    async def _steps(self, change: Change) -> Sequence[Change]:
-        """More than one if a role has all keys by several ranges."""
+    async def _expand(self, change: Change) -> Sequence[Change]:
+        """Return the commands for a change: several if a role holds "all keys" in two encodings."""
         match change:
             case RotateToken(token) | RevokeTokens((token,)):
-                if token not in self._parts.machine.users.tokens.by_id:
-                    await self._catch_up()  # whose it is decides who may do that
+                if token not in self._context.machine.users.tokens.by_id:
+                    await self._catch_up()  # the permission check needs the token's owner
             case GrantPermission(_, Permission(_, keys)) | RevokePermission(_, keys):
-                if keys in FORMS:
+                if keys in _ALL_KEYS:
                     await self._catch_up()
-                    return as_held(change, self._parts.machine.users.roles)
+                    return _expand_all_keys(change, self._context.machine.users.roles)
         return (change,)
 
-    async def _make(self, change: Change, request_id: str) -> None:
+    async def _propose(self, change: Change, request_id: str) -> None:
         if isinstance(change, AddToken | RotateToken) and self._permissions.end_ms(
-            self._parts.now_ms()
+            self._context.now_ms()
         ):
-            await self._catch_up()  # a node that starts takes the time of its last batch for now
-        if isinstance(change, _NARROWING):
-            await self._parts.pause()
-        now_ms = self._parts.now_ms()
-        change = bounded(
+            await self._catch_up()  # after a restart, the log's clock lags until then
+        if isinstance(change, _REVOKING):
+            await self._context.pause()
+        now_ms = self._context.now_ms()
+        change = _limit_lifetime(
             change,
-            self._parts.machine.users.tokens,
+            self._context.machine.users.tokens,
             now_ms=now_ms,
             end_ms=self._permissions.end_ms(now_ms),
-            wait_ms=self._parts.wait_ms,
+            wait_ms=self._context.wait_ms,
         )
         outcome = await self._writes.change_users(request_id, change)
-        _check(outcome)
+        if outcome.status is Status.USERS_REFUSED:
+            raise UserChangeRefused(outcome.message)
+        if not outcome.success or outcome.changed:
+            raise Conflict(
+                f"request id {outcome.request_id} was used by another request; nothing was changed"
+            )
 
     async def add_user(
         self,
@@ -345,9 +308,9 @@ class AuthAdmin:
         request_id: str = "",
         characters_min: int = 12,
     ) -> None:
-        """Without a password the user comes by token or certificate."""
+        """Create a user. One without a password authenticates by token or certificate."""
         self._permissions.check_change(AddUser(name))
-        password_hash = "" if password is None else await self._hashed(password, characters_min)
+        password_hash = "" if password is None else await self._hash(password, characters_min)
         await self.change(AddUser(name, password_hash, roles), request_id)
 
     async def set_up(
@@ -356,189 +319,186 @@ class AuthAdmin:
         roles: tuple[str, ...] = (),
         permissions: tuple[GrantPermission, ...] = (),
     ) -> None:
-        """All at once, if nothing was ever changed; users count from then on.
+        """Atomically create the initial users and roles, and enable authentication.
 
-        In a store that is in use they are optional. One has to be ``root`` with that role.
+        This works only if no user or role was ever created. One user must be ``root`` with the root
+        role. If the store is already in use, authentication becomes optional instead of required.
         """
-        await self._parts.check_level(self._catch_up)
+        await self._context.check_format_version(self._catch_up)
         added = [
-            AddUser(
-                one.name, await self._hashed(one.password, 1) if one.password else "", one.roles
-            )
+            AddUser(one.name, await self._hash(one.password, 1) if one.password else "", one.roles)
             for one in users
         ]
-        if not is_new(self._parts.machine):
-            await _show_use(self._parts, self._writes)
+        if not is_new(self._context.machine):
+            await self._mark_in_use()
         await self.change(SetUp(tuple(added), roles, permissions))
+
+    async def _mark_in_use(self) -> None:
+        """Write a temporary key, so that ``SetUp`` makes authentication optional.
+
+        ``SetUp`` treats a store without keys as unused. A store in use can be empty too, for
+        example if its clients only take locks.
+        """
+        ttl_ms = self._context.wait_ms + _MARKER_TTL_MS
+        request_id = self._context.new_request_id()
+        outcome = await self._writes.put(request_id, _MARKER_KEY, b"null", ttl_ms=ttl_ms)
+        if not outcome.success and not len(self._context.machine.store):
+            raise Conflict(
+                f"creating users now would lock out the store's clients: {outcome.message}"
+            )
 
     async def set_password(
         self, name: str, password: str, *, request_id: str = "", characters_min: int = 12
     ) -> None:
-        """Ends all tokens of the user. Others than ``root`` may set their own."""
+        """Set a password and revoke the user's tokens. Users other than root can set their own."""
         self._permissions.check_change(SetPassword(name, ""))
-        password_hash = await self._hashed(password, characters_min)
+        password_hash = await self._hash(password, characters_min)
         await self.change(SetPassword(name, password_hash), request_id)
 
     async def create_token(
         self, user: str, name: str, *, lasts_ms: int = 90 * DAY_MS, request_id: str = ""
     ) -> NewToken:
-        """A service token; ``lasts_ms`` 0: until it is revoked.
+        """Create a service token. If ``lasts_ms`` is 0, it is valid until it is revoked.
 
-        It ends no later than the token or certificate by which the caller came. Raises
-        ``Conflict`` if ``request_id`` made it before: its secret is told only once.
+        It never outlives the token or certificate of the caller. A retry with the same
+        ``request_id`` raises ``Conflict``, because the secret is returned only once.
         """
         token_id, secret, digest = new_secret()
         await self.change(AddToken(token_id, user, digest, name, lasts_ms), request_id)
-        is_there = _has_token(self._parts.machine.users, user, name)
-        return _new_token(self._parts, token_id, secret, is_there, TOKEN_MADE_BEFORE)
+        table = self._context.machine.users
+        owner = table.users.get(user)
+        tokens = table.tokens.of_user(owner.number) if owner else ()
+        exists = any(token.name == name for token in tokens)
+        return _new_token(self._context, token_id, secret, exists, _TOKEN_ALREADY_CREATED)
 
     async def rotate_token(
         self, token_id: str, *, overlap_ms: int = 0, lasts_ms: int = 0, request_id: str = ""
     ) -> NewToken:
-        """A new secret; the former one stays valid for ``overlap_ms``.
+        """Give a token a new secret. The previous secret stays valid for ``overlap_ms``.
 
-        The token lasts for ``lasts_ms`` from now on; 0: as long as it would have. Raises
-        ``Conflict`` if ``request_id`` renewed it before.
+        The token expires ``lasts_ms`` from now, or keeps its expiry if that is 0. A retry with the
+        same ``request_id`` raises ``Conflict``.
         """
         _, secret, digest = new_secret()
         await self.change(RotateToken(token_id, digest, overlap_ms, lasts_ms), request_id)
-        is_there = token_id in self._parts.machine.users.tokens.by_id
-        return _new_token(self._parts, token_id, secret, is_there, TOKEN_RENEWED_BEFORE)
+        exists = token_id in self._context.machine.users.tokens.by_id
+        return _new_token(self._context, token_id, secret, exists, _TOKEN_ALREADY_ROTATED)
 
-    # --- looking -----------------------------------------------------------------------
+    # --- Queries --------------------------------------------------------------------------
 
     async def status(self) -> UsersStatus:
-        """Everybody who is served may ask."""
+        """Return the authentication mode and counters. This needs no permission."""
         await self._catch_up()
-        table = self._parts.machine.users
+        table = self._context.machine.users
         counters = table.counters
         has_changed = not table.is_untouched
         return UsersStatus(counters.mode, counters.revision, len(table.users), has_changed)
 
     async def current_user(self) -> UserView | None:
-        """Whoever asks; None if nobody signed in, or that does not count."""
+        """Return the caller's user, or None if the caller is anonymous."""
         await self._catch_up()
         name = self._permissions.user
         if not name:
             return None
-        user = self._parts.machine.users.users.get(name)
+        user = self._context.machine.users.users.get(name)
         return UserView(name, (ROOT,), False) if user is None else user_view(user)
 
     async def users(self) -> tuple[UserView, ...]:
-        """By name."""
-        await self._see(None, None)
-        users = self._parts.machine.users.users
+        """Return all users, sorted by name."""
+        await self._check_view(None, None)
+        users = self._context.machine.users.users
         return await map_in_batches(user_view, [users[name] for name in sorted(users)])
 
     async def user(self, name: str, *, after_change: bool = False) -> UserView:
-        """Everybody may ask for themselves.
+        """Return a user. Every user may read its own record.
 
-        ``after_change``: by the caller just now, so this node has it as it is.
+        Set ``after_change`` if the caller has just changed this user. That skips catching up and
+        the permission check.
         """
         if not after_change:
-            await self._see(name, None)
-        user = self._parts.machine.users.users.get(name)
+            await self._check_view(name, None)
+        user = self._context.machine.users.users.get(name)
         if user is None:
-            raise refused(AuthReason.USER_NOT_FOUND)
+            raise UserChangeRefused(AuthReason.USER_NOT_FOUND.value)
         return user_view(user)
 
     async def roles(self) -> tuple[RoleView, ...]:
-        """Those that were added, by name, then the fixed ones."""
-        await self._see(None, None)
-        roles = self._parts.machine.users.roles
+        """Return the custom roles sorted by name, followed by the built-in ones."""
+        await self._check_view(None, None)
+        roles = self._context.machine.users.roles
         rows = [roles[name] for name in sorted(roles)]
         return (*await map_in_batches(role_view, rows, ROLES_PER_BATCH), *FIXED_ROLE_VIEWS)
 
     async def role(self, name: str, *, after_change: bool = False) -> RoleView:
-        """Everybody may ask for those that they have; ``after_change`` as of :meth:`user`."""
+        """Return a role. Users may read their own roles. See :meth:`user` for ``after_change``."""
         if not after_change:
-            await self._see(None, name)
-        fixed = next((one for one in FIXED_ROLE_VIEWS if one.name == name), None)
-        role = self._parts.machine.users.roles.get(name)
-        if fixed is not None:
-            return fixed
+            await self._check_view(None, name)
+        if name in FIXED_ROLES:
+            return RoleView(name, (), True)
+        role = self._context.machine.users.roles.get(name)
         if role is None:
-            raise refused(AuthReason.ROLE_NOT_FOUND)
+            raise UserChangeRefused(AuthReason.ROLE_NOT_FOUND.value)
         return role_view(role)
 
     async def tokens(self, user: str = "") -> tuple[TokenView, ...]:
-        """Of one user, who may ask for them, or ``user`` "": all; the oldest first."""
-        await self._see(user or None, None)
-        table, now_ms = self._parts.machine.users, self._parts.now_ms()
+        """Return a user's tokens, or all tokens, oldest first. Users may list their own."""
+        await self._check_view(user or None, None)
+        table, now_ms = self._context.machine.users, self._context.now_ms()
         return await map_in_batches(
             lambda token: token_view(token, table.user_of, now_ms), _tokens_of(table, user)
         )
 
     async def count_revoked(self, change: RevokeTokens | RevokeAllTokens) -> int:
-        """How many tokens that would end now. Raises as the change itself."""
+        """Return how many tokens the change would revoke. Raise if the caller may not make it."""
         await self._catch_up()
         self._permissions.check_change(change)
-        table = self._parts.machine.users
+        table = self._context.machine.users
         if isinstance(change, RevokeTokens):
             return sum(token in table.tokens.by_id for token in change.ids)
         return len(_tokens_of(table, change.user))
 
-    # --- parts -------------------------------------------------------------------------
+    # --- Helpers --------------------------------------------------------------------------
 
-    async def _see(self, user: str | None, role: str | None) -> None:
+    async def _check_view(self, user: str | None, role: str | None) -> None:
         await self._catch_up()
         self._permissions.check_view(user, role)
 
-    async def _hashed(self, password: str, characters_min: int) -> str:
+    async def _hash(self, password: str, characters_min: int) -> str:
         check_password(password, characters_min)
-        await self._parts.check_level(self._catch_up)  # a hash takes long
-        return await self._parts.passwords.hash(password)
+        await self._context.check_format_version(self._catch_up)  # fail before the slow hash
+        return await self._context.passwords.hash(password)
 
 
 def _tokens_of(table: UsersTable, user: str) -> tuple[Token, ...]:
-    """``user`` "": all. Raises ``UserChangeRefused`` if there is no such user."""
+    """Return a user's tokens, or all if ``user`` is empty. Raise if the user does not exist."""
     if not user:
         return tuple(table.tokens.by_id.values())
     owner = table.users.get(user)
     if owner is None:
-        raise refused(AuthReason.USER_NOT_FOUND)
+        raise UserChangeRefused(AuthReason.USER_NOT_FOUND.value)
     return tuple(table.tokens.of_user(owner.number))
 
 
 def _new_token(
-    parts: AdminContext, token_id: str, secret: bytes, is_there: bool, made_before: str
+    context: AdminContext, token_id: str, secret: bytes, exists: bool, repeated_message: str
 ) -> NewToken:
-    """It is applied here by now, so who has applied as much knows it.
+    """Return the token that was just created or rotated.
 
-    Unless an earlier request of the same id was: then what ``is_there`` has another secret.
+    Its text includes this node's applied index, so that a lagging node knows to catch up. Raises
+    ``Conflict`` if the secret was not stored. Either an earlier request with the same id stored
+    another one (the token ``exists``), or the token has been revoked.
     """
-    token = parts.machine.users.tokens.by_id.get(token_id)
+    token = context.machine.users.tokens.by_id.get(token_id)
     if token is None or digest_of(secret) not in [one.digest for one in token.secrets]:
-        raise Conflict(made_before if is_there else TOKEN_REVOKED)
-    text, end_ms = token_text(token_id, parts.machine.applied_index, secret), token.lasts_until_ms
-    return NewToken(token_id, text, end_ms - parts.now_ms() if end_ms else None)
-
-
-def _has_token(table: UsersTable, user: str, name: str) -> bool:
-    owner = table.users.get(user)
-    tokens = table.tokens.of_user(owner.number) if owner else ()
-    return any(token.name == name for token in tokens)
-
-
-async def _show_use(parts: AdminContext, writes: WriteService) -> None:
-    """Users of a store that holds a key become optional, so one in use holds one for a while.
-
-    Its clients may have none just now, such as those who only take locks.
-    """
-    ttl_ms = parts.wait_ms + _USE_MS
-    outcome = await writes.put(parts.new_request_id(), _USE_KEY, b"null", ttl_ms=ttl_ms)
-    if not outcome.success and not len(parts.machine.store):
-        raise Conflict(f"users would cut off the clients of this store: {outcome.message}")
+        raise Conflict(repeated_message if exists else _TOKEN_REVOKED)
+    text, end_ms = token_text(token_id, context.machine.applied_index, secret), token.lasts_until_ms
+    return NewToken(token_id, text, end_ms - context.now_ms() if end_ms else None)
 
 
 def new_secret() -> tuple[str, bytes, bytes]:
-    """An id for a token, a secret, and the digest of that."""
+    """Return a random token ID, a random secret, and the secret's digest."""
     secret = secrets.token_bytes(SECRET_BYTES)
     return secrets.token_hex(ID_BYTES), secret, digest_of(secret)
-
-
-def refused(refusal: AuthReason) -> UserChangeRefused:
-    return UserChangeRefused(refusal.value)
 
 
 def _check_names(change: Change) -> None:
@@ -556,54 +516,95 @@ def _check_keys(keys: KeyRange, key_bytes_max: int) -> None:
     size_bytes = max(len(keys.start), len(end))
     if size_bytes > key_bytes_max:
         raise TooLarge(
-            f"the permission names a key of {size_bytes} bytes, over the limit of KEY_BYTES_MAX"
+            f"a key in the permission has {size_bytes} bytes, which exceeds KEY_BYTES_MAX"
         )
 
 
-def _check(outcome: Outcome) -> None:
-    if outcome.status is Status.USERS_REFUSED:
-        raise UserChangeRefused(outcome.message)
-    if not outcome.success or outcome.changed:
-        raise Conflict(f"another request had the id {outcome.request_id}; nothing was changed now")
+_ALL_KEYS: Final = (EVERYTHING, KeyRange(b"\0", None))
+r"""The two encodings of "all keys": from the empty key, or from ``\0`` as in etcd.
+
+They are equivalent because no key is empty. New permissions use the first. Roles created by older
+releases can have the second, or both.
+"""
 
 
-# --- obstacle:
-# Why a cluster cannot have users yet: some member's program could not read them.
+def _expand_all_keys(
+    change: GrantPermission | RevokePermission, roles: Mapping[str, Role]
+) -> tuple[Change, ...]:
+    """Repeat the change for each encoding of "all keys" that the role has, or use the first."""
+    role = roles.get(change.role)
+    held = [one.keys for one in role.permissions if one.keys in _ALL_KEYS] if role else []
+    ranges = held or [EVERYTHING]
+    if isinstance(change, RevokePermission):
+        return tuple(replace(change, keys=keys) for keys in ranges)
+    permission = change.permission
+    return tuple(replace(change, permission=replace(permission, keys=keys)) for keys in ranges)
 
 
-def obstacle(core: Core, peers: Peers, name_of: Callable[[str], str]) -> str:
-    """Which members those are, and what to do."""
+def _limit_lifetime(
+    change: Change, tokens: Tokens, *, now_ms: int, end_ms: int, wait_ms: int
+) -> Change:
+    """Shorten a new or rotated token so that it expires by ``end_ms``, unless that is 0.
+
+    ``end_ms`` is when the caller's own credentials expire, so stolen credentials cannot be traded
+    for longer-lived ones. The limit is applied before proposing; the state machine has no such
+    rule.
+
+    Times are on the log's clock. The margin covers ``wait_ms``, the longest that a command can
+    wait, and one checkpoint interval, by which ``now_ms`` can lag after a restart.
+    """
+    if not end_ms:
+        return change
+    left_ms = max(1, end_ms - now_ms - wait_ms - TOKENS_CHECKPOINT_MS)
+    match change:
+        case AddToken(lasts_ms=lasts_ms):
+            return replace(change, lasts_ms=min(lasts_ms or left_ms, left_ms))
+        case RotateToken(token_id, lasts_ms=lasts_ms):
+            token = tokens.by_id.get(token_id)
+            if token is not None and not lasts_ms and 0 < token.end_ms <= end_ms:
+                return change
+            return replace(change, lasts_ms=min(lasts_ms or left_ms, left_ms))
+    return change
+
+
+def upgrade_blocker(core: Core, peers: Peers, name_of: Callable[[str], str]) -> str:
+    """Explain which members keep the cluster from supporting users, and what to do."""
     levels = levels_of_peers(core, peers)
-    older = _named([one for one, level in levels.items() if 0 < level < USERS_LEVEL], name_of)
+    older = _names([one for one, level in levels.items() if 0 < level < USERS_LEVEL], name_of)
     if older:
-        return f"{older} runs a release that does not know them; upgrade it"
-    absent = _named([one for one, level in levels.items() if not level], name_of)
+        return f"{older} runs a release without support for users; upgrade it"
+    absent = _names([one for one, level in levels.items() if not level], name_of)
     if absent:
         return (
-            f"{absent} is not connected, and might run an older release; start it, or remove it "
-            "from the cluster"
+            f"{absent} is not connected and may run an older release; start it, or remove it from "
+            "the cluster"
         )
-    return "the cluster has only just learnt that all members know them; try again in a moment"
+    return "the cluster is still upgrading its format version; retry in a moment"
 
 
-def _named(members: list[NodeId], name_of: Callable[[str], str]) -> str:
+def _names(members: list[NodeId], name_of: Callable[[str], str]) -> str:
     return ", ".join(sorted(map(name_of, members)))
 
+
+# --- Revocation -------------------------------------------------------------------------------
 
 REVOCATION_PAUSE_S_MAX: Final = 1.0
 
 
 REVOCATION_PAUSES_MAX: Final = 4
-"""So many times as long as a pause a change waits at most."""
+"""A change waits for at most this many pause intervals."""
 
 
 class Revocations:
-    """Told of each entry that is applied, before the watches are."""
+    """Applies revoked permissions to this node's pending writes and open watches.
+
+    It must be notified of each applied entry before the watch hub is.
+    """
 
     def __init__(self, context: NodeContext, proposals: Proposals, hub: WatchHub) -> None:
         self._pause_s = min(context.options.election_timeout_s_min / 2, REVOCATION_PAUSE_S_MAX)
-        self._is_over = asyncio.Event()
-        self._is_over.set()
+        self._pause_over = asyncio.Event()
+        self._pause_over.set()
         self._timer: asyncio.TimerHandle | None = None
         self._machine = context.machine
         self._proposals = proposals
@@ -611,56 +612,58 @@ class Revocations:
         self._seen = context.machine.users.counters
 
     def applied(self, _index: Index, _size_bytes: int, /) -> None:
-        counters, former = self._machine.users.counters, self._seen
-        if counters is former:
+        """Re-check pending writes and watches if the applied entry revoked anything."""
+        counters, before = self._machine.users.counters, self._seen
+        if counters is before:
             return
         self._seen = counters
-        if counters.revoked_index != former.revoked_index:
-            if counters.mode:  # else no write is refused for it
+        if counters.revoked_index != before.revoked_index:
+            if counters.mode:  # with authentication disabled, no write is retried
                 self._begin_pause()
-            is_of_tokens = counters.allows_as(former)
-            self._proposals.on_permissions_revoked(is_of_tokens)
-            self._end_watches(is_of_tokens)
+            only_tokens = counters.allows_as(before)
+            self._proposals.on_permissions_revoked(only_tokens)
+            self._cancel_watches(only_tokens)
 
     async def pause(self) -> None:
-        """Before the next right is taken away: at once, unless one was just now, on any node.
+        """Wait until a short time has passed since the last revocation in the cluster.
 
-        A batch of writes is not done if its node did not know of the last one, but proposed again.
-        Without pauses those of a distant follower would never be done. Whoever waits goes on
-        together with all others, so their changes can share an entry.
+        A batch of writes is proposed again if its node had not seen the latest revocation. Without
+        pauses, a stream of revocations could starve the writes of a distant follower. All waiters
+        resume together, so their changes can share a log entry.
         """
-        with suppress(TimeoutError):  # what others take away may not keep anybody waiting for long
+        with suppress(TimeoutError):  # bounds the wait if revocations keep coming
             async with asyncio.timeout(REVOCATION_PAUSES_MAX * self._pause_s):
-                await self._is_over.wait()
+                await self._pause_over.wait()
 
     def _begin_pause(self) -> None:
-        self._is_over.clear()
+        self._pause_over.clear()
         if self._timer is not None:
             self._timer.cancel()
-        self._timer = asyncio.get_running_loop().call_later(self._pause_s, self._is_over.set)
+        self._timer = asyncio.get_running_loop().call_later(self._pause_s, self._pause_over.set)
 
-    def _end_watches(self, is_of_tokens: bool) -> None:
-        """They are never narrowed: their readers would take a part for the whole.
+    def _cancel_watches(self, only_tokens: bool) -> None:
+        """Cancel each watch whose caller may no longer read all of its keys.
 
-        ``is_of_tokens``: if one watch of a caller may go on, so may the others.
+        A watch is never narrowed, because its client would not notice the missing events. If
+        ``only_tokens`` were revoked, one check per caller is enough.
         """
-        lasting = set[Permissions]()
+        still_valid = set[Permissions]()
         for watch in tuple(self._hub.watches):
-            if watch.permissions in lasting:
+            if watch.permissions in still_valid:
                 continue
-            served = ADDRESS.set(watch.address)
+            previous = ADDRESS.set(watch.address)
             try:
                 watch.permissions.check_keys(Access.READ, watch.selector.keys)
             except UsersCountNow:
-                self._hub.leave(watch, "stopping")  # its reader comes again, and is asked who it is
+                self._hub.leave(watch, "stopping")  # the client reconnects and authenticates
             except InvalidRequest:
                 self._hub.leave(watch, "forbidden")
             else:
-                if is_of_tokens:
-                    lasting.add(watch.permissions)
+                if only_tokens:
+                    still_valid.add(watch.permissions)
             finally:
-                ADDRESS.reset(served)
+                ADDRESS.reset(previous)
 
     def restored(self) -> None:
-        """A snapshot took the place of the state."""
+        """Re-check pending writes and watches after a snapshot was installed."""
         self.applied(Index(0), 0)

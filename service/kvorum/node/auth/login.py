@@ -1,4 +1,16 @@
-"""From what a request brought along to a user: passwords, tokens and certificates."""
+"""Verification of passwords, tokens and client certificates.
+
+``CredentialVerifier`` turns credentials into an ``Identity``, or raises ``Unauthenticated`` (HTTP
+401). It reads the local users table. This node may lag, so it catches up with the leader before it
+rejects credentials that may have just been created.
+
+Hashing a password is expensive. Results are therefore cached, hashing runs on one low-priority
+thread with a bounded queue, and repeated failures are throttled. A password is *trusted* if it
+succeeded from the same address within ``TRUSTED_S``. Trusted passwords are mostly exempt from these
+limits, so that an attacker behind a shared proxy does not lock out its other clients.
+
+``TokenUsage`` records in the log when tokens are used, which keeps login tokens from expiring.
+"""
 
 import asyncio
 import hmac
@@ -24,7 +36,7 @@ from kvorum.mvcc.auth import User
 from kvorum.mvcc.commands import ChangeUsers, UseTokens, encode_command
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import Outcome
-from kvorum.node.auth.permissions import SIGN_IN, UserPermissions
+from kvorum.node.auth.permissions import CREDENTIALS_REQUIRED, UserPermissions
 from kvorum.node.context import NodeContext
 from kvorum.node.ports import Clock
 from kvorum.node.proposals import Proposals
@@ -39,78 +51,79 @@ from kvorum.security import (
 )
 from kvorum.tls.peer_certificate import PeerCertificate
 
-# --- failed_logins:
-# Who guesses passwords has to wait longer each time.
-#
-# Only who comes from the same place and names the same user: nobody can lock others out. Many may
-# share a place, such as a proxy: a password that was right there is not held up by wrong ones,
-# unless they are so many that somebody is at work.
+_log = logging.getLogger("kvorum.node")
 
-FREE: Final = 5
-"""Wrong passwords that cost nothing."""
-FREE_FOR_TRUSTED: Final = 1000
-"""Wrong passwords that cost nothing to a password that was right before."""
-PAUSE_S_MAX: Final = 60.0
-FORGOTTEN_S: Final = 900.0
-"""After so long without another one."""
-KEPT_MAX: Final = 10_000
-"""One more, and the one that failed first is forgotten."""
 
-Place = tuple[str, str]
-"""A user's name, and where somebody is."""
+# --- Login throttling -------------------------------------------------------------------------
+
+FREE_FAILURES: Final = 5
+"""The number of failed logins before throttling starts."""
+FREE_FAILURES_TRUSTED: Final = 1000
+"""The number of failed logins before throttling also applies to a trusted password."""
+BACKOFF_S_MAX: Final = 60.0
+FAILURE_RETENTION_S: Final = 900.0
+"""Failures are reset after this long without another one."""
+THROTTLED_MAX: Final = 10_000
+"""The number of tracked (user, network) pairs. The oldest is evicted first."""
+
+_ThrottleKey = tuple[str, str]
+"""A user name and a client network."""
 
 
 class _Failures(Struct, gc=False):
     count: int = 0
-    refused: int = 0  # unseen, as they came too soon
+    rejected: int = 0  # attempts rejected unchecked during the backoff
     last_s: float = 0.0
 
 
-class FailedLogins:
-    """Of one node."""
+class LoginThrottle:
+    """Exponential backoff (1 s, 2 s, 4 s, ...) after failed logins on this node.
+
+    Failures are counted per user and client network, so an attacker cannot lock out a user who
+    connects from elsewhere.
+    """
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
-        self._failures: dict[Place, _Failures] = {}
+        self._failures: dict[_ThrottleKey, _Failures] = {}
 
     def check(self, user: str, address: str, *, is_trusted: bool = False) -> None:
-        """Before a password is hashed. Raises ``Overloaded``, which says how long to wait.
-
-        ``is_trusted``: that password was right at this place.
-        """
-        place = (user, block_of(address))
-        failures = self._failures.get(place)
+        """Raise ``Overloaded`` with the remaining delay if this login attempt must wait."""
+        key = (user, network_of(address))
+        failures = self._failures.get(key)
         if failures is None:
             return
-        if is_trusted and failures.count + failures.refused <= FREE_FOR_TRUSTED:
+        if is_trusted and failures.count + failures.rejected <= FREE_FAILURES_TRUSTED:
             return
         since_s = self._clock.monotonic_s() - failures.last_s
-        if since_s > FORGOTTEN_S:
-            del self._failures[place]
+        if since_s > FAILURE_RETENTION_S:
+            del self._failures[key]
             return
-        left_s = _pause_s(failures.count) - since_s
+        excess = failures.count - FREE_FAILURES
+        backoff_s = min(2.0 ** min(excess - 1, 10), BACKOFF_S_MAX) if excess > 0 else 0.0
+        left_s = backoff_s - since_s
         if left_s > 0:
-            failures.refused += 1
+            failures.rejected += 1
             raise Overloaded(
-                f"{failures.count} wrong passwords came from there for this user; try again in "
+                f"{failures.count} wrong passwords for this user from this address; retry in "
                 f"{left_s:.0f} s",
                 retry_after_s=left_s,
             )
 
     def failed(self, user: str, address: str) -> None:
-        place = (user, block_of(address))
-        if place not in self._failures and len(self._failures) >= KEPT_MAX:
+        key = (user, network_of(address))
+        if key not in self._failures and len(self._failures) >= THROTTLED_MAX:
             del self._failures[next(iter(self._failures))]
-        failures = self._failures.setdefault(place, _Failures())
+        failures = self._failures.setdefault(key, _Failures())
         failures.count += 1
         failures.last_s = self._clock.monotonic_s()
 
     def succeeded(self, user: str, address: str) -> None:
-        self._failures.pop((user, block_of(address)), None)
+        self._failures.pop((user, network_of(address)), None)
 
 
-def block_of(address: str) -> str:
-    """An IPv6 customer has a whole /64."""
+def network_of(address: str) -> str:
+    """Return the throttling key of an address: its /64 for IPv6, otherwise the address itself."""
     try:
         parsed = ip_address(address)
     except ValueError:
@@ -120,81 +133,80 @@ def block_of(address: str) -> str:
     return address
 
 
-def _pause_s(count: int) -> float:
-    """None for the first ones, then 1 s, 2 s, 4 s and so on."""
-    return min(2.0 ** min(count - FREE - 1, 10), PAUSE_S_MAX) if count > FREE else 0.0
-
-
-# --- passwords:
-# Hashing passwords in a thread of its own, so that nobody who signs in holds up anybody else.
-#
-# argon2id with OWASP's least parameters takes 19 MiB and about 50 ms, and Python lets go of its
-# lock
-# meanwhile. One thread bounds both; few may wait for it.
+# --- Password hashing -------------------------------------------------------------------------
 
 WAITING_MAX: Final = 64
-"""3 s of work. The last places are for those who are trusted, and for new passwords."""
-STRANGERS_MAX: Final = 48
-FROM_ONE_PLACE_MAX: Final = 32
+"""The length of the hashing queue, about 3 s of work."""
+UNTRUSTED_MAX: Final = 48
+"""The slots that untrusted logins may use. The rest is for trusted and new passwords."""
+PER_NETWORK_MAX: Final = 32
 _NICE: Final = 10
 _hasher: Final = PasswordHasher(time_cost=2, memory_cost=19 * 1024, parallelism=1)
 _T = TypeVar("_T")
 
 
-class Places:
-    """Of those who wait: a crowd of guesses from one place leaves some to everybody else."""
+class HashSlots:
+    """Limits untrusted logins in the hashing queue, both in total and per client network."""
 
     def __init__(self) -> None:
-        self._taken: Counter[str] = Counter()
+        self._held: Counter[str] = Counter()
 
     @contextmanager
-    def taken(self, place: str, *, is_trusted: bool) -> Iterator[None]:
-        """For the length of the body. Raises ``PasswordsWait``."""
+    def hold(self, network: str, *, is_trusted: bool) -> Iterator[None]:
+        """Hold a slot for the duration of the block. Raise ``PasswordsWait`` if none is free."""
         if is_trusted:
             yield
             return
-        if self._taken[place] >= FROM_ONE_PLACE_MAX or self._taken.total() >= STRANGERS_MAX:
-            raise PasswordsWait(f"{self._taken.total()} passwords are being checked; try again")
-        self._taken[place] += 1
+        if self._held[network] >= PER_NETWORK_MAX or self._held.total() >= UNTRUSTED_MAX:
+            raise PasswordsWait(f"{self._held.total()} passwords are waiting to be checked; retry")
+        self._held[network] += 1
         try:
             yield
         finally:
-            self._taken[place] -= 1
-            if not self._taken[place]:
-                del self._taken[place]
+            self._held[network] -= 1
+            if not self._held[network]:
+                del self._held[network]
 
 
 class Passwords:
-    """The thread begins with the first password, and ends with the process."""
+    """Hashes and verifies passwords on a dedicated thread, which starts on first use.
+
+    argon2id with OWASP's minimum parameters takes 19 MiB and about 50 ms, and releases the GIL. A
+    single thread bounds both memory and CPU use. Methods raise ``PasswordsWait`` if the queue is
+    full.
+    """
 
     def __init__(self, hasher: PasswordHasher = _hasher) -> None:
         self._hasher = hasher
         self._thread: ThreadPoolExecutor | None = None
         self._waiting = 0
-        self._nobodys = ""
+        self._dummy_hash = ""
 
     async def hash(self, password: str) -> str:
-        """What is stored. Raises ``PasswordsWait``."""
+        """Return the salted hash to store for a password."""
         return await self._run(lambda: self._hasher.hash(password))
 
-    async def fits(self, password: str, password_hash: str) -> bool:
-        """Without a ``password_hash`` it takes as long to find out. Raises ``PasswordsWait``."""
-        return await self._run(lambda: self._fits(password, password_hash))
+    async def verify(self, password: str, password_hash: str) -> bool:
+        """Return whether the password matches the hash.
 
-    def _fits(self, password: str, password_hash: str) -> bool:
-        if not self._nobodys:
-            self._nobodys = self._hasher.hash("nobody's")
+        An empty hash never matches but takes as long, so timing does not reveal which users exist.
+        """
+        return await self._run(lambda: self._verify(password, password_hash))
+
+    def _verify(self, password: str, password_hash: str) -> bool:
+        if not self._dummy_hash:
+            self._dummy_hash = self._hasher.hash("dummy")
         try:
-            self._hasher.verify(password_hash or self._nobodys, password)
+            self._hasher.verify(password_hash or self._dummy_hash, password)
         except (InvalidHashError, VerificationError):
             return False
         return bool(password_hash)
 
     async def _run(self, work: Callable[[], _T]) -> _T:
         if self._waiting >= WAITING_MAX:
-            raise PasswordsWait(f"{self._waiting} passwords are being checked here; try again")
+            raise PasswordsWait(f"{self._waiting} passwords are waiting to be checked; retry")
         if self._thread is None:
-            self._thread = ThreadPoolExecutor(1, "passwords", initializer=_be_nice)
+            self._thread = ThreadPoolExecutor(1, "passwords", initializer=_lower_priority)
         self._waiting += 1
         try:
             return await asyncio.get_running_loop().run_in_executor(self._thread, work)
@@ -202,66 +214,69 @@ class Passwords:
             self._waiting -= 1
 
 
-def _be_nice() -> None:
-    """On Linux a thread has a priority of its own."""
+def _lower_priority() -> None:
+    """Lower the priority of the calling thread. On Linux, niceness is per thread."""
     os.setpriority(os.PRIO_PROCESS, threading.get_native_id(), _NICE)
 
 
-# --- sign_in
+# --- Verifying credentials --------------------------------------------------------------------
 
-REMEMBERED_S: Final = 300.0
-"""So long a password that was right is not hashed again: nobody wants that for each request."""
+PASSWORD_CACHE_S: Final = 300.0
+"""How long a correct password is accepted without hashing it again."""
 TRUSTED_S: Final = 86_400.0
-"""So long it does not have to wait, either, if others guess at the same place."""
-REMEMBERED_MAX: Final = 10_000
-"""Passwords that were right, and as many that were wrong."""
+"""How long a correct password stays trusted from the same address."""
+PASSWORD_CACHE_MAX: Final = 10_000
+"""The size of each cache: one of correct passwords and one of wrong passwords."""
 WRONG_PASSWORD: Final = "authentication failed, invalid user ID or password"
-"""As etcd says it; whether there is such a user is nobody's business."""
+"""The same text as in etcd. It does not reveal whether the user exists."""
 
 
 class Caller(Struct, frozen=True):
-    """What a request says of who sent it."""
+    """The unverified credentials and the origin of a request."""
 
     authorization: bytes = b""
-    """The header of that name; of etcd's clients also a token alone."""
+    """The Authorization header. etcd clients send a bare token."""
 
     certificate: PeerCertificate | None = None
-    """Its common name is a user."""
+    """The TLS client certificate. Its common name is the user name."""
     address: str = ""
     is_owner: bool = False
-    """It came by a socket that only the owner of the data can open."""
+    """Whether the request came through the admin socket, which only the data's owner can open."""
 
 
-class Claimed(NamedTuple):
-    """Who somebody says they are, whether or not it is true; "": nobody."""
+class AssertedIdentity(NamedTuple):
+    """The unverified user name and authentication method of a request. Either may be empty."""
 
     user: str = ""
     via: str = ""
 
 
-def claimed_by(caller: Caller) -> Claimed:
-    """For those who look after users; a token says only which one it is."""
+def asserted_identity(caller: Caller) -> AssertedIdentity:
+    """Return the identity that a caller asserts, for logs. A token yields only its ID."""
     if caller.authorization:
         match parse_authorization(caller.authorization):
             case PresentedToken(id=token):
-                return Claimed(via=f"token {token}")
+                return AssertedIdentity(via=f"token {token}")
             case PresentedPassword(name):
-                return Claimed(name[:NAME_CHARACTERS_MAX], "password")
-        return Claimed()
+                return AssertedIdentity(name[:NAME_CHARACTERS_MAX], "password")
+        return AssertedIdentity()
     if caller.certificate is None:
-        return Claimed()
-    return Claimed(caller.certificate.common_name, "certificate")
+        return AssertedIdentity()
+    return AssertedIdentity(caller.certificate.common_name, "certificate")
 
 
-class _Right(Struct, frozen=True, gc=False):
+class _Verified(Struct, frozen=True, gc=False):
+    """A cached correct password: the user's password generation, and when it was verified."""
+
     generation: int
     since_s: float
 
 
-class SignIn:
-    """Raises ``Unauthenticated``.
+class CredentialVerifier:
+    """Verifies credentials against the users table.
 
-    Also ``Overloaded``, if too many passwords are being checked, or too many were wrong.
+    Methods raise ``Unauthenticated`` for invalid credentials, and ``Overloaded`` if the hashing
+    queue is full or the login is throttled.
     """
 
     def __init__(
@@ -271,66 +286,66 @@ class SignIn:
         clock: Clock,
         catch_up: Callable[[], Awaitable[None]],
     ) -> None:
-        """``catch_up``: as of now, all that was acknowledged is here."""
+        """Use ``catch_up`` to wait until this node has applied every acknowledged write."""
         self._machine = machine
         self._passwords = passwords
         self._clock = clock
         self._catch_up = catch_up
-        self._key = secrets.token_bytes(32)
-        self._right: dict[bytes, _Right] = {}
-        self._wrong: dict[bytes, int] = {}  # the generation of the user's own password
-        self._busy: dict[bytes, asyncio.Event] = {}  # set once it is known
-        self._failed = FailedLogins(clock)
-        self._places = Places()
+        self._hmac_key = secrets.token_bytes(32)
+        self._valid: dict[bytes, _Verified] = {}
+        self._invalid: dict[bytes, int] = {}  # the user's password generation at the time
+        self._in_flight: dict[bytes, asyncio.Event] = {}  # set when the check is done
+        self._throttle = LoginThrottle(clock)
+        self._slots = HashSlots()
 
     async def identify(self, caller: Caller) -> Identity:
-        """``Authorization`` goes first; if it is wrong, a certificate does not help."""
+        """Return the caller's identity. The certificate is used only if there is no header."""
         if not caller.authorization:
-            return await self._by_certificate(caller.certificate)
+            return await self._verify_certificate(caller.certificate)
         match parse_authorization(caller.authorization):
             case PresentedToken() as token:
-                return await self._by_token(token)
+                return await self._verify_token(token)
             case PresentedPassword(name, password):
                 user = await self.check_password(name, password, caller.address)
                 return Identity(user.number, user.generation)
         raise Unauthenticated(
-            "the header Authorization is neither Basic nor one of our tokens; name and password "
-            "have to be UTF-8, in Base64"
+            "the Authorization header is neither Basic credentials nor a kvorum token; Basic "
+            "credentials must be UTF-8, encoded in Base64"
         )
 
     async def check_password(self, name: str, password: str, address: str) -> User:
-        """The user whose password it is; ``address`` is where the request came from."""
-        mark = self._mark_of(name, password, address)
-        while (busy := self._busy.get(mark)) is not None:  # one who asks the same is enough
-            await busy.wait()
+        """Return the user with this name and password. ``address`` is the client's."""
+        key = self._cache_key(name, password, address)
+        while (done := self._in_flight.get(key)) is not None:  # share a concurrent check
+            await done.wait()
         user = self._machine.users.users.get(name)
         generation = _generation(user)
-        right = self._right.get(mark)
-        age_s = inf if right is None else self._clock.monotonic_s() - right.since_s
-        if right is not None and (right.generation != generation or age_s >= TRUSTED_S):
-            del self._right[mark]
+        valid = self._valid.get(key)
+        age_s = inf if valid is None else self._clock.monotonic_s() - valid.since_s
+        if valid is not None and (valid.generation != generation or age_s >= TRUSTED_S):
+            del self._valid[key]
             age_s = inf
-        if user is not None and age_s < REMEMBERED_S:
+        if user is not None and age_s < PASSWORD_CACHE_S:
             return user
-        busy = self._busy[mark] = asyncio.Event()
+        done = self._in_flight[key] = asyncio.Event()
         try:
-            if self._wrong.get(mark) == generation:
-                user = await self._changed(name, generation)
+            if self._invalid.get(key) == generation:
+                user = await self._recheck_invalid(name, generation)
             is_trusted = age_s < inf
-            self._failed.check(name, address, is_trusted=is_trusted)
-            with self._places.taken(block_of(address), is_trusted=is_trusted):
-                user = await self._try(mark, name, password, user, address)
+            self._throttle.check(name, address, is_trusted=is_trusted)
+            with self._slots.hold(network_of(address), is_trusted=is_trusted):
+                user = await self._verify_and_cache(key, name, password, user, address)
             if not is_trusted:
-                self._failed.succeeded(name, address)
+                self._throttle.succeeded(name, address)
             return user
         finally:
-            del self._busy[mark]
-            busy.set()
+            del self._in_flight[key]
+            done.set()
 
-    async def _changed(self, name: str, generation: int) -> User | None:
-        """What has become of a user for whom this password was wrong.
+    async def _recheck_invalid(self, name: str, generation: int) -> User | None:
+        """Reject a password that failed before, unless the user has changed since.
 
-        To repeat it is no guess: mostly it is a program that has an old password.
+        This does not count as a guess: it usually comes from a client with an outdated password.
         """
         await self._catch_up()
         user = self._machine.users.users.get(name)
@@ -338,53 +353,54 @@ class SignIn:
             raise Unauthenticated(WRONG_PASSWORD)
         return user
 
-    async def _try(
-        self, mark: bytes, name: str, password: str, former: User | None, address: str
+    async def _verify_and_cache(
+        self, key: bytes, name: str, password: str, local: User | None, address: str
     ) -> User:
         try:
-            user = await self._find(name, password, former)
+            user = await self._verify_password(name, password, local)
         except Unauthenticated:
-            self._failed.failed(name, address)
-            _remember(self._wrong, mark, _generation(self._machine.users.users.get(name)))
+            self._throttle.failed(name, address)
+            _cache_put(self._invalid, key, _generation(self._machine.users.users.get(name)))
             raise
-        _remember(self._right, mark, _Right(user.generation, self._clock.monotonic_s()))
+        _cache_put(self._valid, key, _Verified(user.generation, self._clock.monotonic_s()))
         return user
 
-    async def _find(self, name: str, password: str, former: User | None) -> User:
-        """``former`` is who has that name here; another user or password may be on its way."""
+    async def _verify_password(self, name: str, password: str, local: User | None) -> User:
+        """Verify against ``local``, this node's record of the user, then against any newer one."""
         if len(password) > PASSWORD_BYTES_MAX:
             raise Unauthenticated(WRONG_PASSWORD)
-        if former is not None and await self._passwords.fits(password, former.password_hash):
-            return former
+        if local is not None and await self._passwords.verify(password, local.password_hash):
+            return local
         await self._catch_up()
         user = self._machine.users.users.get(name)
-        is_new = former is None or (user is not None and user.generation != former.generation)
+        is_new = local is None or (user is not None and user.generation != local.generation)
         password_hash = "" if user is None else user.password_hash
-        if not is_new or not await self._passwords.fits(password, password_hash):
+        if not is_new or not await self._passwords.verify(password, password_hash):
             raise Unauthenticated(WRONG_PASSWORD)
-        assert user is not None, "a password fits a hash"
+        assert user is not None, "a matching hash belongs to a user"
         return user
 
-    def _mark_of(self, name: str, password: str, address: str) -> bytes:
-        """With the lengths: ``ab`` and ``c`` are not ``a`` and ``bc``.
+    def _cache_key(self, name: str, password: str, address: str) -> bytes:
+        """Return a keyed hash of the credentials and the client's address.
 
-        With the address: whoever guesses elsewhere is not told at once which guess is right.
+        Length prefixes keep (``ab``, ``c``) distinct from (``a``, ``bc``). Including the address
+        prevents a throttled client from confirming a guess through another client's cache entry.
         """
         parts = (address, name, password)
         raw = [part.encode("utf-8", "surrogatepass") for part in parts]
         message = b"".join(len(part).to_bytes(8, "big") + part for part in raw)
-        return hmac.digest(self._key, message, "sha256")
+        return hmac.digest(self._hmac_key, message, "sha256")
 
-    async def _by_token(self, token: PresentedToken) -> Identity:
-        identity = self._known(token)
+    async def _verify_token(self, token: PresentedToken) -> Identity:
+        identity = self._find_token(token)
         if identity is None and self._machine.applied_index < token.index:
             await self._catch_up()
-            identity = self._known(token)
+            identity = self._find_token(token)
         if identity is None:
-            raise Unauthenticated("there is no such token: it ended, or was revoked; sign in again")
+            raise Unauthenticated("no such token: it expired or was revoked; log in again")
         return identity
 
-    def _known(self, token: PresentedToken) -> Identity | None:
+    def _find_token(self, token: PresentedToken) -> Identity | None:
         row = self._machine.users.tokens.by_id.get(token.id)
         if row is None:
             return None
@@ -392,92 +408,98 @@ class SignIn:
             return None
         return Identity(row.user, token=token.id, digest=token.digest)
 
-    async def _by_certificate(self, certificate: PeerCertificate | None) -> Identity:
+    async def _verify_certificate(self, certificate: PeerCertificate | None) -> Identity:
         if certificate is None:
-            raise Unauthenticated(SIGN_IN)
+            raise Unauthenticated(CREDENTIALS_REQUIRED)
         name = certificate.common_name
         user = self._machine.users.users.get(name)
         if user is None:
             await self._catch_up()
             user = self._machine.users.users.get(name)
         if user is None:
-            raise Unauthenticated(f"the certificate is for {name!r}, and there is no such user")
+            raise Unauthenticated(
+                f"the client certificate names user {name!r}, which does not exist"
+            )
         return Identity(user.number, certificate=certificate)
 
 
 def _generation(user: User | None) -> int:
-    """0: there is none."""
+    """Return the generation of the user's password, or 0 if there is no such user."""
     return 0 if user is None else user.generation
 
 
-def _remember(memory: dict[bytes, _T], mark: bytes, what: _T) -> None:
-    """The oldest one makes room."""
-    memory.pop(mark, None)
-    if len(memory) >= REMEMBERED_MAX:
-        del memory[next(iter(memory))]
-    memory[mark] = what
+def _cache_put(cache: dict[bytes, _T], key: bytes, value: _T) -> None:
+    """Insert an entry as the newest, evicting the oldest if the cache is full."""
+    cache.pop(key, None)
+    if len(cache) >= PASSWORD_CACHE_MAX:
+        del cache[next(iter(cache))]
+    cache[key] = value
 
 
-_log = logging.getLogger("kvorum.node")
-
+# --- Token usage ------------------------------------------------------------------------------
 
 USAGE_INTERVAL_S: Final = 60.0
 
 
 USAGE_BATCH_MAX: Final = 500
-"""In one entry of the log, which holds up every node for some milliseconds."""
+"""Tokens per log entry. Applying a full entry blocks each node for a few milliseconds."""
 
 
 USAGE_PAUSE_S: Final = 0.1
-"""Between such entries: all tokens that there can be are told within half a minute."""
+"""The delay between such entries. The maximum number of tokens takes under half a minute."""
 
 
 class TokenUsage:
+    """Records the tokens used on this node in the log, in periodic batches.
+
+    A login token expires when it is idle. An open watch counts as use.
+    """
+
     def __init__(self, context: NodeContext, proposals: Proposals, hub: WatchHub) -> None:
         self._incarnation = context.options.incarnation
-        self._told = 0
+        self._sequence = 0
         self._machine = context.machine
         self._proposals = proposals
         self._hub = hub
         self._clock = context.clock
         self._used: dict[str, None] = {}
-        self._untold: list[str] = []  # of those that were used until the last interval ended
+        self._unreported: list[str] = []  # from the previous interval
         self._due_s = 0.0
 
-    def note(self, permissions: UserPermissions) -> None:
-        """Somebody was served by them."""
+    def record(self, permissions: UserPermissions) -> None:
+        """Mark the caller's token as used, if it authenticated with one."""
         if permissions.identity.token:
             self._used[permissions.identity.token] = None
 
-    def look(self) -> None:
-        """At every tick."""
+    def tick(self) -> None:
+        """Propose the next batch of used tokens if one is due."""
         now_s = self._clock.monotonic_s()
         if not self._machine.users.tokens or now_s < self._due_s:
             return
-        if not self._untold:
+        if not self._unreported:
             for permissions in {watch.permissions for watch in self._hub.watches}:
                 if isinstance(permissions, UserPermissions):
-                    self.note(permissions)
-            self._untold, self._used = list(self._used), {}
-        told = tuple(self._untold[-USAGE_BATCH_MAX:])
-        del self._untold[-USAGE_BATCH_MAX:]
-        self._due_s = now_s + (USAGE_PAUSE_S if self._untold else USAGE_INTERVAL_S)
-        if told:
-            self._tell(told)
+                    self.record(permissions)
+            self._unreported, self._used = list(self._used), {}
+        batch = tuple(self._unreported[-USAGE_BATCH_MAX:])
+        del self._unreported[-USAGE_BATCH_MAX:]
+        self._due_s = now_s + (USAGE_PAUSE_S if self._unreported else USAGE_INTERVAL_S)
+        if batch:
+            self._propose(batch)
 
-    def _tell(self, tokens: tuple[str, ...]) -> None:
-        self._told += 1
-        request_id = f"{self._incarnation:x}-uses-{self._told:x}"
+    def _propose(self, tokens: tuple[str, ...]) -> None:
+        self._sequence += 1
+        request_id = f"{self._incarnation:x}-uses-{self._sequence:x}"
         command = ChangeUsers(request_id, UseTokens(tokens), self._machine.applied_index)
         future: Future[Outcome] = Future()
         try:
             self._proposals.submit(request_id, encode_command(command), future, len(tokens))
-        except Rejected as error:  # they will be used again, or end
-            _log.debug("uses of tokens were not told: %s", error)
+        except Rejected as error:  # the next use records them again
+            _log.debug("cannot record token usage: %s", error)
         else:
             future.add_done_callback(_log_failure)
 
 
 def _log_failure(future: "Future[Outcome]") -> None:
     if not future.cancelled() and (error := future.exception()) is not None:
-        _log.debug("uses of tokens were not told: %s", error)
+        _log.debug("cannot record token usage: %s", error)

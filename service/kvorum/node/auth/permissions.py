@@ -1,11 +1,16 @@
-"""Rights of a user who signed in, by the table as this node has it."""
+"""Authorization: the permissions of authenticated users and of anonymous clients.
+
+Checks read this node's copy of the users table. They raise ``PermissionDenied`` (HTTP 403), or
+``Unauthenticated`` (HTTP 401) if credentials are missing or no longer valid. The table replaces its
+``counters`` object on every change, so one identity comparison detects stale permissions.
+"""
 
 from collections.abc import Callable, Iterable, Sequence
 from math import inf
 from typing import Final, NoReturn
 
 from kvorum.errors import Forbidden, PermissionDenied, Rejected, Unauthenticated, UsersCountNow
-from kvorum.mvcc.auth import BACKUP, OPERATOR, ROOT, Counters, Token, User, UsersTable
+from kvorum.mvcc.auth import BACKUP, OPERATOR, ROOT, Counters, User, UsersTable
 from kvorum.mvcc.commands import (
     Access,
     AddToken,
@@ -35,58 +40,40 @@ from kvorum.node.access import Need, Permissions, needs_of
 from kvorum.node.types import Action, Identity
 from kvorum.security import Grants, MergedRanges, MergedRoles
 
-# --- needs:
-# What a command needs: collected from all of it, before anything is looked at.
-
-_READ: Final = Access.READ  # fetching a member of an enum costs more than a name
+_READ: Final = Access.READ  # a global is faster than an enum lookup
 _WRITE: Final = Access.WRITE
 
 
-def new_leases_of(
-    command: Put | CompareAndSet | Delete | Txn, machine: StateMachine
-) -> Iterable[str]:
-    """Which keys are to be bound to: whoever can do that can keep their other keys alive.
-
-    Not those that a key has already.
-    """
-    ops: tuple[object, ...] = (command,)
-    if isinstance(command, Txn):
-        ops = (*command.then, *command.orelse)
-    return {
-        op.lease
-        for op in ops
-        if isinstance(op, Put | PutOp) and op.lease and not _has(machine.get(op.key), op.lease)
-    }
-
-
-def _has(record: Record | None, lease: str) -> bool:
-    return record is not None and record.lease == lease
-
-
-# --- user_rights
-
 _VERBS: Final = {Access.READ: "read", Access.WRITE: "write"}
 _ON: Final = Mode.ON
-_NO_PASSWORD: Final = (
-    "a token or certificate alone does not change its user's password: send the current one along, "
-    "as currentPassword, or sign in by it; whoever has none gets the first one from root"
+_PASSWORD_REQUIRED: Final = (
+    "a token or certificate is not enough to change a password: send the current password as "
+    "currentPassword, or authenticate with it. Only root can set a user's first password"
 )
-_RECORD: Final = (Permission(Access.BOTH, prefix_range(b"_backups/")),)
-"""Where `kvorum backup` reads the present revision and tells of the newest backup."""
-_NOTHING: Final = Grants(MergedRanges(), MergedRanges())
+_BACKUP_PERMISSIONS: Final = (Permission(Access.BOTH, prefix_range(b"_backups/")),)
+"""The keys where `kvorum backup` reads the current revision and records its latest backup."""
+_NO_GRANTS: Final = Grants(MergedRanges(), MergedRanges())
 
-Tolerated = Callable[[str, str], None]
-"""Told of a user's name, and of what would be refused if users were not optional."""
-Refused = Callable[[Permissions, str, Action], None]
-"""Told of whose request is refused, why, and what it was."""
+OnTolerated = Callable[[str, str], None]
+"""Called with the user and the reason when a denial is waived as authentication is optional."""
+OnDenied = Callable[[Permissions, str, Action], None]
+"""Called with the caller, the reason and the action when a request is denied."""
 
 
 class UserPermissions(Permissions):
-    """One object for each credential, which looks at the table again whenever that changed."""
+    """The permissions of one set of credentials, reloaded whenever the users table changes."""
 
     __slots__ = (
-        *("_counters", "_grants", "_is_free", "_machine", "_merged", "_refused", "_roles"),
-        *("_stale_ms_max", "_tolerated"),
+        *(
+            "_counters",
+            "_grants",
+            "_is_unrestricted",
+            "_machine",
+            "_merged",
+            "_on_denied",
+            "_roles",
+        ),
+        *("_stale_ms_max", "_on_tolerated"),
         "identity",
     )
 
@@ -97,75 +84,79 @@ class UserPermissions(Permissions):
         merged: MergedRoles,
         *,
         stale_ms_max: int,
-        tolerated: Tolerated,
-        refused: Refused,
+        on_tolerated: OnTolerated,
+        on_denied: OnDenied,
     ) -> None:
-        """``merged`` is the node's. ``stale_ms_max`` 0: no bound. Raises ``Unauthenticated``."""
+        """Load the user's permissions. Raise ``Unauthenticated`` if the identity is not valid.
+
+        ``merged`` is the node's cache of merged roles. ``stale_ms_max`` limits how far this node
+        may lag and still serve local reads; 0 disables the limit.
+        """
         super().__init__(prefix_of(identity.user), via=identity.via)
         self.identity = identity
         self._machine = machine
         self._merged = merged
         self._stale_ms_max = stale_ms_max
-        self._tolerated = tolerated
-        self._refused = refused
+        self._on_tolerated = on_tolerated
+        self._on_denied = on_denied
         self._counters: Counters | None = None
-        self._grants = _NOTHING
+        self._grants = _NO_GRANTS
         self._roles: frozenset[str] = frozenset()
-        self._is_free = False
+        self._is_unrestricted = False
         self.refresh()
 
-    # --- what somebody may do ----------------------------------------------------------
+    # --- Keys, leases and roles -----------------------------------------------------------
 
     def check_key(self, key: bytes) -> None:
         if self._machine.users.counters is not self._counters:
             self.refresh()
-        if not self._is_free and not self._grants.read.has(key):
-            self._refuse(_READ, single_key(key))
+        if not self._is_unrestricted and not self._grants.read.has(key):
+            self._deny_keys(_READ, single_key(key))
 
     def check_keys(self, access: Access, keys: KeyRange) -> None:
         if self._machine.users.counters is not self._counters:
             self.refresh()
-        if not self._is_free and not self._grants.to(access).covers(keys):
-            self._refuse(access, keys)
+        if not self._is_unrestricted and not self._grants.to(access).covers(keys):
+            self._deny_keys(access, keys)
 
     def check_lease(self, access: Access, lease: Lease | None) -> None:
         self.refresh()
-        if self._is_free or lease is None or not lease.key_count:
+        if self._is_unrestricted or lease is None or not lease.key_count:
             return
         granted = self._grants.to(access)
-        if granted.covers(lease.span):  # else each key counts
+        if granted.covers(lease.span):  # otherwise check each key
             return
-        refused = next((key for key in lease if not granted.has(key)), None)
-        if refused is not None:
-            verb, found = _VERBS[access], single_key(refused)
+        denied = next((key for key in lease if not granted.has(key)), None)
+        if denied is not None:
+            verb, found = _VERBS[access], single_key(denied)
             message = f"user {self.user!r} may not {verb} all keys of this lease"
-            # The user did not name the key, and may not be told of it.
-            self._deny(message, Action(verb, keys=found), _described(found))
+            # The user did not name this key, so the error must not reveal it.
+            self._deny(message, Action(verb, keys=found), _describe(found))
 
     def check_role(self, role: str, action: Action) -> None:
         self.refresh()
-        if not self._is_free and role not in self._roles:
-            self._deny(f"user {self.user!r} lacks the role {role}, which this takes", action)
+        if not self._is_unrestricted and role not in self._roles:
+            self._deny(f"user {self.user!r} lacks the role {role}, which is required", action)
 
     def check_age(self, behind_ms: int | None) -> None:
         if not self._stale_ms_max or self._machine.users.mode is not _ON:
             return
         if behind_ms is None or behind_ms > self._stale_ms_max:
             why = (
-                "has not caught up with a leader since its start"
+                "has not caught up with a leader since it started"
                 if behind_ms is None
-                else "may lack what was changed longer than STALE_RIGHTS_S_MAX ago"
+                else "may be more than STALE_RIGHTS_S_MAX behind"
             )
             raise Rejected(
-                f"this node {why}, so it cannot know who may still read here; ask another one, or "
-                "run `kvorum` on this node's machine with its DATA_DIR set and nobody signed in"
+                f"this node {why}, so its permissions may be outdated; use another node, or run "
+                "`kvorum` on this node's machine with its DATA_DIR set and without credentials"
             )
 
     def check_command(self, command: Command) -> None:
-        if type(command) is Put and not command.lease:  # the frequent case costs little
+        if type(command) is Put and not command.lease:  # fast path
             if self._machine.users.counters is not self._counters:
                 self.refresh()
-            if self._is_free or self._grants.write.has(command.key):
+            if self._is_unrestricted or self._grants.write.has(command.key):
                 return
         self._check_any(command)
 
@@ -187,17 +178,18 @@ class UserPermissions(Permissions):
             case ChangeUsers(_, change):
                 self.check_change(change)
             case _:
-                raise Forbidden("only nodes themselves send that")
+                raise Forbidden("this command is internal to the cluster")
 
     def end_ms(self, now_ms: int) -> int:
-        """Of a service token, or of its former secret. Logins end when nobody uses them.
+        """Return when the caller's token, secret or certificate expires, or 0 for no fixed time.
 
-        A certificate of ``root`` sets no end: it serves to make tokens for others.
+        Login tokens expire only when idle. A root certificate imposes no limit, because it is used
+        to create tokens for other users.
         """
         certificate = self.identity.certificate
         if certificate is not None:
             left_s = certificate.left_s
-            return 0 if self._is_free or left_s == inf else now_ms + int(left_s * 1000)
+            return 0 if self._is_unrestricted or left_s == inf else now_ms + int(left_s * 1000)
         token = self._machine.users.tokens.by_id.get(self.identity.token)
         if token is None:
             return 0
@@ -207,25 +199,25 @@ class UserPermissions(Permissions):
     @property
     def is_bounded(self) -> bool:
         self.refresh()
-        return not self._is_free
+        return not self._is_unrestricted
 
     def for_request(self, needs: Sequence[Need]) -> Permissions:
         return CheckedPermissions(self, needs, self._machine) if self.is_bounded else self
 
-    # --- users: nobody is tolerated here -----------------------------------------------
+    # --- Administration, enforced in optional mode too ------------------------------------
 
     def check_change(self, change: Change) -> None:
-        """Everybody may see to their own password and tokens.
+        """Require the root role, unless users manage their own password or tokens.
 
-        Only who came by the password changes it: whoever finds a token or a certificate would have
-        the user for good.
+        Users must authenticate by password to change their password. Otherwise a stolen token or
+        certificate would give permanent access.
         """
         self.refresh()
         match change:
             case SetPassword(user):
                 is_own = user == self.user
-                if is_own and not self.identity.generation and not self._is_free:
-                    self._deny_it(_NO_PASSWORD, Action(change=change))
+                if is_own and not self.identity.generation and not self._is_unrestricted:
+                    self._deny_always(_PASSWORD_REQUIRED, Action(change=change))
             case AddToken(user=user):
                 is_own = user == self.user
             case RotateToken(token) | RevokeTokens((token,)):
@@ -233,75 +225,80 @@ class UserPermissions(Permissions):
                 is_own = row is None or row.user == self.identity.user
             case _:
                 is_own = False
-        if not is_own and not self._is_free:
-            self._need_root(Action(change=change))
+        if not is_own and not self._is_unrestricted:
+            self._require_root(Action(change=change))
 
     def check_view(self, user: str | None, role: str | None) -> None:
-        """Everybody may be told of themselves and of their roles."""
+        """Require the root role, unless users view themselves or one of their roles."""
         self.refresh()
-        if not self._is_free and user != self.user and role not in self._roles:
-            self._need_root(Action("view", user or role or ""))
+        if not self._is_unrestricted and user != self.user and role not in self._roles:
+            self._require_root(Action("view", user or role or ""))
 
-    def _need_root(self, action: Action) -> None:
-        self._deny_it(f"user {self.user!r} lacks the role root, which this takes", action)
+    def _require_root(self, action: Action) -> None:
+        self._deny_always(f"user {self.user!r} lacks the role root, which is required", action)
 
-    # --- the table ---------------------------------------------------------------------
+    # --- Reloading ------------------------------------------------------------------------
 
     def refresh(self) -> None:
-        """Raises ``Unauthenticated`` if whatever the user signed in with has ended."""
+        """Reload the permissions if needed. Raise ``Unauthenticated`` if they were revoked."""
         table, former = self._machine.users, self._counters
         if table.counters is former:
             return
-        user = self._find(table)
+        user = self._find_user(table)
         if former is None or not table.counters.allows_as(former):
-            self._take(user, table)
+            self._load_roles(user, table)
         self._counters = table.counters
 
-    def _take(self, user: User, table: UsersTable) -> None:
-        """What the user's roles allow."""
+    def _load_roles(self, user: User, table: UsersTable) -> None:
         roles = frozenset(user.roles)
         permissions = [table.roles[name].permissions for name in user.roles if name in table.roles]
         if BACKUP in roles:
-            permissions.append(_RECORD)
+            permissions.append(_BACKUP_PERMISSIONS)
         self.user = user.name
         self._roles = roles
-        self._is_free = ROOT in roles or table.mode is Mode.OFF
-        self._grants = _NOTHING if self._is_free else self._merged.grants(tuple(permissions))
+        self._is_unrestricted = ROOT in roles or table.mode is Mode.OFF
+        self._grants = (
+            _NO_GRANTS if self._is_unrestricted else self._merged.grants(tuple(permissions))
+        )
 
-    def _find(self, table: UsersTable) -> User:
+    def _find_user(self, table: UsersTable) -> User:
+        """Return the user. Raise ``Unauthenticated`` if the credentials are no longer valid."""
         identity = self.identity
         user = table.user_of(identity.user)
         if user is None:
-            raise Unauthenticated("this user is not there any more")
+            raise Unauthenticated("the user has been deleted")
         if identity.generation not in (0, user.generation):
-            raise Unauthenticated("this password is not valid any more")
-        if identity.token and not _has_secret(table.tokens.by_id.get(identity.token), identity):
-            raise Unauthenticated("this token is not valid any more: it ended, or was revoked")
+            raise Unauthenticated("the password has been changed")
+        if identity.token:
+            token = table.tokens.by_id.get(identity.token)
+            if token is None or not any(one.digest == identity.digest for one in token.secrets):
+                raise Unauthenticated("the token expired or was revoked; log in again")
         return user
 
-    # --- parts -------------------------------------------------------------------------
+    # --- Denials --------------------------------------------------------------------------
 
-    def _refuse(self, access: Access, keys: KeyRange) -> None:
+    def _deny_keys(self, access: Access, keys: KeyRange) -> None:
         verb = _VERBS[access]
-        message = f"user {self.user!r} may not {verb} {_described(keys)}"
+        message = f"user {self.user!r} may not {verb} {_describe(keys)}"
         self._deny(message, Action(verb, keys=keys))
 
-    def _deny_it(self, message: str, action: Action, detail: str = "") -> NoReturn:
-        """``action`` and ``detail`` are for those who may see everything."""
-        self._refused(self, f"{message}: {detail}" if detail else message, action)
+    def _deny_always(self, message: str, action: Action, detail: str = "") -> NoReturn:
+        """Raise ``PermissionDenied``. ``action`` and ``detail`` go only to the audit log."""
+        self._on_denied(self, f"{message}: {detail}" if detail else message, action)
         raise PermissionDenied(message)
 
     def _deny(self, message: str, action: Action, detail: str = "") -> None:
+        """Raise ``PermissionDenied``, or only record the denial if authentication is optional."""
         if self._machine.users.counters.mode is _ON:
-            self._deny_it(message, action, detail)
-        self._tolerated(self.user, message)
+            self._deny_always(message, action, detail)
+        self._on_tolerated(self.user, message)
 
 
 class CheckedPermissions(Permissions):
-    """For one request whose front end said beforehand what all of it needs.
+    """The permissions of one request whose front end declared all its needs in advance.
 
-    While nothing is taken away, nothing more is asked: to answer, a front end may have to look at
-    keys that the user will not see.
+    Only the declared needs are checked, and again after each change of the users table. Other key
+    accesses are allowed: to build the response, a front end may read keys that the user never sees.
     """
 
     __slots__ = ("_counters", "_machine", "_needs", "_permissions")
@@ -309,7 +306,7 @@ class CheckedPermissions(Permissions):
     def __init__(
         self, permissions: UserPermissions, needs: Sequence[Need], machine: StateMachine
     ) -> None:
-        """Raises ``PermissionDenied`` and ``Unauthenticated``."""
+        """Check ``needs``, raising ``PermissionDenied`` or ``Unauthenticated``."""
         super().__init__(permissions.prefix, permissions.user, permissions.via)
         self._permissions = permissions
         self._needs = tuple(needs)
@@ -326,7 +323,7 @@ class CheckedPermissions(Permissions):
             self._counters = counters
 
     def check_command(self, command: Command) -> None:
-        """Keys were asked for; what a lease holds together was not."""
+        """Check a command. Its keys were declared, but the other keys of its leases were not."""
         self._check()
         if isinstance(command, Put | CompareAndSet | Delete | Txn):
             for lease in new_leases_of(command, self._machine):
@@ -356,45 +353,23 @@ class CheckedPermissions(Permissions):
         self._permissions.check_age(behind_ms)
 
 
-def prefix_of(user: int) -> str:
-    """With a space, which no request id of a client has. 0 is the owner of the data."""
-    return f"@{user} "
-
-
-def _has_secret(token: Token | None, identity: Identity) -> bool:
-    return token is not None and any(one.digest == identity.digest for one in token.secrets)
-
-
-def _described(keys: KeyRange) -> str:
-    start = keys.start.decode("utf-8", "backslashreplace")
-    if keys == single_key(keys.start):
-        return f"the key {start!r}"
-    if keys.end is None:
-        return f"all keys from {start!r} on" if keys.start else "all keys"
-    if keys == prefix_range(keys.start):
-        return f"all keys that begin with {start!r}"
-    return f"all keys from {start!r} to {keys.end.decode('utf-8', 'backslashreplace')!r}"
-
-
-# --- strangers:
-# Rights of whoever does not say who they are: all, until users count.
-
-SIGN_IN: Final = (
-    "this cluster serves its users only: send a token or a user's name and password in the header "
-    "Authorization"
+CREDENTIALS_REQUIRED: Final = (
+    "authentication is required: send a token, or a user name and password, in the Authorization "
+    "header"
 )
 
 
 class AnonymousPermissions(Permissions):
-    """Also of those who were let in before this node knew that users count.
+    """The permissions of a client without credentials: all keys, until authentication is required.
 
-    They may have brought credentials at which nobody looked: they are asked to come again.
+    A request that was admitted before this node saw the mode change may have carried credentials
+    that were ignored. It gets a retryable ``UsersCountNow`` instead of ``Unauthenticated``.
     """
 
     __slots__ = ("_machine", "_mode")
 
     def __init__(self, machine: StateMachine, mode: Mode = Mode.OFF) -> None:
-        """``mode`` is the one in which they are let in."""
+        """Create the permissions for requests that are admitted in authentication mode ``mode``."""
         super().__init__()
         self._machine = machine
         self._mode = mode
@@ -407,7 +382,7 @@ class AnonymousPermissions(Permissions):
 
     def check_key(self, _key: bytes) -> None:
         if self._machine.users.counters.mode is _ON:
-            self._refuse()
+            self._reject()
 
     def check_keys(self, _access: Access, _keys: KeyRange) -> None:
         self.check_key(b"")
@@ -415,21 +390,60 @@ class AnonymousPermissions(Permissions):
     def check_lease(self, _access: Access, _lease: Lease | None) -> None:
         self.check_key(b"")
 
-    def check_role(self, _role: str, _asked: Action) -> None:
+    def check_role(self, _role: str, _action: Action) -> None:
         self.check_key(b"")
 
     def check_change(self, _change: Change) -> None:
-        """Also while users are optional: or anybody could make themselves ``root`` until then."""
+        """Reject changes in optional mode too, or any client could grant itself the root role."""
         if self._machine.users.mode:
-            self._refuse()
+            self._reject()
 
     def check_view(self, _user: str | None, _role: str | None) -> None:
         if self._machine.users.mode:
-            self._refuse()
+            self._reject()
 
-    def _refuse(self) -> NoReturn:
+    def _reject(self) -> NoReturn:
         if self._machine.users.mode is self._mode:
-            raise Unauthenticated(SIGN_IN)
-        raise UsersCountNow(
-            "this node has just learned that the cluster has users; send the request again"
-        )
+            raise Unauthenticated(CREDENTIALS_REQUIRED)
+        raise UsersCountNow("the authentication mode has just changed; retry the request")
+
+
+def new_leases_of(
+    command: Put | CompareAndSet | Delete | Txn, machine: StateMachine
+) -> Iterable[str]:
+    """Return the leases that the command attaches to keys that do not already have them.
+
+    Attaching a key requires write access to the lease's other keys, since it can keep them alive.
+    """
+    ops: tuple[object, ...] = (command,)
+    if isinstance(command, Txn):
+        ops = (*command.then, *command.orelse)
+    return {
+        op.lease
+        for op in ops
+        if isinstance(op, Put | PutOp) and op.lease and op.lease != _lease_of(machine.get(op.key))
+    }
+
+
+def _lease_of(record: Record | None) -> str:
+    return "" if record is None else record.lease
+
+
+def prefix_of(user: int) -> str:
+    """Return the request ID prefix of a user number, where 0 is the admin socket.
+
+    It contains a space, which a client's request ID cannot.
+    """
+    return f"@{user} "
+
+
+def _describe(keys: KeyRange) -> str:
+    """Describe a key range for an error message."""
+    start = keys.start.decode("utf-8", "backslashreplace")
+    if keys == single_key(keys.start):
+        return f"the key {start!r}"
+    if keys.end is None:
+        return f"all keys from {start!r} on" if keys.start else "all keys"
+    if keys == prefix_range(keys.start):
+        return f"all keys that begin with {start!r}"
+    return f"all keys from {start!r} to {keys.end.decode('utf-8', 'backslashreplace')!r}"

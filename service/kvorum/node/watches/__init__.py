@@ -1,1 +1,1 @@
-"""Changes of keys, from applied entries to each reader."""
+"""Watches: delivery of key changes to clients. :mod:`.hub` explains the design."""

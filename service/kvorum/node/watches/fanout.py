@@ -1,7 +1,11 @@
-"""From applied entries into the feeds.
+"""Distribution of applied events to the feeds of synced watches.
 
-Taking references to new events and handing them out are apart: the first is done after each
-entry, because the next one may compact the history; the second has time.
+``Fanout.collect`` takes references to new events after each entry, because the next entry may
+compact them. ``Fanout.deliver`` later looks up their feeds in the ``FeedIndex`` and appends to
+them, a bounded amount per call. It also ends the watches of readers that are too slow.
+
+*Work* is estimated CPU time in units of 0.1 µs. The ``*_WORK`` constants are the costs of single
+operations.
 """
 
 from asyncio import get_running_loop
@@ -22,33 +26,30 @@ from kvorum.node.watches.feed import (
 )
 from kvorum.node.watches.watch import EndReason, Watch
 
-# --- index:
-# Which feeds an event concerns, without asking each of them.
-
-# --- lookup_limits:
-# Which kind of look-up serves a set of keys, and limits for the expensive kinds.
-#
-# A key costs an event nothing but one look-up for all of them; prefixes one for each length that
-# there is; any other range may have to be compared with the event's key. So lengths and ranges
-# are counted, by watches, from the first to the last one of them.
+# --- Finding the feeds of a key ---------------------------------------------------------------
 
 LENGTHS_MAX = 128
-"""Of prefixes that are looked up by length; those of other lengths are ranges like any other."""
+"""The number of distinct prefix lengths in the index. Other prefixes are treated as ranges."""
 RANGES_MAX = 1000
-"""Selectors of ranges that are watched at once, by however many watches."""
+"""The number of distinct ranges that can be watched at once, by any number of watches."""
 
 Kind = Literal["key", "prefix", "range"]
 
 
 class LookupLimits:
-    """Kept up by those who open and close watches."""
+    """Classifies selectors, and limits the kinds that are expensive to match.
+
+    All single keys together cost one lookup per event. Prefixes cost one lookup per distinct
+    length, and any other range may need its own comparison. Lengths and ranges are therefore
+    limited, and are reference-counted by watch.
+    """
 
     def __init__(self) -> None:
         self._lengths: dict[int, int] = {}
         self._ranges: dict[Selector, int] = {}
 
-    def take(self, selector: Selector) -> None:
-        """One watch more. Raises ``Overloaded`` if that were a range too many."""
+    def acquire(self, selector: Selector) -> None:
+        """Count a new watch. Raise ``Overloaded`` if it would exceed ``RANGES_MAX``."""
         kind = self.kind(selector)
         if kind == "prefix":
             length = len(selector.keys.start)
@@ -57,21 +58,21 @@ class LookupLimits:
             watches = self._ranges.get(selector, 0)
             if not watches and len(self._ranges) >= RANGES_MAX:
                 raise Overloaded(
-                    f"this node watches {RANGES_MAX} different ranges already; watch a key or a "
-                    "prefix, of which there may be many, or a range at another node"
+                    f"this node has reached its limit of {RANGES_MAX} different watched ranges; "
+                    "watch a key or a prefix instead, or use another node"
                 )
             self._ranges[selector] = watches + 1
 
-    def give_back(self, selector: Selector) -> None:
-        """One watch less; its feed is gone already if it was the last one."""
+    def release(self, selector: Selector) -> None:
+        """Count a watch as closed. If it was the last one, its feed must already be dropped."""
         kind = self.kind(selector)
         if kind == "prefix":
-            _less(self._lengths, len(selector.keys.start))
+            _decrement(self._lengths, len(selector.keys.start))
         elif kind == "range":
-            _less(self._ranges, selector)
+            _decrement(self._ranges, selector)
 
     def kind(self, selector: Selector) -> Kind:
-        """The same as long as any watch of ``selector`` has its place."""
+        """Return how the selector is indexed. This does not change while it has watches."""
         keys = selector.keys
         if keys == single_key(keys.start):
             return "key"
@@ -84,67 +85,65 @@ class LookupLimits:
 K = TypeVar("K")
 
 
-def _less(counts: dict[K, int], of: K) -> None:
-    counts[of] -= 1
-    if not counts[of]:
-        del counts[of]
+def _decrement(counts: dict[K, int], key: K) -> None:
+    counts[key] -= 1
+    if not counts[key]:
+        del counts[key]
 
 
-# --- feed_index
-
-FOUND_WORK = 10
+LOOKUP_WORK = 10
 SORT_WORK = 4
-LOOK_WORK = 3
-"""In tenths of a microsecond: a stretch that is known; else for each range."""
+SCAN_WORK = 3
+"""A cached lookup costs ``LOOKUP_WORK`` once. Sorting and scanning cost this much per range."""
 
-KNOWN_MAX = 100_000
-"""References to feeds that are remembered."""
+CACHED_FEEDS_MAX = 100_000
+"""The number of feed references that ``RangeFeeds`` caches."""
 
 
 class RangeFeeds:
-    """Feeds of ranges that are neither a key nor a prefix, by the stretches between their bounds.
+    """The feeds of ranges that are neither a single key nor a prefix.
 
-    No range begins or ends inside a stretch, so all its keys concern the same feeds. These are
-    found once, by asking each range, and remembered until a feed comes or goes. There are few
-    enough for that (see :mod:`kvorum.node.watches.fanout`).
+    The bounds of all ranges split the key space into intervals, and all keys in an interval match
+    the same feeds. These are found by scanning the ranges, of which there are at most
+    ``RANGES_MAX``, and are cached until a feed is added or dropped.
     """
 
     def __init__(self) -> None:
         self.work = 0
-        """All that was done so far, in tenths of a microsecond."""
+        """The total work done so far."""
         self._feeds: dict[Feed[Watch], None] = {}
         self._bounds: list[bytes] | None = None
-        self._known: dict[int, list[Feed[Watch]]] = {}  # by the number of bounds at or below
-        self._known_size = 0
+        self._cache: dict[int, list[Feed[Watch]]] = {}  # by interval number
+        self._cache_size = 0
 
     def add(self, feed: Feed[Watch]) -> None:
         self._feeds[feed] = None
-        self._forget()
+        self._clear_cache()
         self._bounds = None
 
     def drop(self, feed: Feed[Watch]) -> None:
         del self._feeds[feed]
-        self._forget()
+        self._clear_cache()
         self._bounds = None
 
     def matching(self, key: bytes) -> list[Feed[Watch]]:
-        """Those whose ranges have ``key``; not to be changed."""
+        """Return the feeds whose range contains ``key``. The caller must not modify the list."""
         if not self._feeds:
             return []
         if self._bounds is None:
             self._bounds = self._sort()
-        self.work += FOUND_WORK
-        stretch = bisect_right(self._bounds, key)
-        found = self._known.get(stretch)
-        return self._look(stretch, key) if found is None else found
+        self.work += LOOKUP_WORK
+        interval = bisect_right(self._bounds, key)
+        found = self._cache.get(interval)
+        return self._scan(interval, key) if found is None else found
 
-    def _look(self, stretch: int, key: bytes) -> list[Feed[Watch]]:
-        self.work += LOOK_WORK * len(self._feeds)
+    def _scan(self, interval: int, key: bytes) -> list[Feed[Watch]]:
+        self.work += SCAN_WORK * len(self._feeds)
         found = [feed for feed in self._feeds if key in feed.selector.keys]
-        if self._known_size >= KNOWN_MAX:
-            self._forget()
-        self._known[stretch] = found
-        self._known_size += len(found) + 1
+        if self._cache_size >= CACHED_FEEDS_MAX:
+            self._clear_cache()
+        self._cache[interval] = found
+        self._cache_size += len(found) + 1
         return found
 
     def _sort(self) -> list[bytes]:
@@ -153,22 +152,22 @@ class RangeFeeds:
         ends = {keys.end for keys in ranges if keys.end is not None}
         return sorted(ends.union(keys.start for keys in ranges))
 
-    def _forget(self) -> None:
-        self._known.clear()
-        self._known_size = 0
+    def _clear_cache(self) -> None:
+        self._cache.clear()
+        self._cache_size = 0
 
 
 EVENT_WORK = 20
 LENGTH_WORK = 6
-"""In tenths of a microsecond: an event, and for each length of prefixes; more or less."""
+"""The cost of matching an event, and the extra cost per distinct prefix length."""
 
 
 class FeedIndex:
-    """Feeds of single keys by key, of prefixes by length and prefix; of ranges by stretch."""
+    """All feeds, indexed by key, by prefix or by range."""
 
     def __init__(self) -> None:
-        self.places = LookupLimits()
-        """A selector takes one before it gets a feed, and has it until its feed is dropped."""
+        self.limits = LookupLimits()
+        """A selector must be acquired here before it gets a feed, and until that is dropped."""
         self._feeds: dict[Selector, Feed[Watch]] = {}
         self._keys: dict[bytes, list[Feed[Watch]]] = {}
         self._prefixes: dict[int, dict[bytes, list[Feed[Watch]]]] = {}
@@ -183,11 +182,11 @@ class FeedIndex:
 
     @property
     def work(self) -> int:
-        """All that :meth:`matching` did so far, in tenths of a microsecond."""
+        """The total work that :meth:`matching` has done so far."""
         return self._work + self._ranges.work
 
     def feed(self, selector: Selector) -> Feed[Watch]:
-        """The feed of ``selector``; a new one if there is none yet."""
+        """Return the selector's feed, creating it if needed."""
         feed = self._feeds.get(selector)
         if feed is None:
             feed = self._feeds[selector] = Feed(selector)
@@ -195,10 +194,10 @@ class FeedIndex:
         return feed
 
     def drop(self, feed: Feed[Watch]) -> None:
-        """Nobody watches it any more."""
+        """Remove a feed that has no watches left."""
         del self._feeds[feed.selector]
         start = feed.selector.keys.start
-        match self.places.kind(feed.selector):
+        match self.limits.kind(feed.selector):
             case "key":
                 _remove(self._keys, start, feed)
             case "prefix":
@@ -211,7 +210,7 @@ class FeedIndex:
 
     def _add(self, feed: Feed[Watch]) -> None:
         start = feed.selector.keys.start
-        match self.places.kind(feed.selector):
+        match self.limits.kind(feed.selector):
             case "key":
                 self._keys.setdefault(start, []).append(feed)
             case "prefix":
@@ -220,7 +219,7 @@ class FeedIndex:
                 self._ranges.add(feed)
 
     def matching(self, key: bytes) -> list[Feed[Watch]]:
-        """The feeds of all sets that have ``key``."""
+        """Return all feeds whose range contains ``key``."""
         self._work += EVENT_WORK + LENGTH_WORK * len(self._prefixes)
         found = list(self._keys.get(key, ()))
         for length, prefixes in self._prefixes.items():
@@ -235,82 +234,77 @@ def _remove(feeds: dict[K, list[Feed[Watch]]], at: K, feed: Feed[Watch]) -> None
         del feeds[at]
 
 
-# --- fanout
+# --- Finding slow readers ---------------------------------------------------------------------
 
-# --- slow_readers:
-# Who has to be cut off, so that what waits for slow readers stays bounded.
+CHECKS_PER_EVENT = 16
+"""The average number of watches checked for lag per event.
 
-LOOKS_PER_EVENT = 16
-"""At watches of a feed. A feed of more is looked at less often, so that its watches may have
-a few events more than the limit: one in 16 of their number."""
-PROMPT_S = 1.0
-"""So long after a reader was woken it may be about to take what is there, or busy with it."""
+A feed with more watches is checked less often, so its watches can exceed the event limit by one
+sixteenth of their number.
+"""
+GRACE_S = 1.0
+"""For this long after it was woken, a reader is assumed to be processing its changes."""
 
 
-def lagging(feed: Feed[Watch], events_max: int) -> list[Watch]:
-    """Those for whom more than ``events_max`` wait; also sets when to look again.
+def _lagging(feed: Feed[Watch], events_max: int) -> list[Watch]:
+    """Return the watches with more than ``events_max`` unread events, and set the next check.
 
-    The first waiting change does not count: however many keys it changed, it is told as a whole,
-    and whoever waits for it is not late.
+    The first unread change does not count: it is delivered whole, however many keys it changed.
     """
     total = feed.tail.events_before
-    late, slowest = list[Watch](), total
+    lagging, slowest = list[Watch](), total
     for watch in feed.watches:
         before = (watch.waiting.next or watch.waiting).events_before
         if total - before > events_max:
-            late.append(watch)
+            lagging.append(watch)
         elif before < slowest:
             slowest = before
-    feed.check_above = max(slowest + events_max, total + len(feed.watches) // LOOKS_PER_EVENT)
-    return late
+    feed.check_above = max(slowest + events_max, total + len(feed.watches) // CHECKS_PER_EVENT)
+    return lagging
 
 
-def waiting_bytes(feeds: Iterable[Feed[Watch]]) -> int:
-    """In all feeds, for the slowest reader of each; sets what each counts as taken."""
+def _recount_buffered(feeds: Iterable[Feed[Watch]]) -> int:
+    """Return the bytes that the slowest readers have not read, and update ``counted_bytes``."""
     total = 0
     for feed in feeds:
-        most = max((_late_bytes(feed, watch) for watch in feed.watches), default=0)
+        most = max((_unread_bytes(feed, watch) for watch in feed.watches), default=0)
         feed.counted_bytes = feed.tail.bytes_before - most
         total += most
     return total
 
 
-def heaviest(feeds: Iterable[Feed[Watch]]) -> list[Watch]:
-    """Those for whom most bytes wait: more than half of what waits for the worst of all."""
-    waiting = [(_late_bytes(feed, watch), watch) for feed in feeds for watch in feed.watches]
+def _heaviest(feeds: Iterable[Feed[Watch]]) -> list[Watch]:
+    """Return the watches with more than half as many unread bytes as the worst one."""
+    waiting = [(_unread_bytes(feed, watch), watch) for feed in feeds for watch in feed.watches]
     worst = max((size for size, _ in waiting), default=0)
     return [watch for size, watch in waiting if size > worst // 2]
 
 
-def _late_bytes(feed: Feed[Watch], watch: Watch) -> int:
-    """What waits, but for a prompt reader's last change: however large, it could not take it."""
+def _unread_bytes(feed: Feed[Watch], watch: Watch) -> int:
+    """Return a watch's unread bytes, excluding a last change that it had no time to read."""
     size = feed.tail.bytes_before - watch.waiting.bytes_before
-    return size - feed.last_bytes if size and _is_prompt(watch) else size
+    if size and (watch.is_waiting or get_running_loop().time() < watch.woken_s + GRACE_S):
+        return size - feed.last_bytes
+    return size
 
 
-def _is_prompt(watch: Watch) -> bool:
-    """Whether its reader waits for its turn, or had one just now."""
-    return watch.is_waiting or get_running_loop().time() < watch.woken_s + PROMPT_S
-
-
-# --- fanout
+# --- Distributing events ----------------------------------------------------------------------
 
 COLLECT_EVENTS = 1024
 
 WORK_MAX = 10_000
+"""The work of one call of ``deliver``: about a millisecond."""
 FEED_WORK = 20
 GATHER_WORK = 5
 PARKED_PER_WORK = 4
-"""In tenths of a microsecond: one call of ``deliver`` takes about a millisecond."""
-ROOM_WORK_MAX = 300_000
-"""That one call of ``collect`` delivers if there is no room for what is new: ten thousand events,
-unless many feeds want them."""
+COLLECT_WORK_MAX = 300_000
+"""The work that ``collect`` may spend on delivery to make room: about ten thousand events."""
 
 End = Callable[[Watch, EndReason, int], None]
 
 
 class Part:
-    """What one feed gets of a revision."""
+    """The events of one revision that match one feed."""
 
     __slots__ = ("events", "size_bytes")
 
@@ -320,10 +314,10 @@ class Part:
 
 
 class GatheredRevision:
-    """A revision of several events on its way: gathered first, then told to one feed at a time.
+    """A revision with several events, which is split by feed before it is delivered.
 
-    A feed that comes meanwhile may get a piece of it, but only watches that begin later have
-    joined that one: they skip it.
+    A feed that is created meanwhile can get an incomplete part. That is harmless: its watches start
+    after this revision and skip it.
     """
 
     __slots__ = ("_all", "count", "parts", "revision", "undelivered")
@@ -342,8 +336,8 @@ class GatheredRevision:
         part.events.append(event)
         part.size_bytes += size_bytes
 
-    def taken(self, part: Part) -> tuple[Event, ...]:
-        """The events of a part; of those that have all of them the same tuple."""
+    def take(self, part: Part) -> tuple[Event, ...]:
+        """Remove and return a part's events. Parts with the whole revision share one tuple."""
         events, part.events = part.events, []
         if len(events) < self.count:
             return tuple(events)
@@ -352,18 +346,19 @@ class GatheredRevision:
 
 
 class Fanout:
-    """The feeds, and those events that are on their way to them."""
+    """The feeds, and the queue of collected events that have not reached them yet."""
 
     def __init__(self, machine: History, *, events_max: int, bytes_max: int, end: End) -> None:
-        """``events_max`` for one watch, ``bytes_max`` for all; ``end`` is called to cut one off.
+        """Limit each watch to ``events_max`` unread events, and all together to ``bytes_max``.
 
-        ``bytes_max`` also bounds what is on its way to the feeds: it may be over by one slice.
+        ``end`` is called to end a watch. ``bytes_max`` also limits the queue of collected events,
+        which can exceed it by one read of the history.
         """
         self.index = FeedIndex()
         self.waking: deque[Watch] = deque()
-        """Whose readers wait, and now have something."""
+        """The watches that have new changes and whose readers must be woken."""
         self.seen = 0
-        """Everything up to this revision was collected."""
+        """The revision up to which events have been collected."""
         self._machine = machine
         self._events_max = events_max
         self._bytes_max = bytes_max
@@ -371,41 +366,42 @@ class Fanout:
         self._pending: deque[tuple[Event, int]] = deque()  # with their sizes in bytes
         self._pending_bytes = 0
         self._gathered: GatheredRevision | None = None
-        self._waiting_bytes = 0  # for readers; what they took since the last look included
+        self._waiting_bytes = 0  # an upper bound: reads are subtracted only by a recount
 
     @property
-    def level(self) -> int:
-        """Everything up to this revision is in the feeds."""
+    def delivered_revision(self) -> int:
+        """The revision up to which all changes have been added to the feeds."""
         if self._gathered is not None:
             return self._gathered.revision - 1
         return self._pending[0][0].revision - 1 if self._pending else self.seen
 
     @property
     def is_busy(self) -> bool:
+        """Whether collected events are waiting for delivery."""
         return bool(self._pending) or self._gathered is not None
 
     def join(self, watch: Watch) -> None:
-        """``watch`` had everything that there is: from now on a feed tells it."""
+        """Attach a watch that has caught up with the store to its feed."""
         if not self.index:
             self._clear()
             self.seen = self._machine.revision
         watch.join(self.index.feed(watch.selector))
 
-    def left(self, feed: Feed[Watch]) -> None:
-        """A watch has left its feed."""
+    def on_watch_left(self, feed: Feed[Watch]) -> None:
+        """Drop the feed if its last watch has left."""
         if not feed.watches:
             self._waiting_bytes -= feed.tail.bytes_before - feed.counted_bytes
             self.index.drop(feed)
 
     def collect(self) -> None:
-        """Take references to all events that are new: the next entry may make the history forget.
+        """Take references to all new events, before another entry can compact them.
 
-        If there is no room, even after some were delivered, they are left to the history.
+        If the queue is still full after delivering some events, the rest is left in the history.
         """
         machine, work = self._machine, 0
         if self.seen < machine.compacted_revision:
-            self._lose(machine.compacted_revision)
-        while self.seen < machine.revision and work < ROOM_WORK_MAX:
+            self._skip_compacted(machine.compacted_revision)
+        while self.seen < machine.revision and work < COLLECT_WORK_MAX:
             if self._pending_bytes >= self._bytes_max:
                 work += self._step()
                 continue
@@ -416,15 +412,15 @@ class Fanout:
             self.seen = events[-1].revision if events else machine.revision
 
     def deliver(self) -> None:
-        """Some of what was collected goes to the feeds."""
+        """Deliver collected events to their feeds, for about a millisecond."""
         work = 0
         while work < WORK_MAX and self.is_busy:
             work += self._step()
         if not self._pending and self.index and self._machine.revision != self.seen:
             self.collect()
 
-    def _lose(self, compacted_revision: int) -> None:
-        """What happened up to here was forgotten before it was seen."""
+    def _skip_compacted(self, compacted_revision: int) -> None:
+        """End the watches that need events which were compacted before they were collected."""
         for feed in tuple(self.index):
             for watch in tuple(feed.watches):
                 if watch.position < compacted_revision:
@@ -437,13 +433,13 @@ class Fanout:
         self._pending_bytes = 0
         self._gathered = None
 
-    # --- delivering ------------------------------------------------------------------------
+    # --- Delivery -------------------------------------------------------------------------
 
     def _step(self) -> int:
-        """A little of the next revision; about how much work it was."""
+        """Process one event, or one feed's part of a revision, and return the work done."""
         pending, gathered = self._pending, self._gathered
         if gathered is not None and (not pending or pending[0][0].revision != gathered.revision):
-            return self._tell(gathered)
+            return self._deliver_part(gathered)
         event, size_bytes = pending.popleft()
         self._pending_bytes -= CHANGE_OVERHEAD_BYTES + size_bytes
         if gathered is None:
@@ -453,7 +449,7 @@ class Fanout:
         return self._gather(gathered, event, size_bytes)
 
     def _deliver(self, event: Event, size_bytes: int) -> int:
-        """A revision of one event."""
+        """Deliver a revision that has a single event."""
         before = self.index.work
         feeds = [feed for feed in self.index.matching(event.key) if feed.selector.wants(event)]
         work = self.index.work - before
@@ -462,7 +458,7 @@ class Fanout:
         return work
 
     def _gather(self, gathered: GatheredRevision, event: Event, size_bytes: int) -> int:
-        """One event of several of a revision."""
+        """Add one event of a larger revision to the parts of the feeds that match."""
         before = self.index.work
         feeds = self.index.matching(event.key)
         gathered.count += 1
@@ -471,19 +467,19 @@ class Fanout:
                 gathered.add(feed, event, size_bytes)
         return self.index.work - before + GATHER_WORK * len(feeds)
 
-    def _tell(self, gathered: GatheredRevision) -> int:
-        """All of a revision for one feed."""
+    def _deliver_part(self, gathered: GatheredRevision) -> int:
+        """Deliver the next part of a gathered revision to its feed."""
         if gathered.undelivered is None:
             gathered.undelivered = iter(gathered.parts.items())
         feed, part = next(gathered.undelivered, (None, None))
         if feed is None or part is None:
             self._gathered = None
-        elif feed.watches:  # else it was dropped meanwhile
-            return self._append([feed], gathered.taken(part), part.size_bytes)
+        elif feed.watches:  # otherwise the feed has been dropped
+            return self._append([feed], gathered.take(part), part.size_bytes)
         return 1
 
     def _append(self, feeds: Sequence[Feed[Watch]], events: tuple[Event, ...], size: int) -> int:
-        """``size``: of the change, in bytes."""
+        """Append a change of ``size`` bytes to the feeds, and enforce the buffer limits."""
         change = Change(events[0].revision, events)
         work = FEED_WORK * len(feeds) + len(events) // 10
         for feed in feeds:
@@ -495,21 +491,21 @@ class Fanout:
                 feed.parked.clear()
             if feed.tail.events_before > feed.check_above:
                 work += len(feed.watches)
-                self._cut(lagging(feed, self._events_max))
+                self._end_lagging(_lagging(feed, self._events_max))
         if self._waiting_bytes > self._bytes_max:
-            self._make_room()
+            self._enforce_bytes_max()
             work += WORK_MAX
         return work
 
-    # --- memory ----------------------------------------------------------------------------
+    # --- Buffer limits --------------------------------------------------------------------
 
-    def _cut(self, watches: list[Watch]) -> None:
+    def _end_lagging(self, watches: list[Watch]) -> None:
         for watch in watches:
             self._end(watch, "lagging", watch.progress + 1)
 
-    def _make_room(self) -> None:
-        """Look who has taken what; if that is not enough, cut off those for whom most waits."""
-        self._waiting_bytes = waiting_bytes(self.index)
+    def _enforce_bytes_max(self) -> None:
+        """Recount the buffered bytes, and end the slowest watches until the total fits."""
+        self._waiting_bytes = _recount_buffered(self.index)
         while self._waiting_bytes > self._bytes_max:
-            self._cut(heaviest(self.index))
-            self._waiting_bytes = waiting_bytes(self.index)
+            self._end_lagging(_heaviest(self.index))
+            self._waiting_bytes = _recount_buffered(self.index)

@@ -1,8 +1,9 @@
-"""Feeds: the changes of one set of keys, shared by everybody who watches exactly that set.
+"""The data that watches share, so that its cost does not grow with their number.
 
-A feed is a chain of links. Each watch holds the first link that its reader has not taken; the
-last link is empty and waits for the next change. So a change is stored once for all watches,
-costs nothing per watch, and its memory is free as soon as the slowest one has taken it.
+- ``Feed``: the live changes of one key range, for synced watches.
+- ``HistoryReader``: indexed slices of the history, for unsynced watches.
+- ``FrameCache``: changes in the wire format of a front end.
+- ``ProgressNotifier``: one timer that keeps the idle streams of a front end resumable.
 """
 
 import asyncio
@@ -18,11 +19,11 @@ from msgspec import Struct
 
 from kvorum.mvcc.types import Event, KeyRange
 
-# --- feed
+# --- Feeds ------------------------------------------------------------------------------------
 
 
 class Change(Struct, frozen=True, gc=False):
-    """Everything that one revision did to the keys that somebody watches, in order."""
+    """The events of one revision that match a watch, in order."""
 
     revision: int
     events: tuple[Event, ...]
@@ -31,30 +32,29 @@ class Change(Struct, frozen=True, gc=False):
 W = TypeVar("W")
 
 CHANGE_OVERHEAD_BYTES = 256
-"""What a waiting change costs besides its keys and values."""
+"""The estimated memory of a buffered change, excluding keys and values."""
 
 TAKE_CHANGES_MAX = 64
 TAKE_BYTES_MAX = 256 << 10
-"""What a reader is given at once ends at either, after one change at least: it encodes that in
-one go, while everybody else waits."""
+"""A batch ends at either limit, but has at least one change. Encoding it blocks the loop."""
 
 Changes = tuple[Change, ...]
 
 
 class Selector(Struct, frozen=True, gc=False):
-    """What a watch is about."""
+    """The key range and the event types of a watch."""
 
     keys: KeyRange
     puts: bool = True
     deletes: bool = True
 
     def wants(self, event: Event) -> bool:
-        """Whether an event of one of its keys is of a kind that it is about."""
+        """Return whether the event's type is selected. Its key is not checked."""
         return self.deletes if event.record is None else self.puts
 
 
 class Link(Struct, eq=False):
-    """One place in a chain; the counts are of all that went through the feed before it."""
+    """A node in a feed's linked list. The counters are totals over all earlier links."""
 
     events_before: int
     bytes_before: int
@@ -62,10 +62,10 @@ class Link(Struct, eq=False):
     next: "Link | None" = None
 
 
-class Portion:
-    """What a reader is given at once, from ``first`` on: the same for all who stand there.
+class Batch:
+    """The changes that one read returns, shared by all readers that are at link ``first``.
 
-    ``end`` is where the next portion begins; ``is_full``: there may be more at once.
+    The next batch starts at ``end``. If ``is_full``, more changes may already be available.
     """
 
     __slots__ = ("changes", "end", "events", "first", "is_full")
@@ -85,7 +85,12 @@ class Portion:
 
 
 class Feed(Generic[W]):
-    """``watches`` are all of this feed, ``parked`` those whose readers wait for a change."""
+    """The changes that match one selector, as a linked list shared by all of its watches.
+
+    Each watch references its first unread link, and the tail is an empty link for the next change.
+    A change is therefore stored once, costs nothing per watch, and is freed when the slowest reader
+    has passed it. ``parked`` holds the watches whose readers are waiting for a change.
+    """
 
     __slots__ = (
         "check_above",
@@ -100,14 +105,14 @@ class Feed(Generic[W]):
     def __init__(self, selector: Selector) -> None:
         self.selector = selector
         self.tail = Link(0, 0)
-        self.last_bytes = 0  # of the last change
-        self.watches: dict[W, None] = {}  # sets in order of arrival: the same at every run
+        self.last_bytes = 0  # the size of the last change
+        self.watches: dict[W, None] = {}  # dicts keep the order deterministic
         self.parked: dict[W, None] = {}
-        self.check_above = 0  # for the hub: events after which some watch may lag
-        self.counted_bytes = 0  # for the hub: up to here nobody waits for anything
+        self.check_above = 0  # look for lagging watches above this event count
+        self.counted_bytes = 0  # all readers are known to be past this byte count
 
     def append(self, change: Change, size_bytes: int) -> None:
-        """The next change; revisions grow. ``size_bytes``: about what it occupies."""
+        """Append a change with a higher revision. ``size_bytes`` estimates its memory."""
         link = self.tail
         link.change = change
         self.tail = Link(link.events_before + len(change.events), link.bytes_before + size_bytes)
@@ -116,7 +121,7 @@ class Feed(Generic[W]):
 
 
 def event_bytes(event: Event) -> int:
-    """Of its key and values."""
+    """Return the size of an event's key, new value and previous value."""
     size = len(event.key)
     if event.record is not None:
         size += len(event.record.value)
@@ -125,89 +130,224 @@ def event_bytes(event: Event) -> int:
     return size
 
 
-# --- frames:
-# Changes as the bytes of a front end, each made once for everybody who watches alike.
+# --- Reading the history ----------------------------------------------------------------------
+
+SLICE_EVENTS = 256
+SLICE_BYTES = 256 << 10
+"""A slice ends at either limit, but has at least one revision. A read returns at most one."""
+SLICES_MAX = 512
+"""The number of cached slices, enough for a history of the default length."""
+EMPTY_SLICES_MAX = 16
+"""The slices without a match that one read scans before it yields to other watches."""
+SHARED_MAX = 16
+"""The number of selectors whose changes each slice caches."""
+
+
+class History(Protocol):
+    """The part of the state machine that watches read."""
+
+    @property
+    def revision(self) -> int: ...
+
+    @property
+    def compacted_revision(self) -> int:
+        """The revision at or below which events are no longer available."""
+        ...
+
+    def events(self, after_revision: int, limit: int, /) -> Sequence[Event]:
+        """Return about ``limit`` events in order, as whole revisions and at least one."""
+        ...
+
+
+class Slice:
+    """The events of the revisions in (``after``, ``upto``], indexed by key."""
+
+    __slots__ = ("_by_key", "_events", "_keys", "_shared", "after", "upto")
+
+    def __init__(self, after: int, upto: int, events: Sequence[Event]) -> None:
+        self.after = after
+        self.upto = upto
+        self._events = events
+        # The sort is stable, so the events of a key stay in order.
+        self._by_key = sorted(range(len(events)), key=lambda position: events[position].key)
+        self._keys = [events[position].key for position in self._by_key]
+        self._shared: dict[Selector, Changes] = {}
+
+    def changes(self, selector: Selector, after: int) -> Changes:
+        """Return the changes that match ``selector`` after revision ``after``, in order."""
+        positions = self._positions(selector.keys)
+        if not positions:
+            return ()
+        shared = self._shared.get(selector)
+        if shared is None:
+            shared = self._changes(selector, positions)
+            if len(self._shared) < SHARED_MAX:
+                self._shared[selector] = shared
+        if after <= self.after:
+            return shared
+        return tuple(each for each in shared if each.revision > after)
+
+    def _positions(self, keys: KeyRange) -> list[int]:
+        start = bisect_left(self._keys, keys.start)
+        end = len(self._keys) if keys.end is None else bisect_left(self._keys, keys.end, lo=start)
+        return self._by_key[start:end]
+
+    def _changes(self, selector: Selector, positions: list[int]) -> Changes:
+        """Group the selected events at these positions by revision."""
+        changes, group = list[Change](), list[Event]()
+        for position in sorted(positions):
+            event = self._events[position]
+            if not selector.wants(event):
+                continue
+            if group and group[-1].revision != event.revision:
+                changes.append(Change(group[0].revision, tuple(group)))
+                group = []
+            group.append(event)
+        if group:
+            changes.append(Change(group[0].revision, tuple(group)))
+        return tuple(changes)
+
+
+class HistoryReader:
+    """Reads the history for unsynced watches, through a cache of slices.
+
+    When a node stops, its watchers all move to another node at once, each with its own revision.
+    Scanning every event for each of them would block that node for minutes. Instead, the history is
+    cut into slices that are sorted by key, and each watch looks up its keys in each slice.
+    """
+
+    def __init__(self, machine: History) -> None:
+        self._machine = machine
+        self._slices: list[Slice] = []  # disjoint, in revision order
+
+    def read(self, selector: Selector, after: int) -> tuple[Changes, int]:
+        """Return the next changes after a revision, and the revision up to which they are complete.
+
+        The result can be empty although later changes exist. Raises ``Compacted``.
+        """
+        for _ in range(EMPTY_SLICES_MAX):
+            history_slice = self._slice(after)
+            changes = history_slice.changes(selector, after)
+            after = history_slice.upto
+            if changes or after >= self._machine.revision:
+                return changes, after
+        return (), after
+
+    def clear(self) -> None:
+        """Drop all cached slices."""
+        self._slices.clear()
+
+    def _slice(self, after: int) -> Slice:
+        """Return the slice with revision ``after + 1``, which must exist."""
+        slices = self._slices
+        position = bisect_left(slices, after + 1, key=attrgetter("upto"))
+        if position < len(slices) and slices[position].after <= after:
+            return slices[position]
+        history_slice = self._load(position, after)
+        slices.insert(position, history_slice)
+        if len(slices) > SLICES_MAX:
+            del slices[0]
+        return history_slice
+
+    def _load(self, position: int, after: int) -> Slice:
+        """Build the slice to insert at ``position``, ending where the next cached one starts."""
+        events = self._machine.events(after, SLICE_EVENTS)
+        if not events:
+            return Slice(after, self._machine.revision, ())
+        size_bytes, upto = 0, events[0].revision
+        for event in events:
+            if event.revision != upto and size_bytes > SLICE_BYTES:
+                break
+            upto = event.revision
+            size_bytes += event_bytes(event)
+        if position < len(self._slices):
+            upto = min(upto, self._slices[position].after)
+        return Slice(after, upto, [event for event in events if event.revision <= upto])
+
+
+# --- Encoded changes --------------------------------------------------------------------------
 
 _FRAMES_BYTES_MAX = 8 << 20
 _FRAMES_MAX = 1024
 _PART_BYTES = 64 << 10
-"""Frames that wait are sent together up to about this size."""
+"""Frames are joined into writes of about this size."""
 
 
 class FrameCache:
-    """Frames of recent changes, bounded in number and bytes; the oldest go first.
+    """Caches encoded changes, so that each is encoded once for all watches that receive it.
 
-    Those who watch the same keys are given the same events: these tell which frame it is. They
-    are kept with it, since as long as they live nothing else can have their identities.
+    The cache is bounded by count and size, and evicts the oldest frame first. Its key is the
+    identity of the events, which watches share. Each entry keeps its events alive, so that their
+    ids cannot be reused.
     """
 
     def __init__(
         self,
-        make: Callable[[Change], bytes],
+        encode: Callable[[Change], bytes],
         *,
         frames_max: int = _FRAMES_MAX,
         bytes_max: int = _FRAMES_BYTES_MAX,
     ) -> None:
-        self._make = make
+        self._encode = encode
         self._frames_max = frames_max
         self._bytes_max = bytes_max
-        self._kept: dict[tuple[int, ...], tuple[tuple[Event, ...], bytes, int]] = {}
+        self._cache: dict[tuple[int, ...], tuple[tuple[Event, ...], bytes, int]] = {}
         self._bytes = 0
-        self._told: tuple[Changes, bytes] = (), b""  # the last ones, and their only part
+        self._last: tuple[Changes, bytes] = (), b""  # the last batch that had a single part
 
     def parts(self, changes: Changes) -> Iterator[bytes]:
-        """What is to be sent of them, part by part, since the client may read slowly.
+        """Yield the encoded changes in parts, lazily, because the client may read slowly.
 
-        If that is one part, as nearly always, it is made once for all readers who are given
-        these changes one after the other.
+        There is usually one part, and it is reused for consecutive readers of the same batch.
         """
-        if changes is self._told[0]:
-            yield self._told[1]
+        if changes is self._last[0]:
+            yield self._last[1]
             return
         parts = joined(map(self.of, changes))
         first = next(parts, b"")
         replaced_bytes = sum(_replaced_bytes(change.events) for change in changes)
-        if len(first) < _PART_BYTES and replaced_bytes < self._bytes_max:  # nothing follows
-            self._told = changes, first
+        if len(first) < _PART_BYTES and replaced_bytes < self._bytes_max:  # the only part
+            self._last = changes, first
         yield first
         yield from parts
 
     def of(self, change: Change) -> bytes:
-        names = tuple(map(id, change.events))
-        kept = self._kept.get(names)
-        if kept is not None:
-            return kept[1]
-        frame = self._make(change)
+        """Return the encoded change, from the cache if possible."""
+        key = tuple(map(id, change.events))
+        cached = self._cache.get(key)
+        if cached is not None:
+            return cached[1]
+        frame = self._encode(change)
         size_bytes = len(frame) + _replaced_bytes(change.events)
         if size_bytes <= self._bytes_max:
-            self._kept[names] = change.events, frame, size_bytes
+            self._cache[key] = change.events, frame, size_bytes
             self._bytes += size_bytes
-            self._make_room()
+            self._evict()
         return frame
 
-    def _make_room(self) -> None:
-        while self._bytes > self._bytes_max or len(self._kept) > self._frames_max:
-            *_, size_bytes = self._kept.pop(next(iter(self._kept)))
+    def _evict(self) -> None:
+        while self._bytes > self._bytes_max or len(self._cache) > self._frames_max:
+            *_, size_bytes = self._cache.pop(next(iter(self._cache)))
             self._bytes -= size_bytes
 
 
 def is_cacheable(changes: Changes) -> bool:
-    """Whether their frames are, for others who watch alike.
+    """Return whether the changes are small enough for a ``FrameCache``.
 
-    Else there may be the values of a whole folder. To encode these takes seconds: do it event by
-    event, with turns for others.
+    A range delete can carry the values of a whole prefix, which take seconds to encode. The caller
+    should encode such changes event by event, and yield to the event loop in between.
     """
     size_bytes = sum(event_bytes(event) for change in changes for event in change.events)
     return size_bytes <= _FRAMES_BYTES_MAX
 
 
 def _replaced_bytes(events: Iterable[Event]) -> int:
-    """Values that the store and its history may have let go of, and these events hold."""
+    """Return the size of the previous values, which only these events may still keep alive."""
     return sum(len(event.previous.value) for event in events if event.previous is not None)
 
 
 def joined(frames: Iterable[bytes]) -> Iterator[bytes]:
-    """As they are to be sent: each is made when its part is asked for."""
+    """Lazily join frames into parts of about ``_PART_BYTES``."""
     part, size_bytes = list[bytes](), 0
     for frame in frames:
         part.append(frame)
@@ -219,180 +359,42 @@ def joined(frames: Iterable[bytes]) -> Iterator[bytes]:
         yield b"".join(part)
 
 
-# --- past_changes:
-# What watches read that begin in the past.
-#
-# When a node stops, all its watchers come to another one at once, each from its own revision.
-# If each of them looked at each event since, that would hold the node up for minutes. So events
-# are cut into slices, each sorted by key, and a watch looks up its keys in each slice.
+# --- Progress notifications -------------------------------------------------------------------
 
-SLICE_EVENTS = 256
-SLICE_BYTES = 256 << 10
-"""A slice ends at either, after one revision at least; a reader gets at most one at once."""
-SLICES_MAX = 512
-"""That are kept for the watches which come next: those of the history's default length."""
-LOOKS_MAX = 16
-"""At slices without anything for a watch, before it is another one's turn."""
-SHARED_MAX = 16
-"""Sets of keys, of which the changes in a slice are made once for all who watch them."""
-
-
-class History(Protocol):
-    """What watches need of the state machine."""
-
-    @property
-    def revision(self) -> int: ...
-
-    @property
-    def compacted_revision(self) -> int:
-        """Events at or below it are forgotten."""
-        ...
-
-    def events(self, after_revision: int, limit: int, /) -> Sequence[Event]:
-        """In order, whole revisions, about ``limit`` events but one revision at least."""
-        ...
-
-
-class Slice:
-    """All events of the revisions above ``after`` up to ``upto``, also by key."""
-
-    __slots__ = ("_by_key", "_events", "_keys", "_shared", "after", "upto")
-
-    def __init__(self, after: int, upto: int, events: Sequence[Event]) -> None:
-        self.after = after
-        self.upto = upto
-        self._events = events
-        # Stable, so that events of one key stay in order.
-        self._by_key = sorted(range(len(events)), key=lambda place: events[place].key)
-        self._keys = [events[place].key for place in self._by_key]
-        self._shared: dict[Selector, Changes] = {}
-
-    def changes(self, selector: Selector, after: int) -> Changes:
-        """Those of its keys above ``after``, in order."""
-        places = self._places(selector.keys)
-        if not places:
-            return ()
-        shared = self._shared.get(selector)
-        if shared is None:
-            shared = self._changes(selector, places)
-            if len(self._shared) < SHARED_MAX:
-                self._shared[selector] = shared
-        if after <= self.after:
-            return shared
-        return tuple(each for each in shared if each.revision > after)
-
-    def _places(self, keys: KeyRange) -> list[int]:
-        begin = bisect_left(self._keys, keys.start)
-        end = len(self._keys) if keys.end is None else bisect_left(self._keys, keys.end, lo=begin)
-        return self._by_key[begin:end]
-
-    def _changes(self, selector: Selector, places: list[int]) -> Changes:
-        changes, together = list[Change](), list[Event]()
-        for place in sorted(places):
-            event = self._events[place]
-            if not selector.wants(event):
-                continue
-            if together and together[-1].revision != event.revision:
-                changes.append(Change(together[0].revision, tuple(together)))
-                together = []
-            together.append(event)
-        if together:
-            changes.append(Change(together[0].revision, tuple(together)))
-        return tuple(changes)
-
-
-class PastChanges:
-    """The slices that watches are reading just now."""
-
-    def __init__(self, machine: History) -> None:
-        self._machine = machine
-        self._slices: list[Slice] = []  # apart from each other, in order of revision
-
-    def read(self, selector: Selector, after: int) -> tuple[Changes, int]:
-        """The next changes after a revision, and up to which these are all. Raises ``Compacted``.
-
-        There may be none although there are some behind: the second number is the progress.
-        """
-        for _ in range(LOOKS_MAX):
-            piece = self._slice(after)
-            changes = piece.changes(selector, after)
-            after = piece.upto
-            if changes or after >= self._machine.revision:
-                return changes, after
-        return (), after
-
-    def forget(self) -> None:
-        """Keep nothing: nobody reads any more."""
-        self._slices.clear()
-
-    def _slice(self, after: int) -> Slice:
-        """The one that tells what came right after this revision, which is not the last."""
-        slices = self._slices
-        place = bisect_left(slices, after + 1, key=attrgetter("upto"))
-        if place < len(slices) and slices[place].after <= after:
-            return slices[place]
-        piece = self._cut(place, after)
-        slices.insert(place, piece)
-        if len(slices) > SLICES_MAX:
-            del slices[0]
-        return piece
-
-    def _cut(self, place: int, after: int) -> Slice:
-        """A new one; it ends where the next one begins, so that no event is in two of them."""
-        events = self._machine.events(after, SLICE_EVENTS)
-        if not events:
-            return Slice(after, self._machine.revision, ())
-        upto = _end(events)
-        if place < len(self._slices):
-            upto = min(upto, self._slices[place].after)
-        return Slice(after, upto, [event for event in events if event.revision <= upto])
-
-
-def _end(events: Sequence[Event]) -> int:
-    """The last revision that still fits in a slice."""
-    size_bytes, upto = 0, events[0].revision
-    for event in events:
-        if event.revision != upto and size_bytes > SLICE_BYTES:
-            return upto
-        upto = event.revision
-        size_bytes += event_bytes(event)
-    return upto
-
-
-# --- resuming:
-# Clients can resume a watch elsewhere although it has told them nothing for long.
-#
-# They go on from what they were told last, and by then what came after it may be forgotten. So they
-# are told before that that there was nothing for them.
-
-LOOK_S: Final = 2.0
-LOOKS_PER_TURN: Final = 64
-"""At streams, in one turn of the event loop: each may have something to send then."""
+PROGRESS_INTERVAL_S: Final = 2.0
+STREAMS_PER_STEP: Final = 64
+"""The streams notified per event loop iteration. Each may send a message."""
 
 
 class Node(Protocol):
     def fading_revision(self) -> int:
-        """What happened up to here is forgotten before long."""
+        """Return the revision up to which the history will soon be compacted."""
         ...
 
 
 class Stream(Protocol):
     def keep_resumable(self, fading_revision: int, /) -> None:
-        """What happened up to this revision is forgotten before long."""
+        """Send progress if the client's last known revision is about to be compacted."""
         ...
 
 
 class ProgressNotifier:
-    """Looks after all streams of a front end together; without one it does nothing."""
+    """Keeps the idle watch streams of a front end resumable.
+
+    A client resumes from the last revision that it received, which can be compacted if its keys
+    rarely change. Streams are therefore asked periodically to send a progress notification before
+    that happens. The timer runs only while streams are registered.
+    """
 
     def __init__(self, node: Node) -> None:
         self._node = node
-        self._streams: dict[Stream, None] = {}  # the same order at every run
-        self._due: deque[Stream] = deque()
+        self._streams: dict[Stream, None] = {}  # a dict keeps the order deterministic
+        self._pending: deque[Stream] = deque()
         self._timer: Handle | None = None
 
     @contextmanager
     def register(self, stream: Stream) -> Iterator[None]:
+        """Include the stream in the periodic checks for the duration of the block."""
         self._streams[stream] = None
         if self._timer is None:
             self._set_timer()
@@ -402,19 +404,19 @@ class ProgressNotifier:
             del self._streams[stream]
 
     def _set_timer(self) -> None:
-        self._timer = asyncio.get_running_loop().call_later(LOOK_S, self._begin)
+        self._timer = asyncio.get_running_loop().call_later(PROGRESS_INTERVAL_S, self._start_round)
 
-    def _begin(self) -> None:
+    def _start_round(self) -> None:
         self._timer = None
         if self._streams:
-            self._due.extend(self._streams)
-            self._look()
+            self._pending.extend(self._streams)
+            self._notify_some()
 
-    def _look(self) -> None:
+    def _notify_some(self) -> None:
         fading_revision = self._node.fading_revision()
-        for _ in range(min(len(self._due), LOOKS_PER_TURN)):
-            self._due.popleft().keep_resumable(fading_revision)
-        if self._due:
-            self._timer = asyncio.get_running_loop().call_soon(self._look)
+        for _ in range(min(len(self._pending), STREAMS_PER_STEP)):
+            self._pending.popleft().keep_resumable(fading_revision)
+        if self._pending:
+            self._timer = asyncio.get_running_loop().call_soon(self._notify_some)
         else:
             self._set_timer()

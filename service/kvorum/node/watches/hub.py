@@ -1,10 +1,25 @@
-"""All watches of a node, and how changes get to them.
+"""The watch hub, which owns a node's watches and schedules the delivery of their events.
 
-An applied entry costs a comparison of revisions; if something changed and somebody watches,
-also a reference to each event. Everything else happens in turns of the event loop, each with a
-bounded amount of work, so that neither writes nor heartbeats wait for ten thousand watchers:
-first changes go to the feeds, then some readers are woken, then some watches that began in the
-past read a piece of the history. An idle watch costs neither a task nor a turn.
+The REST, etcd and native gRPC watch APIs all read from it. Each watch receives every change of its
+keys exactly once, in revision order, or ends with a revision to resume from.
+
+As in etcd, a watch is synced or unsynced. A *synced* watch has caught up with the store and is
+attached to a feed, which it shares with all watches of the same keys. An *unsynced* watch started
+in the past. It reads the history one slice at a time, only when its reader asks, and joins its feed
+on reaching the current revision. The check and the join are not separated by an await, and a watch
+skips revisions that it already has, so there is no gap and no duplicate.
+
+Applying an entry costs one comparison of revisions. If keys changed and synced watches exist, the
+hub also takes references to the new events, because the next entry may compact them. All other work
+runs in steps on the event loop. Each step is bounded, so that writes and heartbeats never wait for
+ten thousand watchers:
+
+1. Distribute collected events to the feeds that match (:mod:`.fanout`).
+2. Wake some of the readers whose feeds have new changes.
+3. Read a slice of the history for some of the unsynced watches.
+
+An idle watch needs no task and causes no step. A slow reader never delays writes or other readers:
+once too much is buffered for it, its watch ends as ``lagging`` and can be resumed from the history.
 """
 
 import asyncio
@@ -20,56 +35,52 @@ from kvorum.node.access import UNRESTRICTED, Permissions
 from kvorum.node.context import NodeContext
 from kvorum.node.latency import StallDetector
 from kvorum.node.watches.fanout import Fanout
-from kvorum.node.watches.feed import History, Link, PastChanges, Portion, Selector
+from kvorum.node.watches.feed import Batch, History, HistoryReader, Link, Selector
 from kvorum.node.watches.watch import EndReason, Watch
 from kvorum.telemetry.metrics.requests import UserMetrics
 from kvorum.telemetry.metrics.store import WatchMetrics
 
-# --- user_watches:
-# How many watches each user may have open at this node.
+_log = logging.getLogger("kvorum.node")
+
+WAKES_PER_STEP = 32
+READS_PER_STEP = 8
+"""The readers served in one step. That takes a few milliseconds if each has a full batch."""
+EVENTS_PER_STEP = 1000
+"""The events that those readers receive in total. A single change can exceed it."""
+
+BUFFER_BYTES_MAX = 256 << 20
 
 
-class UserWatches:
-    """Whoever does not say who they are has no limit of their own."""
+class UserWatchLimit:
+    """Limits each user's open watches on this node. Anonymous clients are exempt."""
 
     def __init__(self, watches_max: int, machine: StateMachine, metrics: UserMetrics) -> None:
         self._watches_max = watches_max
         self._machine = machine
         self._metrics = metrics
-        self._open: Counter[str] = Counter()  # by the prefix of the user's request ids
+        self._open: Counter[str] = Counter()  # by the user's request ID prefix
 
     def check(self, permissions: Permissions) -> None:
-        """Before one begins. Raises ``UserLimited``, once users count."""
-        has_most = permissions.user and self._open[permissions.prefix] >= self._watches_max
-        if has_most and self._machine.users.mode is Mode.ON:
+        """Raise ``UserLimited`` if the user is at the limit and authentication is required."""
+        is_at_limit = permissions.user and self._open[permissions.prefix] >= self._watches_max
+        if is_at_limit and self._machine.users.mode is Mode.ON:
             self._metrics.limited.inc("watches")
             raise UserLimited(
-                f"user {permissions.user!r} has {self._watches_max} watches open at this node "
-                "(USER_WATCHES_MAX); close one, or watch more keys by each"
+                f"user {permissions.user!r} has {self._watches_max} watches open on this node "
+                "(USER_WATCHES_MAX); close one, or watch a prefix instead of many keys"
             )
 
-    def began(self, permissions: Permissions) -> None:
+    def opened(self, permissions: Permissions) -> None:
         self._open[permissions.prefix] += 1
 
-    def ended(self, permissions: Permissions) -> None:
+    def closed(self, permissions: Permissions) -> None:
         self._open[permissions.prefix] -= 1
         if not self._open[permissions.prefix]:
             del self._open[permissions.prefix]
 
 
-# --- hub
-
-WAKES_PER_TURN = 32
-READS_PER_TURN = 8
-"""Readers that go on in one turn of the event loop: some milliseconds, if all of them have much."""
-EVENTS_PER_TURN = 1000
-"""Of those readers together, unless one change has more."""
-
-BUFFER_BYTES_MAX = 256 << 20
-
-
 class WatchHub:
-    """Create it inside the event loop that runs it."""
+    """All watches of a node. It must be created on the event loop that runs it."""
 
     def __init__(
         self,
@@ -79,34 +90,35 @@ class WatchHub:
         buffer_events_max: int,
         metrics: WatchMetrics,
         buffer_bytes_max: int = BUFFER_BYTES_MAX,
-        of_users: UserWatches | None = None,
+        user_limit: UserWatchLimit | None = None,
     ) -> None:
-        """``buffer_events_max`` may wait for one watch, ``buffer_bytes_max`` for all together.
+        """Create a hub for the state machine that the applier updates.
 
-        ``machine`` is the state machine that the applier applies to. ``of_users`` bounds each.
+        ``buffer_events_max`` limits the buffered events of each watch, and ``buffer_bytes_max`` the
+        buffered bytes of all watches together.
         """
         self._machine = machine
         self._watchers_max = watchers_max
-        self._of_users = of_users
+        self._user_limit = user_limit
         self._metrics = metrics
         self._loop = asyncio.get_running_loop()
         self.watches: dict[Watch, None] = {}
-        """Those that are open; to be read only."""
+        """The open watches. Callers must not modify it."""
         self._fanout = Fanout(
             machine, events_max=buffer_events_max, bytes_max=buffer_bytes_max, end=self._end
         )
         self._feeds = self._fanout.index
-        self._past = PastChanges(machine)
-        self._behind: deque[Watch] = deque()  # wait for a piece of the history
-        self._portion: Portion | None = None  # the last one that a reader took
+        self._history = HistoryReader(machine)
+        self._unsynced: deque[Watch] = deque()  # their readers are waiting
+        self._batch: Batch | None = None  # the most recently built one
         self._is_scheduled = False
         self._is_closed = False
 
-    # --- for front ends --------------------------------------------------------------------
+    # --- For front ends -------------------------------------------------------------------
 
     @property
     def watchers(self) -> int:
-        """How many watches are open."""
+        """The number of open watches."""
         return len(self.watches)
 
     def open(
@@ -118,21 +130,20 @@ class WatchHub:
         deletes: bool = True,
         permissions: Permissions = UNRESTRICTED,
     ) -> Watch:
-        """Changes at ``from_revision`` and later; None: those after the present.
+        """Open a watch that starts at ``from_revision``, or after the current revision if None.
 
-        A revision that this node has not reached is waited for. Raises ``Compacted`` (with
-        the oldest revision that can be watched from), ``Overloaded`` if there are too many
-        watches or ranges, ``Rejected`` while the node stops, ``InvalidRequest``,
-        and what ``permissions`` raise, which have to allow it for as long as it lasts.
+        A future revision is allowed. The caller needs read permission for as long as the watch is
+        open. Raises ``Compacted`` with the oldest available revision, ``Overloaded`` if there are
+        too many watches or ranges, ``Stopped`` during shutdown, and ``InvalidRequest``.
         """
         permissions.check_keys(Access.READ, keys)
         revision = self._machine.revision
         position = revision if from_revision is None else from_revision - 1
         self._check(position, is_empty=not (puts or deletes))
-        if self._of_users is not None:
-            self._of_users.check(permissions)
+        if self._user_limit is not None:
+            self._user_limit.check(permissions)
         selector = Selector(keys, puts, deletes)
-        self._feeds.places.take(selector)
+        self._feeds.limits.acquire(selector)
         watch = Watch(
             self,
             selector,
@@ -142,48 +153,48 @@ class WatchHub:
             permissions=permissions,
         )
         self.watches[watch] = None
-        if self._of_users is not None:
-            self._of_users.began(permissions)
+        if self._user_limit is not None:
+            self._user_limit.opened(permissions)
         self._metrics.watchers = len(self.watches)
         if position >= revision:
             self._fanout.join(watch)
         return watch
 
     def close(self) -> None:
-        """This node stops, or stops serving: every watch ends, and no other begins."""
+        """End all watches and reject new ones, because the node stops serving."""
         self._is_closed = True
         self.end_all()
 
     def reopen(self) -> None:
-        """It serves again."""
+        """Accept new watches again after :meth:`close`."""
         self._is_closed = False
 
     def end_all(self) -> None:
-        """Every watch ends, and can go on at another node without missing anything."""
+        """End all watches. Their clients can resume on another node without missing a change."""
         for watch in tuple(self.watches):
             self._end(watch, "stopping", watch.progress + 1)
 
-    # --- for the applier -------------------------------------------------------------------
+    # --- For the applier ------------------------------------------------------------------
 
     def applied(self, _index: int, _size_bytes: int, /) -> None:
-        """An entry was applied."""
+        """Collect the events of a newly applied entry and schedule their delivery."""
         if self._feeds and self._machine.revision != self._fanout.seen:
             self._fanout.collect()
             self._schedule()
 
     def restored(self) -> None:
-        """A snapshot took the state's place; its history may begin behind what was seen."""
+        """Collect events after a snapshot was installed. Watches behind its history end."""
         self.applied(0, 0)
 
-    # --- for watches -----------------------------------------------------------------------
+    # --- For watches ----------------------------------------------------------------------
 
     @property
-    def level(self) -> int:
-        """Everything up to this revision is in the feeds."""
-        return self._fanout.level
+    def delivered_revision(self) -> int:
+        """The revision up to which all changes have been added to the feeds."""
+        return self._fanout.delivered_revision
 
     def park(self, watch: Watch, /, *, has_more: bool = False) -> None:
-        """Its reader waits; only for its turn, if it ``has_more`` to take."""
+        """Register a waiting reader, to be woken by its next change, or soon if it ``has_more``."""
         if has_more:
             self._fanout.waking.append(watch)
             self._schedule()
@@ -191,42 +202,48 @@ class WatchHub:
             watch.feed.parked[watch] = None
         elif not watch.is_queued:
             watch.is_queued = True
-            self._behind.append(watch)
+            self._unsynced.append(watch)
             self._schedule()
 
-    def portion(self, first: Link, /) -> Portion:
-        """Readers of one feed come one after the other, so the next one often gets the same."""
-        portion = self._portion
-        if portion is None or portion.first is not first:
-            portion = self._portion = Portion(first)
-        return portion
+    def batch(self, first: Link, /) -> Batch:
+        """Return the batch that starts at ``first``.
 
-    def taken(self, events: int, /) -> None:
-        """A reader took so many."""
+        The last batch is cached, because the readers of a feed run consecutively and usually stand
+        at the same link.
+        """
+        batch = self._batch
+        if batch is None or batch.first is not first:
+            batch = self._batch = Batch(first)
+        return batch
+
+    def count_sent(self, events: int, /) -> None:
+        """Add events that a reader has received to the metrics."""
         self._metrics.events_sent += events
 
     def leave(self, watch: Watch, reason: EndReason, /) -> None:
-        """Its reader wants no more, or may not have it."""
+        """End a watch, unless it has already ended."""
         if not watch.is_ended:
             self._end(watch, reason, watch.progress + 1)
 
-    # --- beginnings and ends ---------------------------------------------------------------
+    # --- Opening and ending ---------------------------------------------------------------
 
     def _check(self, position: int, *, is_empty: bool) -> None:
+        """Raise if a watch that starts after revision ``position`` cannot be opened."""
         if is_empty:
-            raise InvalidRequest("a watch of neither puts nor deletes would tell nothing")
+            raise InvalidRequest("a watch must include puts, deletes or both")
         if self._is_closed:
-            raise Stopped("this node is stopping; watch at another one")
+            raise Stopped("this node is stopping; watch on another node")
         if len(self.watches) >= self._watchers_max:
             raise Overloaded(
-                f"this node serves {self._watchers_max} watches already; watch at another one"
+                f"this node has reached its limit of {self._watchers_max} watches; watch on "
+                "another node"
             )
         oldest = self._machine.compacted_revision + 1
         if position + 1 < oldest:
             self._metrics.ended("compacted")
             raise Compacted(
-                f"changes before revision {oldest} are forgotten, so it cannot be watched from "
-                f"{position + 1}: read the keys anew, and watch from there",
+                f"cannot watch from revision {position + 1}: the history before revision {oldest} "
+                "is compacted; read the keys again, and watch from there",
                 oldest_revision=oldest,
             )
 
@@ -234,34 +251,34 @@ class WatchHub:
         feed = watch.feed
         watch.end(reason, resume_revision)
         self.watches.pop(watch, None)
-        if self._of_users is not None:
-            self._of_users.ended(watch.permissions)
+        if self._user_limit is not None:
+            self._user_limit.closed(watch.permissions)
         self._metrics.watchers = len(self.watches)
         self._metrics.ended(reason)
         if feed is not None:
-            self._fanout.left(feed)
-        self._feeds.places.give_back(watch.selector)
+            self._fanout.on_watch_left(feed)
+        self._feeds.limits.release(watch.selector)
 
-    # --- turns -----------------------------------------------------------------------------
+    # --- Delivery steps -------------------------------------------------------------------
 
     def _schedule(self) -> None:
         if not self._is_scheduled:
             self._is_scheduled = True
-            self._loop.call_soon(self._turn)
+            self._loop.call_soon(self._step)
 
-    def _turn(self) -> None:
+    def _step(self) -> None:
         self._is_scheduled = False
-        self._portion = None  # something may follow it now
+        self._batch = None  # its feed may grow now
         self._fanout.deliver()
         self._wake()
         self._read_history()
-        if self._fanout.is_busy or self._fanout.waking or self._behind:
+        if self._fanout.is_busy or self._fanout.waking or self._unsynced:
             self._schedule()
 
     def _wake(self) -> None:
         waking, events = self._fanout.waking, 0
-        for _ in range(min(len(waking), WAKES_PER_TURN)):
-            if events >= EVENTS_PER_TURN:
+        for _ in range(min(len(waking), WAKES_PER_STEP)):
+            if events >= EVENTS_PER_STEP:
                 break
             watch = waking.popleft()
             events += watch.first_events
@@ -269,22 +286,22 @@ class WatchHub:
 
     def _read_history(self) -> None:
         events = 0
-        for _ in range(min(len(self._behind), READS_PER_TURN)):
-            if events >= EVENTS_PER_TURN:
+        for _ in range(min(len(self._unsynced), READS_PER_STEP)):
+            if events >= EVENTS_PER_STEP:
                 break
-            watch = self._behind.popleft()
+            watch = self._unsynced.popleft()
             watch.is_queued = False
             if watch.is_waiting:
                 self._advance(watch)
                 events += watch.first_events
-        if not self._behind:
-            self._past.forget()
+        if not self._unsynced:
+            self._history.clear()
 
     def _advance(self, watch: Watch) -> None:
-        """A piece of the history for a watch whose reader waits for it."""
+        """Read the next slice of history for an unsynced watch, and sync it if it has caught up."""
         try:
             if watch.position < self._machine.revision:
-                watch.receive(*self._past.read(watch.selector, watch.position))
+                watch.receive(*self._history.read(watch.selector, watch.position))
         except Compacted:
             self._end(watch, "compacted", self._machine.compacted_revision + 1)
             return
@@ -296,66 +313,70 @@ class WatchHub:
             self.park(watch)
 
 
-# --- cut_off:
-# Clients leave a node that hears no news, whatever keeps them from it.
+# --- Moving clients off an isolated node ------------------------------------------------------
 
-AFTER_S = 5.0
-"""Longer than elections take. New watches are let in meanwhile, and get no more time than that."""
+ISOLATION_S = 5.0
+"""How long a node may be isolated before its watches end. Elections take less time.
 
-_log = logging.getLogger("kvorum.node")
+New watches are still accepted, and are ended at the same interval.
+"""
 
 
-class CutOff:
-    """Looked after at every tick. ``send_away`` ends connections that outlast their watches."""
+class IsolationMonitor:
+    """Ends all watches while this node receives no updates, so that clients fail over.
+
+    ``send_away`` is called too, to close connections that would outlive their watches.
+    """
 
     def __init__(self, context: NodeContext, stall: StallDetector, hub: WatchHub) -> None:
         self._core = context.core
         self._leadership = context.leadership
         self._stall = stall
         self._hub = hub
-        self._rounds = 0  # in which watches have ended since it hears no news
-        self._is_told = False
-        self._late_from_s: float | None = None  # how old its state was when that was noticed
+        self._rounds = 0  # times that watches were ended during this isolation
+        self._has_warned = False
+        self._lag_start_s: float | None = None  # the state's age when the lag was noticed
         self.send_away: Callable[[], None] = lambda: None
 
-    def look(self) -> None:
-        deaf_s, why = max(self._reasons())
-        rounds = int(deaf_s // AFTER_S)
+    def tick(self) -> None:
+        """End the watches once for every ``ISOLATION_S`` that the node has been isolated."""
+        isolated_s, reason = max(self._reasons())
+        rounds = int(isolated_s // ISOLATION_S)
         if rounds > self._rounds:
-            self._send_on(deaf_s, why)
+            self._cancel_watches(isolated_s, reason)
         elif not rounds:
-            self._is_told = False
+            self._has_warned = False
         self._rounds = rounds
 
-    def _send_on(self, deaf_s: float, why: str) -> None:
-        if self._hub.watchers and not self._is_told:
-            self._is_told = True
+    def _cancel_watches(self, isolated_s: float, reason: str) -> None:
+        if self._hub.watchers and not self._has_warned:
+            self._has_warned = True
             _log.warning(
-                "watches are sent on from this node to others: %s",
-                why,
-                extra={"watches": self._hub.watchers, "seconds": round(deaf_s)},
+                "ending watches so that their clients move to another node: %s",
+                reason,
+                extra={"watches": self._hub.watchers, "seconds": round(isolated_s)},
             )
         self._hub.end_all()
         self.send_away()
 
     def _reasons(self) -> tuple[tuple[float, str], ...]:
-        """For how long each has kept news away; 0: not at all."""
+        """Return each possible cause of isolation with its duration in seconds, 0 if absent."""
         leadership = self._leadership
         leaderless_s = leadership.leaderless_s()
-        if leaderless_s:  # a slow election is no reason to leave
+        if leaderless_s:  # allow for elections on a slow network
             leaderless_s -= 2 * leadership.latency.extra_election_s()
         return (
-            (max(leaderless_s, leadership.leader_unreachable_s()), "it reaches no leader"),
-            (self._stall.hung_s(), "its disk does not answer"),
-            (self._late_s(), "it lags behind its leader"),
+            (max(leaderless_s, leadership.leader_unreachable_s()), "no leader is reachable"),
+            (self._stall.hung_s(), "the disk is stalled"),
+            (self._lagging_s(), "this node lags behind the leader"),
         )
 
-    def _late_s(self) -> float:
-        """For how long its state has been too old: after a suspension it is, for a moment."""
+    def _lagging_s(self) -> float:
+        """Return how long the state has been stale. It is briefly stale after a process pause."""
         age_s = self._leadership.freshness.age_s(self._core.state.log) or 0.0
-        if age_s <= AFTER_S:
-            self._late_from_s = None
+        if age_s <= ISOLATION_S:
+            self._lag_start_s = None
             return 0.0
-        if self._late_from_s is None or age_s < self._late_from_s:
-            self._late_from_s = age_s
-        return age_s - self._late_from_s
+        if self._lag_start_s is None or age_s < self._lag_start_s:
+            self._lag_start_s = age_s
+        return age_s - self._lag_start_s

@@ -1,9 +1,7 @@
-"""A watch: the changes of some keys, in order, each exactly once, for one reader.
+"""A single watch: the changes of a key range, delivered to one reader in order and exactly once.
 
-A watch is in one of two states. *Behind*, it reads the history, a slice at a time, when its
-reader asks for more; nothing is kept for it meanwhile. *Level*, it waits in a feed that it
-shares with everybody who watches the same keys (see :mod:`kvorum.node.watches.feed`). A reader
-that does not come for what waits there is cut off: it can watch on from the history.
+An unsynced watch reads the history on demand and buffers at most one slice. A synced watch holds a
+position in a shared feed. :mod:`kvorum.node.watches.hub` explains how the two fit together.
 """
 
 from asyncio import AbstractEventLoop, Future, TimerHandle
@@ -11,44 +9,76 @@ from typing import Literal, Protocol
 
 from kvorum.errors import WatchEnded
 from kvorum.node.access import UNRESTRICTED, Permissions
-from kvorum.node.watches.feed import Change, Changes, Feed, Link, Portion, Selector
+from kvorum.node.watches.feed import Batch, Change, Changes, Feed, Link, Selector
 
 EndReason = Literal["compacted", "lagging", "stopping", "forbidden", "closed"]
-"""``closed``: by its reader."""
+"""Why a watch ended. ``closed`` means that its reader closed it."""
+
+
+_END_MESSAGES: dict[EndReason, str] = {
+    "compacted": (
+        "changes that this watch had not delivered were compacted; read the keys again, and watch "
+        "from the revision after that read"
+    ),
+    "lagging": (
+        "the client read too slowly; resume from the returned revision, and read faster or watch "
+        "fewer keys"
+    ),
+    "stopping": "this node stopped serving watches; resume from the returned revision elsewhere",
+    "forbidden": "the user may no longer read the watched keys, or must log in again",
+    "closed": "this watch was closed",
+}
 
 
 class Hub(Protocol):
-    """What a watch needs of its hub."""
+    """The methods of ``WatchHub`` that a watch calls. The hub's module imports this one."""
 
     @property
-    def level(self) -> int:
-        """Everything up to this revision is in the feeds."""
+    def delivered_revision(self) -> int:
+        """The revision up to which all changes have been added to the feeds."""
         ...
 
     def park(self, watch: "Watch", /, *, has_more: bool) -> None:
-        """Wake it when something is there; if it ``has_more``, when others had their turns."""
+        """Register a waiting reader, to be woken by its next change, or soon if it ``has_more``."""
         ...
 
-    def portion(self, first: Link, /) -> Portion:
-        """What a reader gets at once who stands at ``first``."""
+    def batch(self, first: Link, /) -> Batch:
+        """Return the batch of changes that starts at ``first``."""
         ...
 
-    def taken(self, events: int, /) -> None:
-        """A reader took so many."""
+    def count_sent(self, events: int, /) -> None:
+        """Add events that a reader has received to the metrics."""
         ...
 
     def leave(self, watch: "Watch", reason: EndReason, /) -> None:
-        """It was closed, or forbidden."""
+        """End a watch, unless it has already ended."""
         ...
 
 
 class Watch:
-    """Made by :meth:`kvorum.node.watches.hub.WatchHub.open`; for one reader, who closes it."""
+    """A stream of changes, created by ``WatchHub.open``. It has one reader, which must close it."""
 
     __slots__ = (
-        *("_alarm", "_alarm_s", "_deadline_s", "_end", "_hub", "_has_more", "_is_over", "_link"),
-        *("_loop", "_ready", "_waiter", "feed", "is_queued", "position", "revision", "permissions"),
-        *("address", "selector", "notifies_synced", "woken_s"),
+        "_deadline_s",
+        "_end",
+        "_has_more",
+        "_hub",
+        "_link",
+        "_loop",
+        "_ready",
+        "_timed_out",
+        "_timer",
+        "_timer_s",
+        "_waiter",
+        "address",
+        "feed",
+        "is_queued",
+        "notifies_synced",
+        "permissions",
+        "position",
+        "revision",
+        "selector",
+        "woken_s",
     )
 
     def __init__(
@@ -61,39 +91,36 @@ class Watch:
         position: int,
         permissions: Permissions = UNRESTRICTED,
     ) -> None:
-        """``position``: changes up to this revision are not wanted, or were had before.
-
-        ``permissions`` are those by which it is read.
-        """
+        """Create an unsynced watch of the changes after revision ``position``."""
         self.permissions = permissions
         self.address = ""
-        """Where its reader is, if the audit log is to say so."""
+        """The client's address, if auditing is enabled."""
         self.revision = revision
-        """Of the store when the watch was opened."""
+        """The store's revision when the watch was opened."""
         self.selector = selector
         self.position = position
-        self.feed: Feed[Watch] | None = None  # None: behind
-        self.is_queued = False  # for the hub: waits to be served from the history
-        self.woken_s = 0.0  # for the hub: when its reader was, the last time
+        self.feed: Feed[Watch] | None = None  # None while unsynced
+        self.is_queued = False  # whether the hub has queued it for a history read
+        self.woken_s = 0.0  # when the reader was last woken
         self.notifies_synced = False
-        """Its reader is also woken, with nothing, when it has had all of the history."""
+        """Whether to wake the reader when the watch becomes synced, even without changes."""
         self._hub = hub
         self._loop = loop
-        self._link: Link | None = None  # the first of the feed that was not taken
-        self._ready: Changes = ()  # from the history; before those of the feed
-        self._has_more = False  # its reader had as much as it may at once
-        self._is_over = False  # its reader has waited long enough
+        self._link: Link | None = None  # the first unread link of the feed
+        self._ready: Changes = ()  # from the history; read before the feed
+        self._has_more = False  # whether the last batch was full
+        self._timed_out = False
         self._waiter: Future[None] | None = None
-        self._deadline_s = 0.0  # of the reader that waits
-        self._alarm: TimerHandle | None = None  # at the deadline, or at an earlier reader's
-        self._alarm_s = 0.0  # when it rings
+        self._deadline_s = 0.0  # of the current read
+        self._timer: TimerHandle | None = None  # can be set for an earlier deadline
+        self._timer_s = 0.0  # when the timer fires
         self._end: tuple[EndReason, int] | None = None
 
-    # --- for the reader ------------------------------------------------------------------
+    # --- For the reader -------------------------------------------------------------------
 
     @property
     def progress(self) -> int:
-        """Nothing at or below this revision is still to come: watch on from the next one."""
+        """The revision up to which the reader has every change. Resume from the next one."""
         if self._end is not None:
             return self.position
         if self._ready:
@@ -101,22 +128,26 @@ class Watch:
         if self._link is None:
             return self.position
         first = self._skip()
-        return max(self.position, self._hub.level if first is None else first.revision - 1)
+        return max(
+            self.position, self._hub.delivered_revision if first is None else first.revision - 1
+        )
 
     async def next(self, timeout_s: float) -> Changes:
-        """What happened since the last call, in order; () if nothing did within ``timeout_s``.
+        """Return the next changes in order, or () if there are none within ``timeout_s``.
 
-        A change is never split. Readers who stand at the same place are often given the same
-        tuple. Cancelling loses nothing. Raises :class:`~kvorum.errors.WatchEnded`, after which
-        nothing comes any more.
+        A revision is never split. Readers at the same position often get the same tuple. Cancelling
+        the call loses nothing. Raises ``WatchEnded`` once the watch has ended.
         """
         changes = () if self._has_more else self._take()
         if not changes and self._end is None:
             changes = await self._wait(timeout_s)
-        return changes or _nothing(self._end)
+        return changes or self._empty_or_raise()
 
     def ready(self) -> "Future[None]":
-        """For a reader of many watches: done once :meth:`take` has something to tell."""
+        """Return a future that completes when :meth:`take` should be called.
+
+        This lets one task read many watches.
+        """
         waiter = self._waiter = self._loop.create_future()
         if self._end is not None:
             self.wake()
@@ -126,18 +157,19 @@ class Watch:
         return waiter
 
     def take(self) -> Changes:
-        """What :meth:`next` gives, without waiting. Each time, ask :meth:`ready` before."""
+        """Return the next changes without waiting. Await :meth:`ready` before each call."""
         self._waiter = None
-        return self._take() or _nothing(self._end)
+        return self._take() or self._empty_or_raise()
 
     def close(self) -> None:
-        """The reader wants no more. May be called twice."""
+        """End the watch. Calling this again has no effect."""
         self._hub.leave(self, "closed")
 
-    # --- for the hub -----------------------------------------------------------------------
+    # --- For the hub ----------------------------------------------------------------------
 
     @property
     def is_waiting(self) -> bool:
+        """Whether the reader is blocked, waiting for changes."""
         return self._waiter is not None and not self._waiter.done()
 
     @property
@@ -146,12 +178,12 @@ class Watch:
 
     @property
     def has_ready(self) -> bool:
-        """Something from the history waits for the reader."""
+        """Whether changes from the history are buffered for the reader."""
         return bool(self._ready)
 
     @property
     def first_events(self) -> int:
-        """How many its reader gets at least, when it comes next; about."""
+        """An estimate of the minimum number of events that the next read returns."""
         if self._ready:
             return sum(len(change.events) for change in self._ready)
         link = self._link
@@ -159,35 +191,35 @@ class Watch:
 
     @property
     def waiting(self) -> Link:
-        """Where it is in its feed: at the first change that waits for the reader."""
+        """The link of the first unread change in the feed, or the feed's tail if there is none."""
         self._skip()
-        assert self._link is not None, "it is in a feed"
+        assert self._link is not None, "the watch is synced"
         return self._link
 
-    def wake(self, *, is_over: bool = False) -> None:
-        """Something is there, or its reader, if it waits, has waited long enough."""
-        if is_over:
-            self._is_over = True
+    def wake(self, *, timed_out: bool = False) -> None:
+        """Wake the reader if it is waiting."""
+        if timed_out:
+            self._timed_out = True
         if self._waiter is not None and not self._waiter.done():
             self._waiter.set_result(None)
             self.woken_s = self._loop.time()
 
     def receive(self, changes: Changes, position: int) -> None:
-        """From the history: all that there is of it for this watch, up to ``position``."""
-        assert not self._ready, "its reader waits, so it has taken everything"
+        """Buffer changes from the history, which are complete up to revision ``position``."""
+        assert not self._ready, "a waiting reader has taken all buffered changes"
         self._ready = changes
         self.position = position
 
     def join(self, feed: "Feed[Watch]") -> None:
-        """It is level: what comes next, comes through the feed."""
+        """Become synced: all further changes come from ``feed``."""
         assert self.feed is None, "a watch is in one feed"
         self.feed = feed
-        self.selector = feed.selector  # the same for all, so that it is stored once
+        self.selector = feed.selector  # share one object to save memory
         self._link = feed.tail
         feed.watches[self] = None
 
     def end(self, reason: EndReason, resume_revision: int) -> None:
-        """Nothing more comes; what waits is dropped, so that it costs no memory."""
+        """Mark the watch as ended, drop its buffered changes and wake the reader."""
         self.position = self.progress
         self._end = reason, resume_revision
         self._link = None
@@ -196,20 +228,20 @@ class Watch:
             self.feed.watches.pop(self, None)
             self.feed.parked.pop(self, None)
             self.feed = None
-        if self._alarm is not None:
-            self._alarm.cancel()
-            self._alarm = None
+        if self._timer is not None:
+            self._timer.cancel()
+            self._timer = None
         self.wake()
 
-    # --- parts -----------------------------------------------------------------------------
+    # --- Helpers --------------------------------------------------------------------------
 
     async def _wait(self, timeout_s: float) -> Changes:
         assert self._waiter is None, "a watch has one reader"
-        self._is_over = False
-        self._set_alarm(timeout_s)
+        self._timed_out = False
+        self._set_timer(timeout_s)
         changes: Changes = ()
         try:
-            while not changes and self._end is None and not self._is_over:
+            while not changes and self._end is None and not self._timed_out:
                 self._waiter = self._loop.create_future()
                 self._hub.park(self, has_more=self._has_more)
                 await self._waiter
@@ -220,46 +252,52 @@ class Watch:
                 self.feed.parked.pop(self, None)
         return changes
 
-    def _set_alarm(self, timeout_s: float) -> None:
-        """One that is set already may ring too early, and is set anew then: that is seldom."""
+    def _set_timer(self, timeout_s: float) -> None:
+        """Set the read deadline. An earlier timer is reused, to avoid creating one per read."""
         self._deadline_s = self._loop.time() + timeout_s
-        if self._alarm is not None:
-            if self._alarm_s <= self._deadline_s:
+        if self._timer is not None:
+            if self._timer_s <= self._deadline_s:
                 return
-            self._alarm.cancel()
-        self._alarm = self._loop.call_later(timeout_s, self._ring)
-        self._alarm_s = self._deadline_s
+            self._timer.cancel()
+        self._timer = self._loop.call_later(timeout_s, self._on_timer)
+        self._timer_s = self._deadline_s
 
-    def _ring(self) -> None:
-        """Time is up, or was for an earlier reader; a timer may ring a little before its time."""
-        self._alarm = None
+    def _on_timer(self) -> None:
+        """Time out the read, or rearm a timer that fired early or belonged to an earlier read."""
+        self._timer = None
         if self._waiter is None:
             return
         left_s = self._deadline_s - self._loop.time()
         if left_s > 0:
-            self._alarm = self._loop.call_later(left_s, self._ring)
-            self._alarm_s = self._deadline_s
+            self._timer = self._loop.call_later(left_s, self._on_timer)
+            self._timer_s = self._deadline_s
         else:
-            self.wake(is_over=True)
+            self.wake(timed_out=True)
 
     def _take(self) -> Changes:
         if self._ready:
             changes, self._ready = self._ready, ()
-            self._hub.taken(sum(len(change.events) for change in changes))
+            self._hub.count_sent(sum(len(change.events) for change in changes))
             return changes
         link = self._link if self._skip() is not None else None
         if link is None:
             self._has_more = False
             return ()
-        portion = self._hub.portion(link)
-        changes = portion.changes
-        self._link, self._has_more = portion.end, portion.is_full
+        batch = self._hub.batch(link)
+        changes = batch.changes
+        self._link, self._has_more = batch.end, batch.is_full
         self.position = changes[-1].revision
-        self._hub.taken(portion.events)
+        self._hub.count_sent(batch.events)
         return changes
 
+    def _empty_or_raise(self) -> Changes:
+        if self._end is not None:
+            reason, resume_revision = self._end
+            raise WatchEnded(_END_MESSAGES[reason], reason=reason, resume_revision=resume_revision)
+        return ()
+
     def _skip(self) -> Change | None:
-        """The first change that waits in the feed; those that are not wanted go."""
+        """Skip changes at or below ``position``, and return the first unread one, if any."""
         link = self._link
         while link is not None and link.change is not None:
             if link.change.revision > self.position:
@@ -267,24 +305,3 @@ class Watch:
             link = link.next
         self._link = link
         return None if link is None else link.change
-
-
-_ENDINGS: dict[EndReason, str] = {
-    "compacted": "changes that this watch has not told yet are forgotten: read the keys anew, "
-    "and watch on from the revision after the one that you read",
-    "lagging": "too many changes waited for the reader: watch on from the revision told here, and "
-    "read faster or watch less",
-    "stopping": "this node stops serving watches: watch on from the revision told here at another "
-    "node",
-    "forbidden": "whoever opened this watch may not read its keys any more, or has to sign in "
-    "again",
-    "closed": "this watch was closed",
-}
-
-
-def _nothing(end: tuple[EndReason, int] | None) -> Changes:
-    """There is none yet, or there never will be."""
-    if end is not None:
-        reason, resume_revision = end
-        raise WatchEnded(_ENDINGS[reason], reason=reason, resume_revision=resume_revision)
-    return ()

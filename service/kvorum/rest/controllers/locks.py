@@ -386,7 +386,7 @@ async def _acquire(
 @contextmanager
 def _writing(kv: KvService, claims: LockService, name: str) -> Iterator[None]:
     """Check the permissions for a queue before it is read, and add details to quota errors."""
-    keys = prefix_range(claims.stem(name))
+    keys = prefix_range(claims.key_prefix(name))
     kv.checked((Access.READ, keys), (Access.WRITE, keys))
     try:
         yield

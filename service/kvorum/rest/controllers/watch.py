@@ -351,7 +351,7 @@ class WatchStream:
     def keep_resumable(self, fading_revision: int, /) -> None:
         """Send a heartbeat with a newer id before the client's last one is compacted."""
         if self._last_id < fading_revision:
-            self._watch.wake(is_over=True)
+            self._watch.wake(timed_out=True)
 
     async def chunks(
         self,

@@ -109,7 +109,7 @@ def test_a_forgotten_past(kvorum: CommandLine, own: str) -> None:
     kvorum("put", own, "2")
     kvorum("compact", "--keep", "1")
     ran = kvorum("watch", own, "--from-revision", str(first), code=1)
-    assert "forgotten" in ran.err
+    assert "compacted" in ran.err
 
 
 def test_a_reader_that_goes(kvorum: CommandLine, own: str) -> None:

@@ -176,7 +176,7 @@ async def test_a_queue_has_a_bound_that_those_in_it_do_not_feel(
     claims = claims_of(keys)
     held = await claims.acquire("n", "a", wait_s=0, request_id="one")
     monkeypatch.setattr(locks, "QUEUE_LENGTH_MAX", 1)
-    with pytest.raises(Overloaded, match="waiting on 'n'"):
+    with pytest.raises(Overloaded, match="queued for 'n'"):
         await claims.acquire("n", "b", wait_s=0, request_id="two")
     assert (await claims.acquire("n", "a", wait_s=0, request_id="three")).token == held.token
 
@@ -186,7 +186,7 @@ async def test_a_repeated_request_whose_claim_was_released_says_so(queue: bool) 
     claims = claims_of(Keys())
     assert (await claims.acquire("n", "a", wait_s=0, queue=queue, request_id="one")).is_held
     assert await claims.release("n", "a", "two")
-    with pytest.raises(Conflict, match=r"was carried out before.* ask under a new key"):
+    with pytest.raises(Conflict, match="already applied"):
         await claims.acquire("n", "a", wait_s=0, queue=queue, request_id="one")
 
 
@@ -196,5 +196,5 @@ async def test_a_repeated_request_that_found_it_taken_says_that_it_is_free_now()
     with pytest.raises(Conflict, match="taken by lease a"):
         await claims.acquire("n", "b", wait_s=0, queue=False, request_id="two")
     await claims.release("n", "a", "three")
-    with pytest.raises(Conflict, match="it is free now: ask again under a new key"):
+    with pytest.raises(Conflict, match="free now"):
         await claims.acquire("n", "b", wait_s=0, queue=False, request_id="two")

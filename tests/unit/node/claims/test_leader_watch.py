@@ -103,5 +103,5 @@ async def test_it_reads_again_if_the_history_is_forgotten_meanwhile() -> None:
     service.times = 2
     (await service.elections.observe(NAME)).close()
     service.times = 3
-    with pytest.raises(Overloaded, match="try again"):
+    with pytest.raises(Overloaded, match="compacted"):
         await service.elections.observe(NAME)

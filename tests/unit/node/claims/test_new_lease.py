@@ -137,7 +137,7 @@ async def test_a_lease_that_is_granted_for_nobody_goes(service: FakeService) -> 
 
 async def test_an_id_of_another_request_makes_no_lease(service: FakeService) -> None:
     service.append(Put("mine", b"k", b"1"))
-    with pytest.raises(Conflict, match="a request of another kind"):
+    with pytest.raises(Conflict, match="already used"):
         await acquire(service)
     assert service.machine.lease_count == 1
 
@@ -203,5 +203,5 @@ async def test_a_lease_that_cannot_be_revoked_is_told_of_at_last(
     revoke(service, "l")
     await asyncio.sleep(3600)
     assert [one.message for one in caplog.records if one.levelname == "WARNING"] == [
-        f"the lease l, which nobody needs, lives until its time is over: {error}"
+        f"cannot remove the lease l, so it stays until the TTL expires: {error}"
     ]

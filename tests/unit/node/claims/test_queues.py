@@ -62,10 +62,10 @@ async def test_who_only_looks_leaves_no_watch_behind_when_all_who_waited_have_le
     with shared.waiting(CLAIMS):
         for number in range(2):  # it is followed from the second look on
             service.append(Put(f"p{number}", b"other", b"1"))
-            await shared.look(service, CLAIMS)
+            await shared.read_linearizable(service, CLAIMS)
         assert service.hub.watchers == 1
         service.append(Put("last", b"other", b"2"))
-        looking = asyncio.create_task(shared.look(service, CLAIMS))
+        looking = asyncio.create_task(shared.read_linearizable(service, CLAIMS))
         await asyncio.sleep(0)
         assert not looking.done()
     await looking
@@ -152,8 +152,8 @@ async def test_changes_lead_to_what_a_new_look_finds(seed: int) -> None:
             service.append(command)
             if random.random() < 0.5:
                 followed, found = (
-                    await looks.look(service, CLAIMS),
-                    await WaitQueues(service.watch).look(service, CLAIMS),
+                    await looks.read_linearizable(service, CLAIMS),
+                    await WaitQueues(service.watch).read_linearizable(service, CLAIMS),
                 )
                 assert followed.items(9) == found.items(9)
                 assert [followed.place(key) for key in keys] == [found.place(key) for key in keys]

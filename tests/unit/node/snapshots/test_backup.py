@@ -70,12 +70,12 @@ async def test_nobody_waits_for_a_backup_of_a_node_that_stops() -> None:
         await bench.lead()
         backups = bench.member._backups
         making = asyncio.create_task(backups.run())
-        async with bench.member._freezing:
+        async with bench.member._state_lock:
             one = asyncio.create_task(backups.open())
             await settle()
             making.cancel()
             await asyncio.wait([making])
         for asked in (one, backups.open()):
-            with pytest.raises(Rejected, match="it is stopping"):
+            with pytest.raises(Rejected, match="stopping"):
                 async with asyncio.timeout(1):
                     await asked

@@ -118,7 +118,7 @@ class Bench:
             peers=self.peers,
             clock=self.clock,
         )
-        self.collector = SnapshotReceiver(context, install=self._install, freezing=asyncio.Lock())
+        self.collector = SnapshotReceiver(context, install=self._install, state_lock=asyncio.Lock())
 
     def _install(self, snapshot: Snapshot, _machine: StateMachine) -> "Future[None]":
         self.installed.append((snapshot, list(self.store.kept)))

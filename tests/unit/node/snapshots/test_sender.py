@@ -19,7 +19,7 @@ SNAPSHOT = Snapshot(eid(1, 9), Membership((SELF, OTHER)), len(CONTENT), 7)
 
 def sender_of(store: MemorySnapshots, peers: RecordingPeers) -> SnapshotSender:
     context = node_context(core=make_leader(), snapshots=store, peers=peers)
-    return SnapshotSender(context, take_another=lambda _: None)
+    return SnapshotSender(context, request_snapshot=lambda _: None)
 
 
 class CheckedDuringATick(MemorySnapshots):
@@ -28,7 +28,7 @@ class CheckedDuringATick(MemorySnapshots):
     sender: SnapshotSender
 
     def check(self, snapshot: Snapshot) -> "Future[None]":
-        self.sender.look()
+        self.sender.tick()
         return done(None)
 
     def read(self, snapshot: Snapshot, offset: int, size_bytes: int) -> "Future[bytes]":

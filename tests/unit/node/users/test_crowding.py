@@ -5,7 +5,7 @@ import pytest
 from kvorum.mvcc.auth import LOGINS_MAX, change_users
 from kvorum.mvcc.commands import AddToken, AddUser
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.authenticator import Crowding
+from kvorum.node.authenticator import LoginLimitWarning
 
 HOUR_MS = 3_600_000
 
@@ -22,7 +22,7 @@ def test_it_is_told_if_logins_in_use_end(
     for number in range(logins):
         token = AddToken(f"{number:016x}", "app", b"d" * 32, "", 0, HOUR_MS)
         change_users(machine.users, token, number + 2, 0, has_keys=True)
-    crowding = Crowding(machine, lambda: now_ms)
+    warning = LoginLimitWarning(machine, lambda: now_ms)
     for _ in range(2):
-        crowding.look(machine.users.users["app"])
+        warning.check(machine.users.users["app"])
     assert len(caplog.records) == warnings

@@ -18,9 +18,9 @@ async def test_a_password_fits_its_own_hash_alone() -> None:
     stored = await passwords.hash("correct horse")
     assert stored.startswith("$argon2id$")
     assert "correct" not in stored
-    assert await passwords.fits("correct horse", stored)
+    assert await passwords.verify("correct horse", stored)
     for password, other in (("wrong", stored), ("correct horse", ""), ("", ""), ("x", "no hash")):
-        assert not await passwords.fits(password, other)
+        assert not await passwords.verify(password, other)
 
 
 async def test_the_hash_is_as_costly_as_owasp_wants() -> None:
@@ -39,4 +39,4 @@ async def test_one_more_than_may_wait_is_refused_at_once(monkeypatch: pytest.Mon
         await passwords.hash("two")
     gate.set()
     assert await held
-    assert await passwords.fits("one", await waiting)
+    assert await passwords.verify("one", await waiting)

@@ -9,15 +9,15 @@ import pytest
 from kvorum.errors import Overloaded, Unauthenticated
 from kvorum.mvcc.commands import AddToken, AddUser, DeleteUser, SetPassword
 from kvorum.node.auth.login import (
-    FORGOTTEN_S,
-    FREE,
-    FREE_FOR_TRUSTED,
-    FROM_ONE_PLACE_MAX,
-    REMEMBERED_S,
+    FAILURE_RETENTION_S,
+    FREE_FAILURES,
+    FREE_FAILURES_TRUSTED,
+    PASSWORD_CACHE_S,
+    PER_NETWORK_MAX,
     Caller,
+    CredentialVerifier,
+    HashSlots,
     Passwords,
-    Places,
-    SignIn,
 )
 from kvorum.node.types import Identity
 from kvorum.security import digest_of, token_text
@@ -36,7 +36,7 @@ class CountingPasswords(Passwords):
         super().__init__()
         self.hashed = 0
 
-    async def fits(self, password: str, password_hash: str) -> bool:
+    async def verify(self, password: str, password_hash: str) -> bool:
         self.hashed += 1
         return bool(password_hash) and password == password_hash
 
@@ -48,7 +48,7 @@ class SignInBench(UsersBench):
         self.passwords = CountingPasswords()
         self.later: list[object] = []  # changes that only catching up brings here
         self.caught_up = 0
-        self.sign_in = SignIn(self.machine, self.passwords, self.clock, self._catch_up)
+        self.verifier = CredentialVerifier(self.machine, self.passwords, self.clock, self._catch_up)
         self.do(AddUser("ann", "secret"))
 
     async def _catch_up(self) -> None:
@@ -58,7 +58,7 @@ class SignInBench(UsersBench):
 
     async def by_password(self, user: str, password: str) -> Identity:
         encoded = b64encode(f"{user}:{password}".encode())
-        return await self.sign_in.identify(Caller(b"Basic " + encoded))
+        return await self.verifier.identify(Caller(b"Basic " + encoded))
 
 
 async def test_a_right_password_is_hashed_once_in_five_minutes() -> None:
@@ -67,20 +67,20 @@ async def test_a_right_password_is_hashed_once_in_five_minutes() -> None:
     for _ in range(3):
         assert await bench.by_password("ann", "secret") == Identity(ann.number, ann.generation)
     assert (bench.passwords.hashed, bench.caught_up) == (1, 0)
-    bench.clock.advance(REMEMBERED_S)
+    bench.clock.advance(PASSWORD_CACHE_S)
     await bench.by_password("ann", "secret")
     assert bench.passwords.hashed == 2
 
 
 async def test_a_right_guess_from_elsewhere_has_to_wait_like_a_wrong_one() -> None:
     bench = SignInBench()
-    await bench.sign_in.check_password("ann", "secret", "10.0.0.1")
-    for number in range(FREE + 1):
+    await bench.verifier.check_password("ann", "secret", "10.0.0.1")
+    for number in range(FREE_FAILURES + 1):
         with pytest.raises(Unauthenticated):
-            await bench.sign_in.check_password("ann", f"guess {number}", "10.0.0.2")
+            await bench.verifier.check_password("ann", f"guess {number}", "10.0.0.2")
     with pytest.raises(Overloaded):
-        await bench.sign_in.check_password("ann", "secret", "10.0.0.2")
-    await bench.sign_in.check_password("ann", "secret", "10.0.0.1")
+        await bench.verifier.check_password("ann", "secret", "10.0.0.2")
+    await bench.verifier.check_password("ann", "secret", "10.0.0.1")
 
 
 async def test_a_new_password_ends_the_former_one_at_once() -> None:
@@ -116,37 +116,37 @@ async def test_a_token_is_its_users_until_it_ends() -> None:
     caller = Caller(b"Bearer " + token_text(TOKEN_ID, 3, SECRET).encode())
     bench.later = [AddToken(TOKEN_ID, "ann", digest_of(SECRET), "ci")]
     expected = Identity(1, token=TOKEN_ID, digest=digest_of(SECRET))
-    assert await bench.sign_in.identify(caller) == expected
+    assert await bench.verifier.identify(caller) == expected
     assert bench.caught_up == 1
     wrong = Caller(token_text(TOKEN_ID, 1, b"\1" * 32).encode())
     with pytest.raises(Unauthenticated, match="no such token"):
-        await bench.sign_in.identify(wrong)
+        await bench.verifier.identify(wrong)
     assert bench.caught_up == 1, "this node has all that the token could be in"
 
 
 async def test_a_password_in_latin_1_is_told_what_it_has_to_be() -> None:
     """As Python's `requests` sends it."""
     header = b"Basic " + b64encode("ann:Grüner-Baum-2026".encode("latin-1"))
-    with pytest.raises(Unauthenticated, match="have to be UTF-8, in Base64"):
-        await SignInBench().sign_in.identify(Caller(header))
+    with pytest.raises(Unauthenticated, match="UTF-8"):
+        await SignInBench().verifier.identify(Caller(header))
 
 
 async def test_a_certificate_is_the_user_whose_name_it_has() -> None:
     bench = SignInBench()
     ann = PeerCertificate("ann")
-    assert await bench.sign_in.identify(Caller(certificate=ann)) == Identity(1, certificate=ann)
+    assert await bench.verifier.identify(Caller(certificate=ann)) == Identity(1, certificate=ann)
     with pytest.raises(Unauthenticated, match="neither Basic"):
-        await bench.sign_in.identify(Caller(b"Digest x", ann))
+        await bench.verifier.identify(Caller(b"Digest x", ann))
     bench.do(DeleteUser("ann"))
     for caller in (Caller(certificate=ann), Caller()):
         with pytest.raises(Unauthenticated):
-            await bench.sign_in.identify(caller)
+            await bench.verifier.identify(caller)
 
 
 async def sign_in(bench: SignInBench, password: str, address: str = "10.0.0.1") -> str:
     """What becomes of it."""
     try:
-        await bench.sign_in.check_password("ann", password, address)
+        await bench.verifier.check_password("ann", password, address)
     except (Unauthenticated, Overloaded) as error:
         return type(error).__name__
     return "in"
@@ -156,16 +156,16 @@ async def test_who_was_in_before_does_not_wait_for_somebody_elses_guesses() -> N
     """Behind a proxy all have one address."""
     bench = SignInBench()
     assert await sign_in(bench, "secret") == "in"
-    bench.clock.advance(REMEMBERED_S)
-    told = [await sign_in(bench, f"guess {number}") for number in range(FREE + 2)]
-    assert told[-1] == "Overloaded"
+    bench.clock.advance(PASSWORD_CACHE_S)
+    recorded = [await sign_in(bench, f"guess {number}") for number in range(FREE_FAILURES + 2)]
+    assert recorded[-1] == "Overloaded"
     assert await sign_in(bench, "secret") == "in"
     assert await sign_in(bench, "one more guess") == "Overloaded", "that has freed nobody else"
-    bench.clock.advance(REMEMBERED_S)
-    for number in range(FREE_FOR_TRUSTED):
+    bench.clock.advance(PASSWORD_CACHE_S)
+    for number in range(FREE_FAILURES_TRUSTED):
         await sign_in(bench, f"another guess {number}")
     assert await sign_in(bench, "secret") == "Overloaded", "or the right guess would show itself"
-    bench.clock.advance(FORGOTTEN_S)
+    bench.clock.advance(FAILURE_RETENTION_S)
     assert await sign_in(bench, "secret") == "in"
 
 
@@ -180,20 +180,20 @@ async def test_a_program_with_an_old_password_holds_up_nobody() -> None:
 
 async def test_one_password_is_hashed_once_however_many_ask() -> None:
     bench = SignInBench()
-    for password, told in (("secret", "in"), ("wrong", "Unauthenticated")):
+    for password, recorded in (("secret", "in"), ("wrong", "Unauthenticated")):
         bench.passwords.hashed = 0
         answers = await asyncio.gather(*(sign_in(bench, password) for _ in range(99)))
-        assert (set(answers), bench.passwords.hashed) == ({told}, 1)
+        assert (set(answers), bench.passwords.hashed) == ({recorded}, 1)
 
 
 def test_a_crowd_of_strangers_leaves_places_to_others() -> None:
-    places = Places()
+    slots = HashSlots()
     with ExitStack() as held:
-        for _ in range(FROM_ONE_PLACE_MAX):
-            held.enter_context(places.taken("there", is_trusted=False))
-        with pytest.raises(Overloaded), places.taken("there", is_trusted=False):
+        for _ in range(PER_NETWORK_MAX):
+            held.enter_context(slots.hold("there", is_trusted=False))
+        with pytest.raises(Overloaded), slots.hold("there", is_trusted=False):
             pass
-        held.enter_context(places.taken("here", is_trusted=False))
-        held.enter_context(places.taken("there", is_trusted=True))
-    with places.taken("there", is_trusted=False):
+        held.enter_context(slots.hold("here", is_trusted=False))
+        held.enter_context(slots.hold("there", is_trusted=True))
+    with slots.hold("there", is_trusted=False):
         pass

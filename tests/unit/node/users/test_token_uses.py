@@ -25,10 +25,10 @@ async def test_many_uses_are_told_bit_by_bit_and_each_once() -> None:
     def use_all() -> None:
         for token in used:
             permissions = SimpleNamespace(identity=Identity(1, token=token))
-            uses.note(cast("UserPermissions", permissions))
+            uses.record(cast("UserPermissions", permissions))
 
-    def told() -> list[str]:
-        uses.look()
+    def recorded() -> list[str]:
+        uses.tick()
         found: list[str] = []
         for _, data in bench.proposals.take_batches(STAMP):
             for command in decode_batch(data)[1]:
@@ -38,16 +38,16 @@ async def test_many_uses_are_told_bit_by_bit_and_each_once() -> None:
         return found
 
     use_all()
-    first = told()
+    first = recorded()
     assert len(first) == USAGE_BATCH_MAX
-    assert told() == [], "others have a turn"
+    assert recorded() == [], "others have a turn"
     use_all()
     bench.clock.advance(USAGE_PAUSE_S)
-    second = told()
+    second = recorded()
     bench.clock.advance(USAGE_PAUSE_S)
-    third = told()
+    third = recorded()
     assert sorted(first + second + third) == sorted(used)
     bench.clock.advance(USAGE_PAUSE_S)
-    assert told() == [], "what was used since then is told after the interval"
+    assert recorded() == [], "what was used since then is told after the interval"
     bench.clock.advance(USAGE_INTERVAL_S)
-    assert len(told()) == USAGE_BATCH_MAX
+    assert len(recorded()) == USAGE_BATCH_MAX

@@ -7,7 +7,7 @@ import pytest
 from kvorum.errors import Compacted, InvalidRequest, Overloaded, Rejected, WatchEnded
 from kvorum.mvcc.types import KeyRange, prefix_range, single_key
 from kvorum.node.watches.feed import TAKE_CHANGES_MAX
-from kvorum.node.watches.hub import WAKES_PER_TURN
+from kvorum.node.watches.hub import WAKES_PER_STEP
 from kvorum.node.watches.watch import Watch
 from tests.support.fake_history import HubKit
 from tests.support.wait import soon
@@ -137,7 +137,7 @@ class TestEnds:
     async def test_a_reader_that_was_woken_has_a_little_time(
         self, monkeypatch: pytest.MonkeyPatch, *, has_taken: bool
     ) -> None:
-        monkeypatch.setattr("kvorum.node.watches.fanout.PROMPT_S", LONG_S)
+        monkeypatch.setattr("kvorum.node.watches.fanout.GRACE_S", LONG_S)
         kit = HubKit(buffer_bytes_max=100_000)
         watch, other = kit.hub.open(prefix_range(b"a")), kit.hub.open(prefix_range(b"b"))
         woken = watch.ready()
@@ -150,22 +150,22 @@ class TestEnds:
             write_large(kit, b"a")
             await woken
         write_large(kit, b"b")
-        await soon(lambda: kit.hub.level == kit.history.revision)
+        await soon(lambda: kit.hub.delivered_revision == kit.history.revision)
         assert revisions(watch.take()) == [kit.history.revision - 1]
         assert (await ended(other)).reason == "lagging"
 
     async def test_a_reader_that_was_woken_long_ago_is_slow(
         self, monkeypatch: pytest.MonkeyPatch
     ) -> None:
-        monkeypatch.setattr("kvorum.node.watches.fanout.PROMPT_S", 0)
+        monkeypatch.setattr("kvorum.node.watches.fanout.GRACE_S", 0)
         kit = HubKit(buffer_bytes_max=100_000)
         watch = kit.hub.open(ALL)
         woken = watch.ready()
         kit.put(b"a")
         await woken
         write_large(kit, b"a")
-        await soon(lambda: kit.hub.level == kit.history.revision)
-        with pytest.raises(WatchEnded, match="too many changes"):
+        await soon(lambda: kit.hub.delivered_revision == kit.history.revision)
+        with pytest.raises(WatchEnded, match="too slowly"):
             watch.take()
 
     async def test_what_was_taken_does_not_count(self) -> None:
@@ -208,7 +208,7 @@ class TestLimits:
         kit.hub.open(ALL)
 
     async def test_neither_puts_nor_deletes(self, kit: HubKit) -> None:
-        with pytest.raises(InvalidRequest, match="neither"):
+        with pytest.raises(InvalidRequest, match="puts, deletes"):
             kit.hub.open(ALL, puts=False, deletes=False)
 
 
@@ -244,9 +244,9 @@ class TestCosts:
             watch.close()
         assert len(kit.hub._feeds) == 0
         assert kit.hub._feeds.matching(b"ab") == []
-        assert kit.hub._feeds.places.kind(watches[0].selector) == kind
-        assert not kit.hub._feeds.places._lengths
-        assert not kit.hub._feeds.places._ranges
+        assert kit.hub._feeds.limits.kind(watches[0].selector) == kind
+        assert not kit.hub._feeds.limits._lengths
+        assert not kit.hub._feeds.limits._ranges
 
     async def test_taken_changes_are_not_kept(self, kit: HubKit) -> None:
         quick, slow = kit.hub.open(ALL), kit.hub.open(ALL)
@@ -283,7 +283,7 @@ class TestCosts:
             await asyncio.sleep(0)
             most = max(most, reads - before)
         assert reads >= 100 * 500 / TAKE_CHANGES_MAX
-        assert 0 < most <= 2 * WAKES_PER_TURN
+        assert 0 < most <= 2 * WAKES_PER_STEP
 
     async def test_a_burst_wakes_a_reader_once(self, kit: HubKit) -> None:
         watch = kit.hub.open(ALL)

@@ -66,7 +66,7 @@ class TestLargeRevision:
         looks = counted(kit, monkeypatch)
         revision = write_many(kit, 500)
         turns = 0
-        while kit.hub.level < revision:
+        while kit.hub.delivered_revision < revision:
             assert wide.progress == revision - 1 or wide.waiting.change is not None
             await asyncio.sleep(0)
             turns += 1
@@ -100,7 +100,7 @@ class TestLargeRevision:
         first, leaving = kit.hub.open(ALL), kit.hub.open(prefix_range(b"k"))
         write_many(kit, 100)
         await asyncio.sleep(0)
-        assert kit.hub.level == 0
+        assert kit.hub.delivered_revision == 0
         assert first.progress == 0
         assert await first.next(0) == ()
         leaving.close()
@@ -123,7 +123,7 @@ class TestLargeRevision:
         await asyncio.sleep(0)
         leaving.close()
         watch = kit.hub.open(ALL)
-        assert kit.hub.level == 1
+        assert kit.hub.delivered_revision == 1
         kit.put(b"a")
         assert [change.revision for change in await take(watch, 2)] == [2]
 
@@ -131,7 +131,7 @@ class TestLargeRevision:
     async def test_few_readers_get_it_in_one_turn(
         self, kit: HubKit, monkeypatch: pytest.MonkeyPatch, from_revision: int | None
     ) -> None:
-        monkeypatch.setattr(watch_hub, "EVENTS_PER_TURN", 10)
+        monkeypatch.setattr(watch_hub, "EVENTS_PER_STEP", 10)
         if from_revision:
             write_many(kit, 100)
         told = 0
@@ -178,7 +178,7 @@ class TestEntriesThatForgetTheOneBefore:
         assert [change.revision for change in await take(watch, revision)] == [revision]
 
     async def test_hold_the_loop_for_a_bounded_time(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        monkeypatch.setattr(fanout, "ROOM_WORK_MAX", 1000)
+        monkeypatch.setattr(fanout, "COLLECT_WORK_MAX", 1000)
         kit = HubKit(buffer_bytes_max=100_000)
         watch = kit.hub.open(single_key(b"other"))
         looks = counted(kit, monkeypatch)
@@ -199,7 +199,7 @@ class TestRanges:
         kit.hub.open(pair(0))  # what is watched already may be watched by more
         kit.put(b"a")
         for from_revision in (None, 1):
-            with pytest.raises(Overloaded, match="3 different ranges already; watch a key or a"):
+            with pytest.raises(Overloaded, match="3 different"):
                 kit.hub.open(pair(3), from_revision=from_revision)
         assert kit.hub.watchers == 4
         kit.hub.open(single_key(b"a"))
@@ -248,13 +248,13 @@ class TestRanges:
         for watch in (long, again):
             assert len(await watch.next(LONG_S)) == 1
             watch.close()
-        assert not kit.hub._feeds.places._ranges
+        assert not kit.hub._feeds.limits._ranges
         assert kit.hub._feeds.matching(b"abc") == []
 
     async def test_an_event_does_not_ask_each_range(self) -> None:
         index = FeedIndex()
         for number in range(1000):
-            index.places.take(Selector(pair(number)))
+            index.limits.acquire(Selector(pair(number)))
             index.feed(Selector(pair(number)))
         index.matching(b"z")
         before = index.work
@@ -266,7 +266,7 @@ class TestRanges:
     def test_finds_what_asking_each_would_find(
         self, known_max: int, monkeypatch: pytest.MonkeyPatch
     ) -> None:
-        monkeypatch.setattr(fanout, "KNOWN_MAX", known_max)
+        monkeypatch.setattr(fanout, "CACHED_FEEDS_MAX", known_max)
         monkeypatch.setattr(fanout, "LENGTHS_MAX", 2)
         random = Random(1)
         texts = [bytes(random.choices(b"ab\xff", k=random.randrange(4))) for _ in range(40)]
@@ -285,10 +285,10 @@ class TestRanges:
             )
             if selector in there:
                 index.drop(index.feed(selector))
-                index.places.give_back(selector)
+                index.limits.release(selector)
                 del there[selector]
             elif len(there) < 40:
-                index.places.take(selector)
+                index.limits.acquire(selector)
                 index.feed(selector)
                 there[selector] = None
             key = random.choice(texts)

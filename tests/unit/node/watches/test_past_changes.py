@@ -6,7 +6,7 @@ import pytest
 
 from kvorum.errors import Compacted
 from kvorum.mvcc.types import prefix_range, single_key
-from kvorum.node.watches.feed import SLICE_EVENTS, SLICES_MAX, Change, PastChanges, Selector
+from kvorum.node.watches.feed import SLICE_EVENTS, SLICES_MAX, Change, HistoryReader, Selector
 from tests.support.fake_history import FakeHistory
 
 ALL = Selector(prefix_range(b""))
@@ -19,7 +19,7 @@ def history_of(revisions: int) -> FakeHistory:
     return history
 
 
-def read_all(past: PastChanges, selector: Selector, after: int, upto: int) -> list[Change]:
+def read_all(past: HistoryReader, selector: Selector, after: int, upto: int) -> list[Change]:
     changes = list[Change]()
     while after < upto:
         more, after = past.read(selector, after)
@@ -28,14 +28,14 @@ def read_all(past: PastChanges, selector: Selector, after: int, upto: int) -> li
 
 
 def test_readers_of_the_same_keys_are_given_the_same_changes() -> None:
-    past = PastChanges(history_of(100))
+    past = HistoryReader(history_of(100))
     one, _ = past.read(ALL, 0)
     other, _ = past.read(Selector(prefix_range(b"")), 0)
     assert all(mine is theirs for mine, theirs in zip(one, other, strict=True))
 
 
 def test_a_reader_that_comes_later_gets_what_comes_later() -> None:
-    past = PastChanges(history_of(100))
+    past = HistoryReader(history_of(100))
     past.read(ALL, 0)
     changes, upto = past.read(ALL, 40)
     assert [change.revision for change in changes] == list(range(41, 101))
@@ -44,7 +44,7 @@ def test_a_reader_that_comes_later_gets_what_comes_later() -> None:
 
 def test_the_history_is_read_once_however_many_read() -> None:
     history = history_of(5 * SLICE_EVENTS)
-    past = PastChanges(history)
+    past = HistoryReader(history)
     for key in range(7):
         read_all(past, Selector(single_key(b"%d" % key)), 0, history.revision)
     assert history.slices_read == 5
@@ -53,7 +53,7 @@ def test_the_history_is_read_once_however_many_read() -> None:
 def test_any_order_of_readers() -> None:
     random = Random(1)
     history = history_of(3000)
-    past = PastChanges(history)
+    past = HistoryReader(history)
     for _ in range(50):
         after, key = random.randrange(3000), b"%d" % random.randrange(7)
         changes = read_all(past, Selector(single_key(key)), after, 3000)
@@ -63,7 +63,7 @@ def test_any_order_of_readers() -> None:
 
 def test_what_is_kept_is_bounded() -> None:
     history = history_of(SLICES_MAX + 20)
-    past = PastChanges(history)
+    past = HistoryReader(history)
     for after in range(history.revision - 1, -1, -1):
         changes, _ = past.read(ALL, after)
         assert changes[0].revision == after + 1
@@ -74,7 +74,7 @@ def test_large_values_make_short_slices() -> None:
     history = FakeHistory()
     for _ in range(10):
         history.put(b"a", b"x" * 200_000)
-    changes, upto = PastChanges(history).read(ALL, 0)
+    changes, upto = HistoryReader(history).read(ALL, 0)
     assert 0 < upto < 10
     assert [change.revision for change in changes] == list(range(1, upto + 1))
 
@@ -83,4 +83,4 @@ def test_compacted() -> None:
     history = history_of(10)
     history.compact(5)
     with pytest.raises(Compacted):
-        PastChanges(history).read(ALL, 4)
+        HistoryReader(history).read(ALL, 4)

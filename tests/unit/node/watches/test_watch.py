@@ -164,10 +164,10 @@ class TestWhatIsTold:
         watch = kit.hub.open(ALL)
         kit.put(b"a")
         await take(watch, 1)
-        assert kit.hub._portion is not None
+        assert kit.hub._batch is not None
         kit.put(b"a")
         await asyncio.sleep(0)
-        assert kit.hub._portion is None
+        assert kit.hub._batch is None
 
 
 class TestWaiting:

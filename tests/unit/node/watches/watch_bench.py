@@ -46,7 +46,7 @@ async def apply(kit: HubKit, what: str, events: int) -> None:
             begin_s = time.perf_counter()
             await asyncio.sleep(0)
             longest_s = max(longest_s, time.perf_counter() - begin_s)
-    while kit.hub.level < kit.history.revision:
+    while kit.hub.delivered_revision < kit.history.revision:
         begin_s = time.perf_counter()
         await asyncio.sleep(0)
         longest_s = max(longest_s, time.perf_counter() - begin_s)
